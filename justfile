@@ -109,6 +109,10 @@ acme:
 buckets:
     cargo test --workspace --locked --test cli -- --ignored bucket
 
+# Transfers of the state, backups and buckets under faults; ARGS are pytest's. Needs root and pytest.
+recovery BINARY="target/debug/roost" *ARGS:
+    ROOST_BINARY={{ BINARY }} PYTHONPATH=tests python3 -B -m pytest -p nightly_marker -p no:cacheprovider -rs tests/recovery {{ ARGS }}
+
 # Files in a bucket: disk space, downloads, live sends and joins. Needs `weed` and `rclone`, from conda-forge.
 bucket-bench *ARGS:
     cargo build --release --locked

@@ -107,7 +107,6 @@ class Check:
         wait_moved(self.cluster)
         self.verify(self.node)
         assert MARKER not in self.download(self.bucket.objects()[0]).read_bytes()
-        refused(self.node, "files store encrypt=no", "to=disk")
 
     def download(self, name: str) -> Path:
         """Copies an object into a file."""
@@ -220,7 +219,9 @@ class Check:
     def restores(self) -> None:
         """Restored clusters have every file, and delete none of this one's objects."""
         backup, objects = self.cluster.folder / "backup", self.bucket.objects()
+        refused(self.node, "backup s3://chat/saved", "plaintext", "--encrypt")
         self.node.run("backup", backup)
+        assert not any(MARKER in part.read_bytes() for part in backup.glob("files-*/*"))
         if self.options.mib > DISK_MIB:
             small = Node(self.node.binary, self.cluster.folder / "small")
             refused(small, f"restore {backup} --max-disk={DISK_MIB}MiB", "--files-to")
@@ -243,6 +244,17 @@ class Check:
                 not any(map(status(node).get, ("disk_bytes", "bucket_files", "deleting_files")))
             ),
         )
+
+    def another_bucket(self) -> None:
+        """Files move to another prefix past the loss of the leader, and a backup repairs one."""
+        self.node.run("files", "store", "to=s3://chat/moved")
+        self.cluster.nodes[self.cluster.leader(self.cluster.token)].kill()
+        self.cluster.start()
+        until("they are copied", lambda: "previous_folder" not in status(self.node))
+        self.bucket.rclone("delete", ":s3:chat/files")
+        self.bucket.rclone("deletefile", f":s3:chat/{self.bucket.objects()[0]}")
+        assert "1 repaired" in self.node.run("files", "repair", self.cluster.folder / "backup")
+        self.verify(self.node)
 
     def return_to_disk(self) -> None:
         """Files come back past the loss of the leader, and leave the bucket."""
@@ -299,6 +311,7 @@ def main() -> None:
             it.outage,
             it.damage,
             it.restores,
+            it.another_bucket,
             it.return_to_disk,
             it.deletions,
         ):

@@ -312,9 +312,9 @@ class Cluster(Generic[N]):
         self.folder, self.nodes = folder.resolve(), nodes
         self.keys = self.folder / "keys"
 
-    def configure(self) -> None:
+    def configure(self, relay: Callable[[str], str] = str) -> None:
         """Makes the nodes the members of a new cluster, and creates its keys if there are none."""
-        dialled = [node.peer for node in self.nodes]
+        dialled = [relay(node.peer) for node in self.nodes]
         if LAG_MS and len(dialled) > 1:
             dialled = _delay(dialled)
             for node in self.nodes:

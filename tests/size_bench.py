@@ -19,12 +19,13 @@ from typing import NamedTuple
 from launcher import until
 from search.corpus import generated
 from search.wire import Json
-from size.disks import allocated, copy, files, scratch
+from size.disks import allocated, copy, files, peak_bytes, scratch
 from size.ledger import create_group, send
+from size.links import Newcomer, damage
 from size.nodes import Cluster, Connection, Node
 from size.usage import cpu_s, drop_page_cache, read_bytes, resident_mib, settle, written
 
-PHASES = ["store", "restart", "writes", "delete", "pace"]
+PHASES = ["store", "restart", "writes", "delete", "recover", "pace"]
 MB = 1e6
 #: The most messages of one import.
 IMPORT_MESSAGES = 1_000_000
@@ -84,7 +85,7 @@ class Bench:
         if is_loaded and not self.loaded.exists():
             self.load()
         with Cluster(self.options.binary, self.folder / "run", 1).running() as cluster:
-            (node,) = cluster.nodes
+            (node,), self.cluster = cluster.nodes, cluster
             if is_loaded:
                 copy(self.loaded, node.data)
             cluster.start_upgraded()
@@ -230,6 +231,57 @@ class Bench:
             show("deleting a fifth, extra disk", (peak - before) / MB, "MB")
             show("deleting a fifth, extra disk", 100 * (peak - before) / store, "% of the store")
             show("deleting a fifth, freed", 100 - 100 * deletion.result() / store, "% of the store")
+
+    def recover(self) -> None:
+        """A backup, a join with and without lost connections, an absence and a repair."""
+        with self.node() as node:
+            before, backups = allocated(node.data), self.cluster.folder / "backups"
+            node.run("backup", "schedule", f"to={backups}")
+            peak = peak_bytes(
+                node.data, lambda: until("a backup", lambda: [*backups.glob("*.backup")], 7_200)
+            )
+            show("backup, extra disk", (peak - before) / MB, "MB")
+            node.run("backup", "schedule", "paused=yes")
+            shutil.rmtree(backups)
+            first = self.join(2, 0)
+            first.leave()
+            shutil.rmtree(first.data)
+            second = self.join(3, first.link.bytes)
+            self.absence(node, second)
+            damage(second)
+            before = allocated(second.data)
+            second.settings.append(f"--max-disk={max(512, int(before / 0.85) >> 20)}MiB")
+            second.start()
+            show(
+                "repair near max_disk, extra disk",
+                (peak_bytes(second.data, second.wait) - before) / MB,
+                "MB",
+            )
+            second.kill()
+
+    def join(self, number: int, broken_bytes: int) -> Newcomer:
+        """Adds a node, whose link breaks ten times within so many bytes."""
+        new = Newcomer(self.cluster, number)
+        new.link.break_often(broken_bytes, 10 if broken_bytes else 0)
+        peak = max(peak_bytes(new.data, new.join), peak_bytes(new.data, new.wait))
+        name = f"join with {new.link.breaks} lost connections"
+        show(name, new.link.bytes / MB, "MB")
+        show(f"{name}, extra disk", (peak - allocated(new.data)) / MB, "MB")
+        return new
+
+    def absence(self, node: Node, away: Newcomer) -> None:
+        """Stops a node while the store grows by 5 %."""
+        away.stop()
+        first = last = self.rest(node)
+        while last < first * 1.05:
+            self.chat(node)
+            node.checkpoint()
+            last = settle(node, 1)
+        away.link.bytes = 0
+        away.start()
+        away.wait()
+        show("absence, growth of the store", (last - first) / MB, "MB")
+        show("absence, transferred", away.link.bytes / MB, "MB")
 
     def pace(self) -> None:
         """The trace's start, with a group for each day, and checkpoints by the trace's clock."""

@@ -1,8 +1,9 @@
 """Runs three nodes on nearly full disks, with deletions, recalls, eviction and kills. Needs root.
 
 Each node has 256 open files and a file system of its own, in memory. Large messages keep that about
-85 % full, where eviction begins. No node may stop by itself, sends must go on, the checker must
-accept what the clients saw, and every large message must stay until it is deleted or evicted.
+85 % full, where eviction begins. Backups run, and in each round a replica joins and a voter is
+repaired. No node may stop by itself, sends must go on, the checker must accept what the
+clients saw, and every large message must stay until it is deleted or evicted.
 """
 
 from __future__ import annotations
@@ -20,9 +21,10 @@ from pathlib import Path
 from random import Random
 
 from launcher import execute
-from size.disks import MIB, fullness, scratch
+from size.disks import MIB, fullness, mounted, scratch
 from size.history import Client, History
 from size.ledger import LARGE_BYTES, Ledger, kept_from_ms
+from size.links import Newcomer, damage
 from size.nodes import Cluster, Connection
 
 #: From here on the disks fill slowly. Eviction begins at 85.5 %.
@@ -45,7 +47,9 @@ class Soak:
         self.rng = Random(options.seed)  # noqa: S311
         self.history, self.ledger, self.api = History(), Ledger(), Connection(cluster.nodes[0])
         self.clients = [Client(cluster, self.history, number, options.seed) for number in (1, 2)]
-        self.counts = Counter({"kills": 0, "large deletions": 0, "evictions": 0})
+        self.counts = Counter(
+            {"kills": 0, "large deletions": 0, "evictions": 0, "joins": 0, "repairs": 0}
+        )
         self.kept_from_ms, self.is_deletion_due = 0, True
         #: Held for a kill, and for a large deletion, which cannot be retried.
         self.killing = threading.Lock()
@@ -91,6 +95,23 @@ class Soak:
             time.sleep(self.rng.uniform(0, 2))
             self.cluster.start()
 
+    def recover(self) -> None:
+        """A replica joins and leaves, and a voter replaces its store. Neither has space for two."""
+        new = Newcomer(self.cluster, 4 + self.counts["joins"])
+        with mounted(new.data, self.options.mib * MIB):
+            new.join()
+            new.wait()
+            new.assert_consistent()
+            new.leave()
+        with self.killing:
+            damage(node := self.rng.choice(self.cluster.nodes))
+            self.cluster.start()
+        assert "has been repaired" in node.output()
+        (node.data / "quarantine").rmdir()
+        # Otherwise it would refuse a sixth repair in a day.
+        (node.data / "repairs.toml").unlink()
+        self.counts.update(["joins", "repairs"])
+
     def play(self, seconds: float) -> None:
         """Runs the clients and the faults."""
         ended, samples = threading.Event(), []
@@ -113,6 +134,7 @@ class Soak:
         with ThreadPoolExecutor(len(steps)) as pool:
             tasks = [pool.submit(repeat, step) for step in steps]
             try:
+                self.recover()
                 while (left := end - time.monotonic()) > 0:
                     if ended.wait(min(left, self.rng.uniform(0, 2 * self.options.kill_every))):
                         break
@@ -166,6 +188,8 @@ def main() -> None:
         soak = Soak(cluster, options)
         soak.fill()
         print(f"filled with {soak.ledger.live_bytes() // MIB} MiB of messages", flush=True)
+        first, backups = cluster.nodes[0], folder / "backups"
+        first.run("backup", "schedule", f"to={backups}", "every=5m", "log=10s", "keep=1")
         rounds = math.ceil(options.seconds / ROUND_S)
         for _ in range(rounds):
             soak.play(options.seconds / rounds)
@@ -173,6 +197,8 @@ def main() -> None:
         for node in cluster.nodes:
             kept = soak.ledger.verify(node.api) * LARGE_BYTES
             node.assert_consistent()
+        first.run("backup", "schedule", "paused=yes")
+        print(first.run("backup", "verify", backups), end="")
         assert kept > options.mib * MIB / 3, f"eviction has left only {kept // MIB} MiB"
         assert all(soak.counts.values()), f"not everything happened: {dict(soak.counts)}"
         print(f"no node stopped, and each has all {kept // MIB} MiB that were to be kept")

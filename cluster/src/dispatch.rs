@@ -30,7 +30,7 @@ use crate::membership::rejoin;
 use crate::observer::Observer;
 use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT};
 use crate::propose::Proposer;
-use crate::repair::StateTransfers;
+use crate::repair;
 use crate::runs::{Refusal, Runs};
 use crate::traces::Traces;
 use crate::transport::{Answers, Own, check_store, removal_reason};
@@ -58,7 +58,6 @@ pub(crate) struct Dispatcher {
     pub(crate) is_called: Arc<AtomicBool>,
     pub(crate) observer: Arc<dyn Observer>,
     pub(crate) senders: Senders,
-    pub(crate) state_transfers: StateTransfers,
     pub(crate) authority: Option<Arc<dyn Authority>>,
 }
 
@@ -145,14 +144,16 @@ impl Answers for Dispatcher {
                 }),
             ),
             Call::Health { .. } => {
-                // Each node asks so every few seconds.
-                self.state_transfers.tidy();
-                let space = self.disks.of_any(self.group.node_id);
+                // A node that receives a snapshot sees to its own disk space, and must not stop the others' writes.
+                let space = self
+                    .disks
+                    .of_any(self.group.node_id)
+                    .filter(|_| self.group.replica.incoming().is_none());
                 Answer::Health(self.digests.health(&self.group.replica, space))
             }
             Call::State { least, offset, .. } => {
                 let replica = &self.group.replica;
-                let part = self.state_transfers.part(replica.store(), from, (least, offset)).await;
+                let part = repair::part(replica.outgoing(), from, (least, offset)).await;
                 Answer::State(part.map(|bytes| StatePart { bytes, elected: replica.elected() }))
             }
             Call::Rejoin { request, .. } => {

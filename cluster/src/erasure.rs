@@ -148,7 +148,7 @@ impl Eraser {
         let is_last_step = attempt.has_sealed && pass.stage.has_ended();
         let obstacle = if is_last_step {
             self.clear_files(attempt, observer, is_requested, waited).await?
-        } else if pass.stage.awaits_leader() && !self.catch_up(attempt).await? {
+        } else if pass.stage.awaits_leader() && !self.catch_up(attempt).await {
             Some(Obstacle::Leader)
         } else if !pass.stage.awaits_leader() && !attempt.has_sealed {
             attempt.has_sealed = self.group.replica.seal_log().await.is_ok();
@@ -198,12 +198,12 @@ impl Eraser {
     }
 
     /// Whether this node has applied all that was committed when the pass began.
-    async fn catch_up(&self, attempt: &mut Attempt) -> io::Result<bool> {
+    async fn catch_up(&self, attempt: &mut Attempt) -> bool {
         if !attempt.has_caught_up && self.barrier.wait(self.group.deadline(TIMEOUT)).await.is_ok() {
-            self.group.replica.discard_partial_snapshot().await?;
+            self.group.replica.discard_partial_snapshot().await;
             attempt.has_caught_up = true;
         }
-        Ok(attempt.has_caught_up)
+        attempt.has_caught_up
     }
 
     async fn advance(&self, pass: &mut Pass) -> io::Result<Option<Obstacle>> {

@@ -78,7 +78,8 @@ pub use eviction::Forecast;
 pub use facade::Cluster;
 pub use facade::start::StartError;
 pub use files::bucket::check::BucketCheck;
-pub use files::bucket::store::ObjectStore;
+pub use files::bucket::replicate::{CopiedPage, ObjectCopy, share_after};
+pub use files::bucket::store::{Backups, ObjectStore};
 pub use files::error::FileError;
 pub use files::ledger::FileStatus;
 pub use files::writer::FileWriter;
@@ -94,10 +95,12 @@ pub use options::{ClusterOptions, Founding, NodeOptions};
 pub use outcome::{Committed, Pending, SubmitError};
 pub use presence::{MAX_USERS_PER_CALL, Silent};
 pub use released::{MeasureRoom, REPLICA_RULES, Room};
-pub use repair::{fetch_state, state_part};
+pub use repair::{fetch_state, leaders_offer, spool_state, state_part};
 #[doc(hidden)]
 pub use roost_raft::jobs;
 pub use roost_raft::log_store::entry_payload;
+#[doc(hidden)]
+pub use roost_raft::snapshot;
 pub use roost_raft::timeline::Step;
 pub use roost_raft::{
     LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, Timing, TransportError, checkpoints, host,

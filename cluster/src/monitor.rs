@@ -53,6 +53,9 @@ const FORMING: Duration = Duration::from_secs(10);
 /// How long a peer may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How far the log may fill the disk, in percent: for any node that may return, and for those that are catching up.
+const LOG_FILLS_TO: [u64; 2] = [70, 95];
+
 /// Polls the peers, and passes their answers to the components that judge them.
 pub(crate) struct Monitor {
     pub(crate) group: Group,
@@ -153,6 +156,10 @@ impl Monitor {
         self.disks.note_replicas(replicas);
         let is_any_scarce = self.disks.looked(disks) || is_scarce;
         if let Some(gauge) = own {
+            let DiskSpace { used, most } = gauge.with_more_stored(unwritten).usage.space();
+            let [spare, max] = LOG_FILLS_TO
+                .map(|percent| (most / 100 * percent + gauge.usage.log).saturating_sub(used));
+            self.group.replica.note_log_space(spare, max);
             let voters = reports.keys().copied().filter(|id| self.group.replica.has_vote(*id));
             self.disks.compare(gauge.usage, voters);
         }

@@ -10,14 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use roost_raft::history::Elected;
+use roost_raft::snapshot::{Offer, Outgoing, Recipient};
 use roost_raft::wire::SNAPSHOT_CHUNK_BYTES;
 use roost_raft::{NodeId, host};
 use roost_storage::Fault;
 use roost_storage::fs::{Disk, OpenMode};
-use roost_storage::store::{OutgoingSnapshot, Store, Thresholds};
+use roost_storage::store::{OutgoingSnapshot, Spool, Store, Thresholds};
 use tokio::time::Instant;
 
 use crate::options::ClusterOptions;
@@ -26,61 +27,28 @@ use crate::wire::{Answer, Call, Hello};
 
 /// How long one part may take: before the first one, the peer writes a checkpoint.
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a peer keeps a state open that nobody asks for any more. What it replaced since stays on its disk.
-const KEPT: Duration = Duration::from_secs(60);
+/// How long a peer may take for its offer.
+const OFFER_TIMEOUT: Duration = Duration::from_secs(3);
+/// For how long a download waits for its sender, before another peer's replaces it.
+const RESUME_FOR: Duration = Duration::from_secs(60);
+const RESUME_PAUSE: Duration = Duration::from_millis(200);
 
-/// States on their way to peers, by number.
-#[derive(Default)]
-pub(crate) struct StateTransfers(Mutex<BTreeMap<NodeId, StateTransfer>>);
-
-struct StateTransfer {
-    snapshot: OutgoingSnapshot,
-    /// Where the next part begins.
-    next: u64,
-    asked: Instant,
-}
-
-impl StateTransfers {
-    /// The part of this node's state that begins at `offset`, for `to`. A new state goes up to `least` at least.
-    pub(crate) async fn part(
-        &self,
-        store: &Arc<Store>,
-        to: NodeId,
-        (least, offset): (u64, u64),
-    ) -> Result<Bytes, String> {
-        let transfer = self.0.lock().remove(&to);
-        let begun = transfer.filter(|transfer| offset > 0 && transfer.next == offset);
-        if offset > 0 && begun.is_none() {
-            return Err("the state transfer timed out".to_owned());
-        }
-        let snapshot = match begun {
-            Some(transfer) => transfer.snapshot,
-            None => {
-                // Somebody waits for this one: in the background it would take pauses.
-                let store = store.clone();
-                host::blocking(move || present_state(&store))
-                    .await
-                    .map_err(|why| why.to_string())?
-            }
-        };
-        let store = store.clone();
-        let read = host::background(move || state_part(&store, Some(snapshot)));
-        let (part, snapshot) = read.await.map_err(|error| error.to_string())?;
-        if snapshot.state.applied.is_none_or(|applied| applied.index < least) {
-            return Err("its applied index is behind that of the corrupt node".to_owned());
-        }
-        if !part.is_empty() {
-            let transfer =
-                StateTransfer { snapshot, next: offset + part.len() as u64, asked: Instant::now() };
-            self.0.lock().insert(to, transfer);
-        }
-        Ok(part.into())
+/// The part of this node's state that begins at `offset`, for `to`. A new state goes up to `least` at least.
+pub(crate) async fn part(
+    outgoing: &Outgoing,
+    to: NodeId,
+    (least, offset): (u64, u64),
+) -> Result<Bytes, String> {
+    let to = Recipient::Node(to);
+    let transfer = match offset {
+        0 => outgoing.begin(to).await.map_err(|why| why.to_string())?,
+        _ => outgoing.find(to).ok_or("the state transfer timed out")?,
+    };
+    if transfer.state.applied.is_none_or(|applied| applied.index < least) {
+        outgoing.close(to);
+        return Err("its applied index is behind that of the corrupt node".to_owned());
     }
-
-    /// Closes the snapshots that nobody asks for any more.
-    pub(crate) fn tidy(&self) {
-        self.0.lock().retain(|_, transfer| transfer.asked.elapsed() < KEPT);
-    }
+    transfer.pull(offset).await.map_err(|why| why.to_string())
 }
 
 /// The next part of a node's state, for whoever takes all of it, and where to go on: it begins with all that was applied by
@@ -115,21 +83,87 @@ pub fn fetch_state<'a>(
     (disk, file): (&'a Arc<dyn Disk>, &'a Path),
 ) -> BoxFuture<'a, Result<Option<Elected>, String>> {
     Box::pin(async move {
-        let transport = caller(options, peers)?;
-        let (mut fetched, mut refusals) = (None, Vec::new());
-        for &peer in peers.keys() {
-            let call = |offset| Call::State { shard: options.shard, least, offset };
-            match fetch_from(&transport, peer, call, (disk, file)).await {
-                Ok(elected) => {
-                    fetched = Some(elected);
-                    break;
-                }
-                Err(why) => refusals.push(format!("node {peer}: {why}")),
-            }
-        }
-        transport.close().await;
-        fetched.ok_or_else(|| refusals.join("; "))
+        let file = disk.open(file, OpenMode::Truncate).map_err(|error| error.to_string())?;
+        let write = move |_, offset, bytes: &[u8]| match bytes {
+            [] => file.set_len(offset).and_then(|()| file.sync()),
+            _ => file.write_at(offset, bytes),
+        };
+        download(options, peers, least, None, Arc::new(write)).await
     })
+}
+
+/// [`fetch_state`] into a spool, whose transfer is the sender's ID. It resumes where that ends.
+///
+/// # Errors
+/// What each peer said.
+#[doc(hidden)]
+pub fn spool_state<'a>(
+    options: &'a ClusterOptions,
+    peers: &'a BTreeMap<NodeId, String>,
+    least: u64,
+    spool: Spool,
+) -> BoxFuture<'a, Result<Option<Elected>, String>> {
+    let (position, spool) = (spool.position(), Mutex::new(spool));
+    let write = move |peer, offset, bytes: &[u8]| {
+        if offset == 0 {
+            spool.lock().discard()?;
+        }
+        Ok(spool.lock().append(peer, bytes)?)
+    };
+    Box::pin(download(options, peers, least, position, Arc::new(write)))
+}
+
+/// What the leader among these peers offers a node that does not run.
+#[doc(hidden)]
+pub fn leaders_offer<'a>(
+    options: &'a ClusterOptions,
+    peers: &'a BTreeMap<NodeId, String>,
+) -> BoxFuture<'a, Option<(NodeId, Offer)>> {
+    Box::pin(async move {
+        let transport = &caller(options, peers).ok()?;
+        let call =
+            &Call::Raft { shard: options.shard, message: Offer::request(options.node_id).into() };
+        let deadline = Instant::now() + options.timing.scale(OFFER_TIMEOUT);
+        let ask = |peer| async move {
+            let Ok(Answer::Raft(reply)) = transport.call(peer, None, call, deadline).await else {
+                return None;
+            };
+            Some((peer, Offer::from_reply(&reply).filter(|it| it.leads)?))
+        };
+        let offers = join_all(peers.keys().copied().map(ask)).await;
+        transport.close().await;
+        offers.into_iter().flatten().next()
+    })
+}
+
+/// Takes a peer's bytes at an offset; none at the end. It blocks.
+type Write = Arc<dyn Fn(NodeId, u64, &[u8]) -> std::io::Result<()> + Send + Sync>;
+
+async fn download(
+    options: &ClusterOptions,
+    peers: &BTreeMap<NodeId, String>,
+    least: u64,
+    begun: Option<(NodeId, u64)>,
+    write: Write,
+) -> Result<Option<Elected>, String> {
+    // Only the leader keeps the log that follows its state.
+    let leader = leaders_offer(options, peers).await.map(|(leader, _)| leader);
+    let fresh =
+        leader.into_iter().chain(peers.keys().copied().filter(|peer| Some(*peer) != leader));
+    let starts: Vec<_> = begun.into_iter().chain(fresh.map(|peer| (peer, 0))).collect();
+    let (transport, mut fetched, mut refusals) = (caller(options, peers)?, None, Vec::new());
+    for (peer, offset) in starts {
+        let call = |offset| Call::State { shard: options.shard, least, offset };
+        match fetch_from(&transport, (peer, offset), call, &write).await {
+            Ok(elected) => {
+                fetched = Some(elected);
+                break;
+            }
+            Err(why) => refusals.push(format!("node {peer}: {why}")),
+        }
+    }
+    transport.close().await;
+    fetched.ok_or_else(|| refusals.join("; "))
 }
 
 /// How a node that does not run calls its peers.
@@ -158,30 +192,34 @@ pub(crate) fn caller(
 
 async fn fetch_from(
     transport: &Transport,
-    peer: NodeId,
+    (peer, mut offset): (NodeId, u64),
     call: impl Fn(u64) -> Call,
-    (disk, file): (&Arc<dyn Disk>, &Path),
+    write: &Write,
 ) -> Result<Option<Elected>, String> {
-    let file = disk.open(file, OpenMode::Truncate).map_err(|error| error.to_string())?;
-    let mut offset = 0;
+    let mut failed_at = None;
     loop {
-        let deadline = Instant::now() + PART_TIMEOUT;
-        let answer = transport.call(peer, None, &call(offset), deadline).await;
-        let part = match answer.map_err(|error| error.to_string())? {
-            Answer::State(part) => part?,
-            Answer::Refused(why) => return Err(why),
-            _ => return Err("unexpected response".to_owned()),
-        };
-        let (file, at) = (file.clone(), offset);
-        offset += part.bytes.len() as u64;
-        let is_last = part.bytes.is_empty();
-        let written = host::blocking(move || match is_last {
-            true => file.sync(),
-            false => file.write_at(at, &part.bytes),
-        });
-        written.await.map_err(|error| error.to_string())?;
-        if is_last {
+        let part =
+            match transport.call(peer, None, &call(offset), Instant::now() + PART_TIMEOUT).await {
+                Ok(Answer::State(part)) => part?,
+                Ok(Answer::Refused(why)) => return Err(why),
+                Ok(_) => return Err("unexpected response".to_owned()),
+                // A millisecond for each kB that starting again would cost.
+                Err(_)
+                    if failed_at.get_or_insert_with(Instant::now).elapsed()
+                        < RESUME_FOR.min(Duration::from_micros(offset)) =>
+                {
+                    tokio::time::sleep(RESUME_PAUSE).await;
+                    continue;
+                }
+                Err(error) => return Err(error.to_string()),
+            };
+        let (write, len) = (write.clone(), part.bytes.len() as u64);
+        host::blocking(move || write(peer, offset, &part.bytes))
+            .await
+            .map_err(|error| error.to_string())?;
+        if len == 0 {
             return Ok(part.elected);
         }
+        (offset, failed_at) = (offset + len, None);
     }
 }

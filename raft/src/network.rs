@@ -30,6 +30,7 @@ use openraft::raft::{
 };
 use openraft::{EntryPayload, OptionalSend, RaftNetworkFactory};
 use parking_lot::Mutex;
+use roost_storage::log::Log;
 use tokio::time::{Instant, timeout};
 
 use crate::backoff::WaitBackoff;
@@ -84,6 +85,7 @@ pub trait PeerTransport: Send + Sync + 'static {
 pub struct Network {
     pub(crate) own_id: NodeId,
     pub(crate) transport: Arc<dyn PeerTransport>,
+    pub(crate) log: Arc<Log>,
     pub(crate) log_start: LogStart,
     pub(crate) timing: Timing,
     pub(crate) precedence: Arc<Mutex<Precedence>>,
@@ -115,8 +117,25 @@ impl Peer {
         self.network.timing
     }
 
+    pub(crate) fn log(&self) -> &Arc<Log> {
+        &self.network.log
+    }
+
+    /// The first entry that may be sent.
+    pub(crate) fn log_start(&self) -> u64 {
+        self.network.log_start.first()
+    }
+
+    pub(crate) async fn call_encoded(
+        &self,
+        pieces: Vec<Bytes>,
+        deadline: Instant,
+    ) -> Result<Bytes, TransportError> {
+        self.network.transport.call(self.target, &self.node, pieces, deadline).await
+    }
+
     /// Sends the entries of one append in as many calls as the link needs; a single entry is never split.
-    async fn append_paced(
+    pub(crate) async fn append_paced(
         &mut self,
         mut rest: AppendEntriesRequest<TypeConfig>,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
@@ -157,8 +176,7 @@ impl Peer {
         request: &Request,
         deadline: Instant,
     ) -> Result<Reply, TransportError> {
-        let pieces = wire::encode_request(request);
-        let reply = self.network.transport.call(self.target, &self.node, pieces, deadline).await?;
+        let reply = self.call_encoded(wire::encode_request(request), deadline).await?;
         wire::decode("peer reply", &reply).map_err(|error| TransportError::Lost(error.to_string()))
     }
 
@@ -337,7 +355,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         };
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = source.send_or_back_off(self, vote) => sent,
+            sent = source.send_or_back_off(self, vote, snapshot.meta.last_log_id) => sent,
         }
     }
 

@@ -1,6 +1,7 @@
 //! How far the log is purged behind a checkpoint.
 //!
-//! It is kept back to a distance in entries, and to one in bytes, whichever is less. A leader keeps
+//! It is kept back to a distance in entries, and to one in bytes, whichever is less. While the disk has space to spare, the
+//! default distance grows with the store, so that an absence costs what was missed. A leader keeps
 //! more, by one rule: **what a follower still needs stays, up to its allowance, and a follower that
 //! needs more than that gets a snapshot.** The allowance is
 //!
@@ -12,13 +13,13 @@
 //!   could be sent;
 //! - after that less and less, as the follower catches up: no more than twice what it still needs. So
 //!   it can go through all that came during the transfer, but not fall behind again;
-//! - never more than `log_limit_bytes`, whatever the state's size, for the sake of the disk.
+//! - never more than `log_limit_bytes`, or than fits on the disk.
 //!
 //! A non-voting member has no allowance while the leader's disk is nearly full: it must not be why writes are refused.
 //!
 //! Only a leader knows who needs what: a new one has what it kept as a follower.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -29,13 +30,20 @@ use parking_lot::Mutex;
 use roost_storage::log::Log;
 use roost_storage::store::Store;
 
-use crate::replica::ReplicaOptions;
+use crate::replica::{LOG_KEEP_ENTRIES, ReplicaOptions};
 use crate::snapshot::SnapshotSource;
 use crate::timing::Timing;
 use crate::types::{NodeId, TypeConfig, is_replica};
 
 /// A follower that was not heard for longer is not waited for: it may be away for days.
 const HEARD_WITHIN: Duration = Duration::from_secs(10);
+
+/// By default, the log takes up to this share of the store's size.
+const STORE_SHARE: u64 = 4;
+/// A start reads all of the log, and each of its files stays open.
+const MAX_KEEP_BYTES: u64 = 1 << 30;
+/// Each entry takes 24 bytes of memory.
+const MAX_KEEP_ENTRIES: u64 = 900_000;
 
 /// Where the log begins, or will as soon as nobody is sent what lies before. Clones share it.
 ///
@@ -99,6 +107,8 @@ pub(crate) struct Purge {
     /// While set, nothing is kept for non-voting members.
     pub(crate) is_scarce: Arc<AtomicBool>,
     pub(crate) erasing: Arc<Mutex<Erasing>>,
+    /// See [`note_log_space`](crate::Replica::note_log_space).
+    pub(crate) space: Arc<Mutex<(u64, u64)>>,
 }
 
 impl Purge {
@@ -110,35 +120,79 @@ impl Purge {
         unsaved: Unsaved,
     ) -> Self {
         let (allowances, is_short, is_scarce, erasing) = Default::default();
-        Self { log, store, source, options, unsaved, allowances, is_short, is_scarce, erasing }
+        Self {
+            log,
+            store,
+            source,
+            options,
+            unsaved,
+            allowances,
+            is_short,
+            is_scarce,
+            erasing,
+            space: Arc::new((u64::MAX, u64::MAX).into()),
+        }
     }
 
     /// The newest entry that may go now, if any that is still there may.
     pub(crate) fn upto(&mut self, metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
+        *self.source.dispensable.lock() = dispensable(metrics, self.options.timing);
         let needed = self.first_needed(metrics).min(self.first_unsaved());
         let newest = metrics.snapshot.as_ref()?.index;
-        let by_entries = newest.checked_sub(self.options.log_keep_entries);
-        let is_short = self.is_short.load(Ordering::Relaxed);
-        let keep_bytes = if is_short { 1 } else { self.options.log_keep_bytes };
         let erasing = *self.erasing.lock();
-        let wanted = by_entries.max(self.log.surplus(keep_bytes)).max(erasing.upto);
+        let wanted = self.surplus(newest).max(erasing.upto);
         let forced = erasing.upto.filter(|_| erasing.is_forced);
         let upto = wanted.min(needed.checked_sub(1)).max(forced)?.min(newest);
         (Some(upto) > purged(metrics)).then_some(upto)
     }
 
+    /// The newest entry that is not kept for a node that may return.
+    fn surplus(&self, checkpoint: u64) -> Option<u64> {
+        let ReplicaOptions { log_keep_entries, log_keep_bytes, log_limit_bytes, .. } = self.options;
+        let beyond = |entries, bytes: u64| {
+            checkpoint.checked_sub(entries).max(self.log.surplus(bytes.max(1)))
+        };
+        if self.is_short.load(Ordering::Relaxed) {
+            return beyond(log_keep_entries, 1);
+        }
+        let (entries, bytes) = match log_keep_entries {
+            ..LOG_KEEP_ENTRIES => return beyond(log_keep_entries, log_keep_bytes),
+            LOG_KEEP_ENTRIES => {
+                let share = self.store.tier_stats().cold_bytes / STORE_SHARE;
+                (MAX_KEEP_ENTRIES, share.min(MAX_KEEP_BYTES).max(log_keep_bytes))
+            }
+            _ => (log_keep_entries, log_limit_bytes),
+        };
+        let spare = self.space.lock().0;
+        beyond(log_keep_entries, log_keep_bytes).min(beyond(entries, bytes.min(spare)))
+    }
+
+    /// At most so many bytes of log, and no more than fit on the disk.
+    fn fitting(&self, bytes: u64) -> u64 {
+        bytes.min(self.space.lock().1.max(2 * self.log.segment_bytes()))
+    }
+
     /// The first entry that a backup lacks, if it may be kept for that.
     fn first_unsaved(&self) -> u64 {
         let first = self.unsaved.0.load(Ordering::Relaxed);
-        if self.is_over(first, self.options.log_hold_bytes) { u64::MAX } else { first }
+        if self.is_over(first, self.fitting(self.options.log_hold_bytes)) {
+            u64::MAX
+        } else {
+            first
+        }
     }
 
     /// The first entry that a follower needs which is there to take it, and within its allowance.
     fn first_needed(&mut self, metrics: &RaftMetrics<TypeConfig>) -> u64 {
-        let transfers = self.source.transfers(self.options.timing.scale(HEARD_WITHIN));
         let before = std::mem::take(&mut self.allowances);
         let mut needed = u64::MAX;
         let is_scarce = self.is_scarce.load(Ordering::Relaxed);
+        let is_past = |node, next| {
+            metrics.membership_config.membership().get_node(&node).is_none()
+                || matched(metrics, node) >= Some(next)
+        };
+        let transfers =
+            self.source.outgoing.expire(is_scarce || self.log.last_sealed().is_some(), is_past);
         for (node, matched) in metrics.replication.iter().flatten() {
             if is_scarce && is_replica(metrics.membership_config.membership(), *node) {
                 continue;
@@ -158,7 +212,7 @@ impl Purge {
                 false if is_gone => hold_bytes,
                 false => self.shrunk(before.get(node).copied().unwrap_or(0), first),
             };
-            let allowance = allowance.min(self.options.log_limit_bytes);
+            let allowance = self.fitting(allowance.min(self.options.log_limit_bytes));
             self.allowances.insert(*node, allowance);
             if !self.is_over(first, allowance) {
                 needed = needed.min(first);
@@ -189,4 +243,23 @@ fn purged(metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
 fn heard(metrics: &RaftMetrics<TypeConfig>, node: NodeId, timing: Timing) -> bool {
     let last = metrics.heartbeat.as_ref().and_then(|heard| heard.get(&node)?.as_ref());
     last.is_some_and(|last| last.elapsed() < timing.scale(HEARD_WITHIN))
+}
+
+fn matched(metrics: &RaftMetrics<TypeConfig>, node: NodeId) -> Option<u64> {
+    Some(metrics.replication.as_ref()?.get(&node)?.as_ref()?.index)
+}
+
+/// On a leader: the members without whom a majority is up, and has all that is applied.
+pub(crate) fn dispensable(metrics: &RaftMetrics<TypeConfig>, timing: Timing) -> BTreeSet<NodeId> {
+    let applied = metrics.last_applied.as_ref().map(|it| it.index);
+    let has_state = |node| {
+        node == metrics.id || heard(metrics, node, timing) && matched(metrics, node) >= applied
+    };
+    let is_dispensable = |node: &NodeId| {
+        let mut sets = metrics.membership_config.membership().get_joint_config().iter();
+        sets.all(|voters| {
+            2 * voters.iter().filter(|it| *it != node && has_state(**it)).count() > voters.len()
+        })
+    };
+    metrics.replication.iter().flat_map(BTreeMap::keys).copied().filter(is_dispensable).collect()
 }

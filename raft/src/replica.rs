@@ -9,6 +9,7 @@ mod options;
 mod roles;
 mod backup;
 mod shortening;
+mod snapshots;
 mod supervision;
 mod transfer;
 
@@ -42,7 +43,7 @@ use crate::log_store::LogStore;
 use crate::network::{Network, PeerTransport};
 use crate::precedence::Precedence;
 use crate::purge::{Erasing, LogStart, Purge, Unsaved};
-use crate::snapshot::{SnapshotReceiver, SnapshotSource};
+use crate::snapshot::{Outgoing, SnapshotReceiver, SnapshotSource};
 use crate::state_machine::{ApplyObserver, StateMachine};
 use crate::stopper::Stopper;
 use crate::timeline::Timeline;
@@ -151,6 +152,8 @@ pub struct Replica {
     store: Arc<Store>,
     options: ReplicaOptions,
     receiver: Arc<SnapshotReceiver>,
+    outgoing: Outgoing,
+    log_space: Arc<Mutex<(u64, u64)>>,
     applied: watch::Receiver<Option<u64>>,
     stopper: Stopper,
     standing: Arc<Mutex<election::Standing>>,
@@ -183,7 +186,8 @@ impl Replica {
             history::check_start(&log, &store)?;
             let config = Arc::new(config::for_timing(options.timing)?);
             let (applied, applied_seen) = watch::channel(None);
-            let source = SnapshotSource::new(store.clone(), disk.clone());
+            let source = SnapshotSource::new(store.clone(), disk);
+            let outgoing = source.outgoing.clone();
             let timeline = Timeline::default();
             let machine = StateMachine::new(source.clone(), observer, Arc::new(applied))
                 .timed(timeline.clone());
@@ -192,6 +196,7 @@ impl Replica {
             let network = Network {
                 own_id: options.node_id,
                 transport,
+                log: log.clone(),
                 log_start: log_start.clone(),
                 timing: options.timing,
                 precedence: precedence.clone(),
@@ -205,14 +210,14 @@ impl Replica {
             let purge =
                 Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
             let (is_short, is_scarce) = (purge.is_short.clone(), purge.is_scarce.clone());
-            let erasing = purge.erasing.clone();
+            let (erasing, log_space) = (purge.erasing.clone(), purge.space.clone());
             let schedule = Schedule::new(options.checkpoint_entries, options.log_keep_entries);
             let jobs = Jobs::new(options.timing);
             let files = (store.clone(), log.clone());
             let run =
                 checkpoints::run(jobs.clone(), files, raft.clone(), schedule, purge, log_start);
             jobs.spawn_critical(checkpoints::job(), run.boxed());
-            let receiver = Arc::new(SnapshotReceiver::new(store.clone(), disk));
+            let receiver = Arc::new(SnapshotReceiver::new(store.clone()));
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
             let standing = Arc::new(Mutex::new(election::Standing::new(options.timing)));
             let replica = Self {
@@ -221,6 +226,8 @@ impl Replica {
                 store,
                 options,
                 receiver,
+                outgoing,
+                log_space,
                 applied: applied_seen,
                 stopper,
                 standing,

@@ -2,19 +2,21 @@
 
 pub(super) mod chosen;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use roost_backups::{KEY_FILE, bucket_url, name_of_keys, open_keys, write_keys};
-use roost_config::path_parser;
-use roost_node::{Restored, check_empty};
+use roost_backups::{FileSource, KEY_FILE, Place, bucket_url, name_of_keys, open_keys, write_keys};
+use roost_config::{NodeConfig, path_parser};
+use roost_node::{IDENTITY_FILE, Restored, check_empty, fetch_restored_files, restore_messages};
 use roost_storage::model::FileId;
+use roost_tools::folder::NODE_FILE;
 use roost_tools::output::{note, number, say, time};
 
-use self::chosen::{Chosen, MovedFiles, fetch};
+use self::chosen::{Chosen, fetch};
 use super::backup::{interruption, reach_buckets};
 use super::serve::Serve;
 
@@ -24,6 +26,9 @@ use super::serve::Serve;
 /// webhooks, push senders, WeChat replies and scheduled backups are paused: resume them with `roost webhook set`,
 /// `roost push resume`, `roost wechat resume` and `roost backup schedule paused=no`.
 /// Start it with `roost serve` and the same settings, then invite more nodes.
+///
+/// The command fails if a file is missing, or no saved log reaches the time of --until. If it fails or is interrupted while
+/// it copies files, repeat it to resume, or start the node, which fetches the rest.
 ///
 /// With --check, the backup is verified in a temporary directory, and nothing else is written.
 #[derive(Debug, Args)]
@@ -53,6 +58,10 @@ pub(crate) struct Restore {
     /// Put the files that had moved to a bucket into a new folder here, instead of on the disk
     #[arg(long, value_name = "s3://BUCKET/PREFIX", value_parser = bucket_url)]
     files_to: Option<String>,
+    /// Restore only the messages now. The node serves at once, and fetches the uploaded files in the background: keep
+    /// the backups until `roost status` no longer mentions them
+    #[arg(long)]
+    files_later: bool,
     #[command(flatten)]
     node: Serve,
 }
@@ -63,8 +72,23 @@ impl Restore {
         let config = self.node.load()?;
         let keys = config.keys_folder();
         let key = || Ok(self.backup_key.clone().unwrap_or_else(|| keys.join(KEY_FILE)));
-        check_empty(&config.data)?;
         reach_buckets(config.outbound_proxy.clone(), &config.webhook_authorities);
+        let request =
+            serde_json::json!([self.file.trim(), self.until, self.cluster, self.files_to])
+                .to_string();
+        let is_unstarted =
+            config.data.join(IDENTITY_FILE).exists() && !config.data.join(NODE_FILE).exists();
+        if is_unstarted
+            && !self.node.is_check()
+            && FileSource::read(&config.data)?
+                .is_some_and(|it| it.request.as_ref() == Some(&request))
+        {
+            note!("the messages are restored already; resuming with the files");
+            self.fetch_files(&config).await?;
+            say!("Start the node: roost serve --data {}", config.data.display());
+            return Ok(());
+        }
+        check_empty(&config.data)?;
         let chosen = Chosen::find(&self.file, self.cluster.as_deref(), self.until).await?;
         let mut old_keys = None;
         if self.with_keys {
@@ -89,10 +113,9 @@ impl Restore {
                 restored = chosen.verify(&key) => restored?,
                 why = interruption()? => return Err(why),
             };
-            list_missing(&missing_files);
             let (messages, users) = (number(counts.messages), number(counts.users));
             say!("{data} would have {messages} messages of {users} users; nothing was changed");
-            return Ok(());
+            return check_missing(&missing_files);
         }
         // On the data folder's disk, where there must be room anyway.
         let near = std::path::absolute(&config.data)?;
@@ -100,31 +123,70 @@ impl Restore {
             .ancestors()
             .find(|it| it.is_dir())
             .context("no parent of the data directory exists")?;
-        let Restored { counts, token_keys, missing_files, .. } = chosen
-            .restore(
-                &config,
-                &key,
-                near,
-                self.files_to.clone().map_or(MovedFiles::Disk, MovedFiles::Bucket),
-            )
-            .await?;
-        list_missing(&missing_files);
+        if let Some(url) = &self.files_to {
+            Place::parse(url)?.probe().await?;
+        }
+        let fetched = chosen.fetch(&key, near).await?;
+        let (later, is_incomplete) = (
+            FileSource::of_restore(request, &fetched.files, fetched.key.as_ref())?,
+            fetched.files.is_incomplete(),
+        );
+        let (node, files_to) = (config.clone(), self.files_to.clone());
+        let restored = fetched.restore(move |saved, parts| {
+            restore_messages(&node, saved, (parts, &later), files_to.as_deref())
+        });
+        let (Restored { counts, token_keys, files, .. }, folder) = restored.await?;
+        folder.inspect(|folder| note!("moved files go to {folder}"));
         if let Some(old_keys) = &old_keys {
             write_keys(old_keys, &keys)?;
         }
         roost_tools::keys::after_restore(&config, self.with_keys, &token_keys)?;
         let (messages, users) = (number(counts.messages), number(counts.users));
+        let fetched = match files {
+            0 => Ok(()),
+            _ if self.files_later && is_incomplete => Err(anyhow!(
+                "these backups do not have all uploaded files; `roost status` will name the missing ones"
+            )),
+            _ => self.fetch_files(&config).await,
+        };
         say!(
             "{data} has {messages} messages of {users} users now. Start it: roost serve --data {data}"
         );
-        Ok(())
+        fetched
+    }
+
+    async fn fetch_files(&self, config: &NodeConfig) -> anyhow::Result<()> {
+        if self.files_later {
+            note!(
+                "the node will fetch the uploaded files: keep the backups until `roost status` no longer mentions them"
+            );
+            return Ok(());
+        }
+        let shown = Cell::new(100);
+        let progress = |left| {
+            if shown.replace(left) != left {
+                note!("copying files: about {left} % left");
+            }
+        };
+        let fetched = Box::pin(fetch_restored_files(config, progress)).await;
+        let (missing, cause) = fetched.context(
+            "not all files are restored; repeat this command to resume, or start the node",
+        )?;
+        cause.filter(|_| !missing.is_empty()).inspect(|why| note!("warning: {why}"));
+        check_missing(&missing)
     }
 }
 
-fn list_missing(files: &BTreeSet<FileId>) {
+fn check_missing(files: &BTreeSet<FileId>) -> anyhow::Result<()> {
     for id in files {
         note!("warning: file {id} is missing from the backups, or corrupt there");
     }
+    ensure!(
+        files.is_empty(),
+        "the messages are complete, but {} uploaded files are missing",
+        files.len()
+    );
+    Ok(())
 }
 
 /// Reads a moment, in milliseconds since the Unix epoch.

@@ -292,6 +292,7 @@ fn report_ignored(filter: &str) {
         let names = variables.join(", ");
         tracing::warn!("ignoring unknown environment variables: {names}");
     }
+    roost_backups::ignored_variable().inspect(|why| tracing::warn!("{why}"));
     for part in unknown_parts(filter) {
         tracing::warn!("log: Roost has no module called {part:?}");
     }

@@ -108,6 +108,8 @@ pub mod version {
     pub const EXPIRY_INDEX: u32 = 16;
     /// Nodes erase deleted text by a deadline, and a deleted conversation loses its name.
     pub const ERASURE: u32 = EXPIRY_INDEX;
+    /// Files can move from one bucket to another.
+    pub const RELOCATIONS: u32 = EXPIRY_INDEX;
 
     /// The newest version that this build supports.
     pub const NEWEST: u32 = EXPIRY_INDEX;
@@ -213,6 +215,7 @@ pub(crate) enum Kind {
     ObjectDeletion = 130,
     Expiry = 131,
     ExpiryMigration = 132,
+    BucketRelocation = 133,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -70,14 +70,15 @@ async fn a_backend_reads_its_own_writes_at_a_follower() {
     let group = node.http("POST", "/v1/conversations", Some(&token), Some(group)).await.1;
     let messages =
         format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
-    node.administer("GET", "/v1/events", None).await;
+    let start = node.administer("GET", "/v1/events", None).await;
+    let feed = format!("/v1/events?limit=100&after={}", start["next"].as_str().unwrap());
     for n in 0..60 {
         let body = format!("message {n}.");
         let message = json!({ "sender": "alice", "client_id": n.to_string(), "body": body });
         let (status, sent) = node.http("POST", &messages, Some(&token), Some(message)).await;
         assert!(status < 300, "{sent}");
         assert!(node.node.cluster().acknowledged_index() >= sent["applied"].as_u64().unwrap());
-        let path = ["/v1/events?after=0&limit=100", &messages][n % 2];
+        let path = [&feed, &messages][n % 2];
         let read = node.http("GET", path, Some(&token), None).await.1;
         assert!(read.to_string().contains(&body), "{path} lacks {body}: {read}");
     }

@@ -81,8 +81,9 @@ fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
     succeeds(
         at(&cluster, 0, "backup schedule every=1d log=10s").arg(format!("to={}", saved.display())),
     );
-    let newest = || get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(str::to_owned);
-    let first = eventually("the first backup", newest);
+    eventually("the first backup", || {
+        get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(drop)
+    });
     fs::rename(&saved, &away).unwrap();
     fs::write(&saved, "not a directory").unwrap();
     let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
@@ -93,7 +94,12 @@ fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
 
     fs::remove_file(&saved).unwrap();
     fs::rename(&away, &saved).unwrap();
-    eventually("a full backup replaces the log part", || newest().filter(|it| *it != first));
+    eventually("the log is saved without the file", || {
+        let is_saved = fs::read_dir(&saved)
+            .unwrap()
+            .any(|it| it.unwrap().file_name().to_str().unwrap().ends_with(".log.files"));
+        (is_saved && at(&cluster, 0, "status").output().unwrap().status.success()).then_some(())
+    });
     succeeds(&mut offline(&cluster, "backup verify --all", &saved));
 }
 
@@ -131,7 +137,8 @@ fn a_backup_is_whole_or_fails() {
     assert_eq!(below(&saved).len(), 1);
     succeeds(&mut offline(&cluster, "backup verify", &saved));
     succeeds(at(&cluster, 0, "file remove").arg(id_in(&send_file(&cluster, 0, &content(800)))));
-    assert!(backup("backup --since-last").contains(".backup"), "the log would lack a file");
+    assert!(backup("backup --since-last").contains(".log"), "a deleted file costs no message");
+    succeeds(&mut offline(&cluster, "backup verify", &saved));
 
     let lost = send_file(&cluster, 0, &content(900));
     assert!(succeeds(&mut at(&cluster, 0, "file list --user alice")).contains(id_in(&lost)));

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import http.client
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
@@ -118,10 +118,17 @@ class Node(launcher.Node):
 class Cluster(launcher.Cluster[Node]):
     """Nodes whose data directories and logs are in one folder."""
 
-    def __init__(self, binary: Path, folder: Path, size: int, *settings: str) -> None:
+    def __init__(
+        self,
+        binary: Path,
+        folder: Path,
+        size: int,
+        *settings: str,
+        relay: Callable[[str], str] = str,
+    ) -> None:
         nodes = [Node(binary, folder / f"node-{n + 1}", *settings) for n in range(size)]
         super().__init__(folder, nodes)
-        self.configure()
+        self.configure(relay)
         token = nodes[0].token("--admin", f"--keys={self.keys}")
         for node in nodes:
             node.admin_token = token

@@ -7,8 +7,9 @@ use roost_storage::files::bucket::{Destination, ObjectName};
 
 use super::Cluster;
 use crate::files::bucket::check::{self, BucketCheck};
-use crate::files::bucket::store::ObjectStore;
-use crate::files::bucket::{jobs, peers};
+use crate::files::bucket::replicate::CopiedPage;
+use crate::files::bucket::store::{Backups, ObjectStore};
+use crate::files::bucket::{jobs, peers, recover};
 use crate::files::error::FileError;
 use crate::wire::BucketCall;
 
@@ -18,6 +19,38 @@ impl Cluster {
         if self.inner.files.bucket.store.set(store).is_ok() {
             jobs::start(&self.inner.mover);
         }
+    }
+
+    /// Says where this node finds the parts that are nowhere else.
+    #[doc(hidden)]
+    pub fn use_backups(&self, backups: Option<Arc<dyn Backups>>) {
+        *self.inner.files.bucket.backups.lock() = backups;
+    }
+
+    /// Copies the next objects that the bucket lacks from a backup. If it `reads`, it also verifies the others.
+    ///
+    /// # Errors
+    /// Why either cannot be used.
+    #[doc(hidden)]
+    pub fn restore_objects<'a>(
+        &'a self,
+        from: &'a dyn Backups,
+        after: Option<ObjectName>,
+        reads: bool,
+    ) -> BoxFuture<'a, Result<CopiedPage, FileError>> {
+        Box::pin(recover::page(&self.inner.mover, Some(from), after, reads))
+    }
+
+    /// Waits until this node has tried to fetch every part that its disk lacks; `false` if the deadline comes first.
+    #[doc(hidden)]
+    pub async fn await_parts(&self, deadline: tokio::time::Instant) -> bool {
+        crate::files::members::fills(&self.inner.files, self.applied(), deadline).await
+    }
+
+    /// Why some of the lost objects cannot be read although they exist.
+    #[doc(hidden)]
+    pub fn bucket_refusal(&self) -> Option<String> {
+        self.inner.files.bucket.refusal()
     }
 
     /// Tests that every member can write, read, list and delete at a destination.

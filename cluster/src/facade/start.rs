@@ -50,7 +50,6 @@ use crate::options::{ClusterOptions, NodeOptions};
 use crate::presence::Relay;
 use crate::progress::Progress;
 use crate::propose::{Proposer, process_id};
-use crate::repair::StateTransfers;
 use crate::runs::Runs;
 use crate::submit::Submitter;
 use crate::traces::Traces;
@@ -225,7 +224,6 @@ impl Cluster {
                 is_called: is_called.clone(),
                 observer: observer.clone(),
                 senders: Senders::default(),
-                state_transfers: StateTransfers::default(),
                 authority: options.authority.clone(),
             };
             let (jobs, server) = (inner.group.jobs(), PeerServer::new(dispatcher));

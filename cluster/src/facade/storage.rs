@@ -4,10 +4,11 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
+use roost_raft::snapshot::{Offer, Outgoing};
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::files::{BackupNeed, FileCommand};
-use roost_storage::model::{FileId, FileRecord, LogPosition, Part};
+use roost_storage::model::{FileId, FileRecord, Keeping, LogPosition, Part};
 use roost_storage::parts::PartName;
 
 use super::Cluster;
@@ -29,6 +30,24 @@ impl Cluster {
     #[doc(hidden)]
     pub fn erasure(&self) -> ErasureStatus {
         self.inner.eraser.status()
+    }
+
+    /// The snapshots that this node sends.
+    #[doc(hidden)]
+    pub fn outgoing(&self) -> &Outgoing {
+        self.inner.group.replica.outgoing()
+    }
+
+    /// The leader's offer while this node receives a snapshot, and a signal for each new one.
+    #[doc(hidden)]
+    pub fn incoming(&self) -> (Option<Offer>, tokio::sync::watch::Receiver<()>) {
+        (self.inner.group.replica.incoming(), self.inner.group.replica.offers())
+    }
+
+    /// The latest measurement of this node's disk.
+    #[doc(hidden)]
+    pub fn disk_usage(&self) -> Option<crate::DiskUsage> {
+        self.inner.disks.gauge().map(|gauge| gauge.usage)
     }
 
     /// Writes what this node applied behind an entry; gives the last one, or `None` if the log does not reach back to there.
@@ -93,7 +112,19 @@ impl Cluster {
         match need().await? {
             BackupNeed::Skip => Ok(Bytes::new()),
             BackupNeed::Erased => Err(FileError::Erased(name)),
-            _ => inner.transfer.read(name, part).await,
+            _ => match inner.transfer.read(name, part).await {
+                // A lost file that the operator has given up.
+                Err(FileError::Unavailable(_) | FileError::Lost(_))
+                    if inner
+                        .group
+                        .view(move |view| view.file(name.file))
+                        .await?
+                        .is_none_or(|it| it.keeping == Keeping::Over) =>
+                {
+                    Err(FileError::Erased(name))
+                }
+                read => read,
+            },
         }
     }
 

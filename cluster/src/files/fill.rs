@@ -251,9 +251,15 @@ impl Filler {
                 Err(mut lacking) => {
                     // A majority had it once. While most have not answered, one of them may still have it.
                     lacking.insert(self.group.node_id);
-                    let is_certain = matches!(moved, Ok(None) | Err(FileError::Lost(_)));
-                    return (is_certain && self.group.replica.is_majority(&lacking))
-                        .then_some(false);
+                    let is_certain = matches!(moved, Ok(None) | Err(FileError::Lost(_)))
+                        && self.group.replica.is_majority(&lacking);
+                    let is_restoring = self.files.bucket.is_restoring();
+                    (is_certain || is_restoring).then_some(())?;
+                    match self.files.bucket.read_saved(name, part).await {
+                        Ok(Some(bytes)) => bytes,
+                        Err(_) if is_restoring => return None,
+                        _ => return is_certain.then_some(false),
+                    }
                 }
             },
         };

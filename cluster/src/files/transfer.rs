@@ -194,11 +194,55 @@ impl Transfer {
 
     /// Answers [`Call::FetchPart`]. A missing part is not looked for, or two nodes that lack it would ask each other for ever.
     pub(crate) async fn give(&self, name: PartName, part: Part) -> Answer {
-        Answer::Part(if let Found::Intact(bytes) = self.find(name, part).await {
-            Some(bytes)
-        } else {
-            None
-        })
+        if let Found::Intact(bytes) = self.find(name, part).await {
+            return Answer::Part(Some(bytes));
+        }
+        // A directory of backups may be on this machine alone.
+        let bucket = &self.files.bucket;
+        if bucket.is_restoring()
+            || self.group.view(move |view| view.is_moved(name.file)).await == Ok(true)
+        {
+            return bucket
+                .read_saved(name, part)
+                .await
+                .map_or_else(|why| Answer::Refused(why.to_string()), Answer::Part);
+        }
+        Answer::Part(None)
+    }
+
+    /// Reads an object that may not have been copied from the previous bucket yet.
+    pub(super) async fn read_previous(
+        &self,
+        name: ObjectName,
+        part: Part,
+    ) -> Result<Option<Bytes>, FileError> {
+        let relocation = self.group.view(|view| view.relocation()).await?;
+        let Some(relocation) = relocation.filter(|it| it.copied < Some(name)) else {
+            return Ok(None);
+        };
+        let found = self.files.bucket.store()?.get(&relocation.from, name).await;
+        let found =
+            found.map_err(|why| FileError::Bucket(format!("{}: {why}", relocation.from.url)))?;
+        Ok(found.filter(|bytes| part.matches(bytes)))
+    }
+
+    /// Reads a moved part that the bucket lacks: from the previous bucket, this node's backups, or a peer's.
+    pub(super) async fn read_elsewhere(
+        &self,
+        name: PartName,
+        part: Part,
+    ) -> Result<Option<Bytes>, FileError> {
+        let Some((_, of)) = self.group.view(move |view| view.bucket_copy(name.file)).await? else {
+            return Ok(None);
+        };
+        let previous = self.read_previous(ObjectName::new(of, name.number), part).await;
+        if let Ok(Some(_)) = previous {
+            return previous;
+        }
+        match self.files.bucket.read_saved(name, part).await {
+            Ok(Some(bytes)) => Ok(Some(bytes)),
+            saved => self.fetch(name, part).await.map(Some).or(previous.and(saved)),
+        }
     }
 
     /// Reads a part from this node's disk; if it is not intact there, it will be fetched.
@@ -283,19 +327,39 @@ impl Transfer {
         };
         let Some((from, of)) = locate().await? else { return Ok(None) };
         let (bucket, object) = (&self.files.bucket, ObjectName::new(of, name.number));
+        let version = || self.group.view(|view| Ok(view.bucket()?.version));
+        let before = version().await?;
+        let is_expected =
+            self.group.view(|view| view.relocation()).await?.is_none() && !bucket.is_restoring();
         let read = bucket.read(&from, object, part).await;
         bucket.report(READING, read.as_ref().err());
-        if let Ok(None) = read {
+        if !matches!(read, Ok(None)) {
+            return read;
+        }
+        self.refresh().await?;
+        if locate().await? != Some((from.clone(), of)) {
+            return Ok(None);
+        }
+        let found = match self.read_elsewhere(name, part).await {
+            // The copy may have passed it meanwhile.
+            Ok(None) if !is_expected => bucket.read(&from, object, part).await?,
+            Err(_) if is_expected => None,
+            found => found?,
+        };
+        if found.is_none() {
+            // The other reads took time.
             self.refresh().await?;
-            if locate().await? == Some((from, of)) {
-                bucket.note_lost(object);
-                return Err(FileError::Lost(name));
+            if locate().await? != Some((from, of)) || version().await? != before {
+                return Ok(None);
             }
         }
-        read
+        if is_expected || found.is_none() {
+            bucket.note_lost(object);
+        }
+        found.map(Some).ok_or(FileError::Lost(name))
     }
 
-    /// Reads a part, here, in the bucket or at a peer.
+    /// Reads a part, here, in the bucket, at a peer or in a backup.
     pub(crate) async fn read(&self, name: PartName, part: Part) -> Result<Bytes, FileError> {
         if let Found::Intact(bytes) = self.find(name, part).await {
             return Ok(bytes);
@@ -312,6 +376,16 @@ impl Transfer {
         }
         // The peers may have applied its move before this node did.
         self.refresh().await.map_err(|_| FileError::Unavailable(name))?;
-        self.read_moved(name, part).await?.ok_or(FileError::Unavailable(name))
+        match self.read_moved(name, part).await? {
+            Some(bytes) => Ok(bytes),
+            None => self
+                .files
+                .bucket
+                .read_saved(name, part)
+                .await
+                .ok()
+                .flatten()
+                .ok_or(FileError::Unavailable(name)),
+        }
     }
 }

@@ -1,12 +1,12 @@
 //! What a replica answers its peers.
 
 use std::fmt;
-use std::io;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse};
+use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
 use roost_storage::codec;
 use roost_storage::model::LogPosition;
 use roost_storage::planted::{self, Bug};
@@ -14,8 +14,7 @@ use tokio::time::Instant;
 
 use super::Replica;
 use crate::history;
-use crate::host;
-use crate::snapshot::{ReceiveError, SnapshotData};
+use crate::snapshot::{ReceiveError, SnapshotData, offer};
 use crate::types::{TypeConfig, Vote, log_id};
 use crate::wire::{self, Reply, Request};
 
@@ -25,7 +24,10 @@ impl Replica {
         Box::pin(async move {
             let reply = match wire::decode_request(request) {
                 Ok(request) => self.answer(request).await,
-                Err(error) => Reply::Failed(error.to_string()),
+                Err(error) => match offer::decode(request) {
+                    Some(query) => return self.answer_query(query).await,
+                    None => Reply::Failed(error.to_string()),
+                },
             };
             codec::encode(&reply)
         })
@@ -71,8 +73,7 @@ impl Replica {
                 .await
                 .map_or_else(failed, Reply::TransferLeader),
             Request::SnapshotChunk { transfer, offset, bytes } => {
-                let receiver = self.receiver.clone();
-                match received(move || receiver.chunk(transfer, offset, &bytes)).await {
+                match self.receiver.chunk(transfer, offset, bytes).await {
                     Ok(()) => Reply::SnapshotChunk,
                     Err(error) => self.not_received(error).await,
                 }
@@ -83,32 +84,34 @@ impl Replica {
                 }
                 // Asked again, it waits for the first time's end.
                 let _installing = self.receiver.installing.lock().await;
-                if let Some(reply) = self.has_already(vote, last).await {
-                    let receiver = self.receiver.clone();
-                    return match received(move || receiver.discard(transfer)).await {
-                        Ok(()) => reply,
-                        Err(error) => self.not_received(error).await,
-                    };
-                }
-                let receiver = self.receiver.clone();
-                // openraft takes an error of the installation for this node's end: what can be refused is
-                // refused before.
-                let file = match received(move || receiver.finish(transfer, len)).await {
-                    Ok(file) => file,
-                    Err(error) => return self.not_received(error).await,
-                };
-                if file.state.applied != last {
-                    return failed("the snapshot is not the one that was announced");
-                }
-                let snapshot = openraft::type_config::alias::SnapshotOf::<TypeConfig, _> {
-                    meta: openraft::type_config::alias::SnapshotMetaOf::<TypeConfig> {
-                        last_log_id: last.map(log_id),
-                        last_membership: membership,
+                let reply = match self.has_already(vote, last).await {
+                    Some(reply) => reply,
+                    None => match self.receiver.finish(transfer, len).await {
+                        // openraft stops the node at an error of the installation, so all checks come first.
+                        Ok(file) if file.state.applied != last => {
+                            failed("the snapshot is not the one that was announced")
+                        }
+                        Ok(file) => {
+                            let meta = SnapshotMetaOf::<TypeConfig> {
+                                last_log_id: last.map(log_id),
+                                last_membership: membership,
+                            };
+                            let snapshot = SnapshotOf::<TypeConfig, _> {
+                                meta,
+                                snapshot: SnapshotData::File(file),
+                            };
+                            match self.raft.install_full_snapshot(vote, snapshot).await {
+                                Ok(response) => Reply::SnapshotInstall(response),
+                                Err(error) => return failed(error),
+                            }
+                        }
+                        Err(error) => return self.not_received(error).await,
                     },
-                    snapshot: SnapshotData::File(file),
                 };
-                let installed = self.raft.install_full_snapshot(vote, snapshot).await;
-                installed.map_or_else(failed, Reply::SnapshotInstall)
+                match self.receiver.discard(Some(transfer)).await {
+                    Ok(()) => reply,
+                    Err(error) => self.not_received(error).await,
+                }
             }
         }
     }
@@ -144,7 +147,7 @@ impl Replica {
     }
 
     /// What a leader is told whose snapshot was not taken. A fault stops this replica first.
-    async fn not_received(&self, error: ReceiveError) -> Reply {
+    pub(super) async fn not_received(&self, error: ReceiveError) -> Reply {
         match &error {
             ReceiveError::OutOfStep(_) => {}
             ReceiveError::Refused(fault) => {
@@ -159,14 +162,6 @@ impl Replica {
         }
         failed(error)
     }
-}
-
-/// Takes a part of a snapshot where it may wait for the disk.
-async fn received<T: Send + 'static>(
-    take: impl FnOnce() -> Result<T, ReceiveError> + Send + 'static,
-) -> Result<T, ReceiveError> {
-    let taken = host::blocking(move || Ok::<_, io::Error>(take())).await;
-    taken.unwrap_or_else(|_| Err(ReceiveError::OutOfStep("this node is shutting down")))
 }
 
 fn failed(error: impl fmt::Display) -> Reply {

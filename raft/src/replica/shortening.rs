@@ -53,16 +53,6 @@ impl Replica {
             .await?)
     }
 
-    /// Removes what an interrupted transfer left of a snapshot. For a node that has caught up without it.
-    ///
-    /// # Errors
-    /// A fault of the disk, which stops the store.
-    #[doc(hidden)]
-    pub async fn discard_partial_snapshot(&self) -> io::Result<()> {
-        let receiver = self.receiver.clone();
-        host::blocking(move || receiver.discard_any()).await
-    }
-
     /// Purges, once, all log files that the store has applied and that no follower or backup needs, and waits a few
     /// seconds at most for that. Their files are removed rather than kept for reuse.
     pub async fn shorten_log(&self) {

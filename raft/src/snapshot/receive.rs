@@ -4,40 +4,34 @@
 //! has arrived is removed and the leader is told.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
-use parking_lot::Mutex;
+use bytes::Bytes;
 use roost_storage::Fault;
-use roost_storage::fs::{Disk, DiskFile, OpenMode};
-use roost_storage::store::{AppliedState, Store};
+use roost_storage::store::{AppliedState, Spool, Store};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+use tokio::time::Instant;
 
-/// Bytes after which a file that arrives is synced. Left to the end, all of it would be in the way of what
-/// others sync on the same disk.
-const SYNC_EVERY: u64 = 32 * 1024 * 1024;
+use super::offer::{Offer, Position};
+use crate::host;
 
-/// A whole snapshot file that arrived. Whoever drops it, openraft too, removes the file, unless it was
-/// installed.
+/// For how long after the leader's last message a transfer counts as running.
+const ACTIVE_FOR: Duration = Duration::from_secs(30);
+
+/// A whole snapshot that arrived. No other is received until it is installed or dropped.
 #[derive(Debug)]
 pub struct ReceivedFile {
-    store: Arc<Store>,
-    path: PathBuf,
+    incoming: OwnedMutexGuard<Incoming>,
     /// What it holds.
     pub(crate) state: AppliedState,
 }
 
 impl ReceivedFile {
     /// Puts it in the place of the whole state. Blocks on the disk.
-    pub(crate) fn install(self) -> Result<AppliedState, Fault> {
-        self.store.install_snapshot(&self.path)
-    }
-}
-
-impl Drop for ReceivedFile {
-    fn drop(&mut self) {
-        // A fault has stopped the store, and is told there.
-        let _ = self.store.discard_snapshot(&self.path);
+    pub(crate) fn install(mut self) -> Result<AppliedState, Fault> {
+        let spool = self.incoming.spool.take().expect("it was verified under this lock");
+        self.incoming.store.install_spool(spool)
     }
 }
 
@@ -67,145 +61,162 @@ impl From<ReceiveError> for io::Error {
     }
 }
 
-/// A snapshot file that is arriving.
+#[derive(Debug)]
 struct Incoming {
-    transfer: u64,
-    next: u64,
-    synced: u64,
-    path: PathBuf,
-    file: Arc<dyn DiskFile>,
+    store: Arc<Store>,
+    /// Opened when it is first needed.
+    spool: Option<Spool>,
+    /// The bytes that did not fit last time. No transfer begins without that much space: it would fill the disk in vain.
+    lacked_bytes: u64,
 }
 
 impl Incoming {
-    fn write(&mut self, bytes: &[u8]) -> Result<(), ReceiveError> {
-        let written = self.file.write_at(self.next, bytes);
-        written.map_err(|error| failed("write a snapshot", error))?;
-        self.next += bytes.len() as u64;
-        if self.next - self.synced >= SYNC_EVERY {
-            self.file.sync().map_err(|error| failed("sync a snapshot", error))?;
-            self.synced = self.next;
-        }
-        Ok(())
+    fn spool(&mut self) -> Result<&mut Spool, Fault> {
+        let spool = self.spool.take().map_or_else(|| self.store.open_spool(), Ok)?;
+        Ok(self.spool.insert(spool))
+    }
+
+    /// How many bytes of a transfer it has.
+    fn received(&mut self, transfer: u64) -> Result<u64, Fault> {
+        Ok(self.spool()?.position().filter(|(id, _)| *id == transfer).map_or(0, |(_, len)| len))
+    }
+
+    /// Discards the spool after a fault that the node survives.
+    fn reject(&mut self, fault: Fault, len: u64) -> ReceiveError {
+        let error = match fault {
+            _ if is_full(&fault) => {
+                self.lacked_bytes = self.lacked_bytes.max(len);
+                ReceiveError::NoRoom
+            }
+            Fault::Corrupt(_) | Fault::Version { .. } if self.store.fault().is_none() => {
+                ReceiveError::Refused(fault)
+            }
+            fault => return fault.into(),
+        };
+        self.spool().and_then(Spool::discard).map_or_else(Into::into, |()| error)
     }
 }
 
-/// Takes a snapshot file in, part by part.
+fn is_full(fault: &Fault) -> bool {
+    use io::ErrorKind::{QuotaExceeded, StorageFull};
+    matches!(fault, Fault::Io { source, .. } if [StorageFull, QuotaExceeded].contains(&source.kind()))
+}
+
+/// Takes a snapshot in, part by part.
 pub(crate) struct SnapshotReceiver {
-    store: Arc<Store>,
-    disk: Arc<dyn Disk>,
-    incoming: Mutex<Option<Incoming>>,
-    /// Bytes for which there was no room the last time. Unless there is by now, nothing is begun: it
-    /// would be sent in vain, and fill the disk for all others.
-    wanted_room: AtomicU64,
+    incoming: Arc<Mutex<Incoming>>,
+    /// The leader's latest offer.
+    pending: parking_lot::Mutex<Offer>,
+    /// That of the running transfer, and when its last part came.
+    offer: parking_lot::Mutex<Option<(Offer, Instant)>>,
+    pub(crate) offered: watch::Sender<()>,
     /// Held while one is installed.
-    pub(crate) installing: tokio::sync::Mutex<()>,
+    pub(crate) installing: Mutex<()>,
 }
 
 impl SnapshotReceiver {
-    pub(crate) fn new(store: Arc<Store>, disk: Arc<dyn Disk>) -> Self {
+    pub(crate) fn new(store: Arc<Store>) -> Self {
+        let (pending, offer, offered, installing) = Default::default();
         Self {
-            store,
-            disk,
-            incoming: Mutex::new(None),
-            wanted_room: AtomicU64::new(0),
-            installing: Default::default(),
+            incoming: Arc::new(Incoming { store, spool: None, lacked_bytes: 0 }.into()),
+            pending,
+            offer,
+            offered,
+            installing,
         }
     }
 
-    /// Writes one part. Blocks on the disk.
-    pub(crate) fn chunk(
+    /// The offer of the running transfer. An earlier release's is empty.
+    pub(crate) fn offer(&self) -> Option<Offer> {
+        let offer = *self.offer.lock();
+        offer
+            .filter(|(_, at)| at.elapsed() < ACTIVE_FOR || self.incoming.try_lock().is_err())
+            .map(|(offer, _)| offer)
+    }
+
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(OwnedMutexGuard<Incoming>) -> Result<T, ReceiveError> + Send + 'static,
+    ) -> Result<T, ReceiveError> {
+        let incoming = self.incoming.clone().lock_owned().await;
+        match host::apart(move || work(incoming)).await {
+            Ok(Err(ReceiveError::Fault(fault))) if is_full(&fault) => Err(ReceiveError::NoRoom),
+            done => done.unwrap_or(Err(ReceiveError::OutOfStep("this node is shutting down"))),
+        }
+    }
+
+    pub(crate) async fn position(&self) -> Result<Position, ReceiveError> {
+        self.on_disk(|mut it| {
+            Ok(Position {
+                received: it.spool()?.position(),
+                applied: it.store.applied_state().applied,
+            })
+        })
+        .await
+    }
+
+    /// It counts from the first part on, since the leader may find that its log is enough.
+    pub(crate) fn note_offer(&self, offer: Offer) {
+        *self.pending.lock() = offer;
+    }
+
+    /// Writes one part, or what is new of it.
+    pub(crate) async fn chunk(
         &self,
         transfer: u64,
         offset: u64,
-        bytes: &[u8],
+        bytes: Bytes,
     ) -> Result<(), ReceiveError> {
-        let mut slot = self.incoming.lock();
-        if offset == 0 {
-            self.give_up(&mut slot)?;
-            self.look_for_room()?;
-            let path = self.store.incoming_snapshot_path();
-            let opened = self.disk.open(&path, OpenMode::Truncate);
-            let file = opened.map_err(|error| failed("create a file for a snapshot", error))?;
-            *slot = Some(Incoming { transfer, next: 0, synced: 0, path, file });
+        let offer = *self.pending.lock();
+        if self.offer.lock().replace((offer, Instant::now())).is_none_or(|(old, _)| old != offer) {
+            self.offered.send_replace(());
         }
-        let incoming = slot
-            .as_mut()
-            .filter(|incoming| incoming.transfer == transfer && incoming.next == offset)
-            .ok_or(ReceiveError::OutOfStep(
+        self.on_disk(move |mut it| {
+            let known = it.received(transfer)?.checked_sub(offset);
+            let known = known.ok_or(ReceiveError::OutOfStep(
                 "this chunk does not belong to a transfer in progress",
             ))?;
-        match incoming.write(bytes) {
-            Err(ReceiveError::NoRoom) => {
-                self.wanted_room.store(offset + bytes.len() as u64, Ordering::Relaxed);
-                self.give_up(&mut slot)?;
-                Err(ReceiveError::NoRoom)
+            if offset + known == 0 {
+                it.store.look_for_room(it.lacked_bytes)?;
             }
-            written => written,
-        }
+            // A repeat, or a late probe, must not replace a newer transfer.
+            let Some(new) = bytes.get(known as usize..).filter(|new| !new.is_empty()) else {
+                return Ok(());
+            };
+            let written = it.spool()?.append(transfer, new);
+            written.map_err(|fault| it.reject(fault, offset + bytes.len() as u64))
+        })
+        .await
     }
 
-    /// Looks whether there is the room that was missing.
-    fn look_for_room(&self) -> Result<(), ReceiveError> {
-        let bytes = self.wanted_room.load(Ordering::Relaxed);
-        self.store.look_for_room(bytes).map_err(|fault| self.not_taken(fault))
-    }
-
-    /// Checks the complete file, makes it durable and hands it out. Blocks on the disk.
-    pub(crate) fn finish(&self, transfer: u64, len: u64) -> Result<ReceivedFile, ReceiveError> {
-        let Incoming { path, .. } = self
-            .incoming
-            .lock()
-            .take_if(|incoming| incoming.transfer == transfer && incoming.next == len)
-            .ok_or(ReceiveError::OutOfStep("the snapshot is not complete"))?;
-        let checked = self.store.check_snapshot(&path).map_err(|fault| self.not_taken(fault));
-        let wanted = match checked {
-            // For the file, and for its content in the place of what the engine has.
-            Err(ReceiveError::NoRoom) => {
-                len + len.saturating_sub(self.store.tier_stats().cold_bytes)
+    /// Verifies the complete snapshot, makes it durable and hands it out.
+    pub(crate) async fn finish(
+        &self,
+        transfer: u64,
+        len: u64,
+    ) -> Result<ReceivedFile, ReceiveError> {
+        self.on_disk(move |mut it| {
+            if it.spool()?.position() != Some((transfer, len)) {
+                return Err(ReceiveError::OutOfStep("the snapshot is not complete"));
             }
-            _ => 0,
-        };
-        self.wanted_room.store(wanted, Ordering::Relaxed);
-        Ok(ReceivedFile { store: self.store.clone(), path, state: checked? })
+            let checked = it.store.clone().check_spool(it.spool()?);
+            let state = checked.map_err(|fault| it.reject(fault, len + len / 8))?;
+            it.lacked_bytes = 0;
+            Ok(ReceivedFile { incoming: it, state })
+        })
+        .await
     }
 
-    /// What a fault means here: the store goes on after some.
-    fn not_taken(&self, fault: Fault) -> ReceiveError {
-        match fault {
-            Fault::Io { what, source } => failed(&what, source),
-            fault if self.store.fault().is_none() => ReceiveError::Refused(fault),
-            fault => fault.into(),
+    /// Removes what has arrived of a transfer, or of any.
+    pub(crate) async fn discard(&self, transfer: Option<u64>) -> Result<(), ReceiveError> {
+        *self.offer.lock() = None;
+        if self.incoming.lock().await.spool.as_ref().is_some_and(|it| it.position().is_none()) {
+            return Ok(());
         }
+        self.on_disk(move |mut it| match transfer {
+            Some(transfer) if it.received(transfer)? == 0 => Ok(()),
+            _ => Ok(it.spool()?.discard()?),
+        })
+        .await
     }
-
-    /// Removes what has arrived of a transfer that is not needed any more. Blocks on the disk.
-    pub(crate) fn discard(&self, transfer: u64) -> Result<(), ReceiveError> {
-        let mut slot = self.incoming.lock();
-        match slot.as_ref().is_some_and(|incoming| incoming.transfer == transfer) {
-            true => self.give_up(&mut slot),
-            false => Ok(()),
-        }
-    }
-
-    /// Ends the transfer in progress, whichever it is.
-    pub(crate) fn discard_any(&self) -> Result<(), Fault> {
-        let incoming = self.incoming.lock().take();
-        incoming.map_or(Ok(()), |incoming| self.store.discard_snapshot(&incoming.path))
-    }
-
-    /// Removes what has arrived.
-    fn give_up(&self, slot: &mut Option<Incoming>) -> Result<(), ReceiveError> {
-        let Some(abandoned) = slot.take() else { return Ok(()) };
-        let removed = self.disk.remove(&abandoned.path);
-        Ok(removed.map_err(|error| Fault::io("remove a part of a snapshot", error))?)
-    }
-}
-
-/// A full disk is no fault here: nothing was promised yet of what did not fit.
-fn failed(what: &str, error: io::Error) -> ReceiveError {
-    let full = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded];
-    if full.contains(&error.kind()) {
-        return ReceiveError::NoRoom;
-    }
-    Fault::io(what, error).into()
 }

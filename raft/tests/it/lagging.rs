@@ -53,17 +53,17 @@ impl PeerTransport for Net {
         let away = || TransportError::Unreachable("away".to_owned());
         let replica = self.replicas.lock().get(&target).cloned().ok_or_else(away)?;
         let request = Bytes::from(request.concat());
-        let asked = decode_request(&request).unwrap();
+        // The question that precedes a snapshot is no `Request`.
+        let asked = decode_request(&request).ok();
         if target == LAGGING && self.reachable.available_permits() == 0 {
-            let is_snapshot = matches!(asked, Request::SnapshotChunk { .. });
-            self.missed.fetch_add(is_snapshot.into(), Ordering::Relaxed);
+            self.missed.fetch_add(asked.is_none().into(), Ordering::Relaxed);
             return Err(away());
         }
         match &asked {
-            Request::SnapshotChunk { offset: 0, bytes, .. } if !bytes.is_empty() => {
+            Some(Request::SnapshotChunk { offset: 0, bytes, .. }) if !bytes.is_empty() => {
                 self.transfers.fetch_add(1, Ordering::Relaxed);
             }
-            Request::SnapshotInstall { .. } => {
+            Some(Request::SnapshotInstall { .. }) => {
                 self.installs.fetch_add(1, Ordering::Relaxed);
                 drop(self.install.acquire().await.unwrap());
             }
@@ -71,7 +71,7 @@ impl PeerTransport for Net {
         }
         let handled = tokio::time::timeout_at(deadline, replica.handle(&request)).await;
         let answer = handled.map_err(|_| TransportError::Timeout)?;
-        let lost = matches!(asked, Request::SnapshotInstall { .. })
+        let lost = matches!(asked, Some(Request::SnapshotInstall { .. }))
             && self
                 .lose_installed
                 .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))

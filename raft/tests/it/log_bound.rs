@@ -69,10 +69,12 @@ impl PeerTransport for Net {
             if self.away.load(Ordering::Relaxed) {
                 return Err(away());
             }
-            let takes = match decode_request(&request).unwrap() {
-                Request::Append(append) if !append.entries.is_empty() => *self.append_time.lock(),
-                Request::SnapshotInstall { .. } => *self.install_time.lock(),
-                Request::SnapshotChunk { offset: 0, bytes, .. } if !bytes.is_empty() => {
+            let takes = match decode_request(&request).ok() {
+                Some(Request::Append(append)) if !append.entries.is_empty() => {
+                    *self.append_time.lock()
+                }
+                Some(Request::SnapshotInstall { .. }) => *self.install_time.lock(),
+                Some(Request::SnapshotChunk { offset: 0, bytes, .. }) if !bytes.is_empty() => {
                     self.transfers.fetch_add(1, Ordering::Relaxed);
                     Duration::ZERO
                 }

@@ -9,7 +9,20 @@ use crate::cluster::LogPosition;
 pub const BACKUP_PATH: &str = "/v1/backup";
 pub const BACKUP_PART_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/parts/{name}");
 pub const BACKUP_HOLD_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/holds/{id}");
+pub const BACKUP_TRANSFER_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/transfers/{id}");
 pub const BACKUPS_PATH: &str = "/v1/backups";
+
+/// The message of the 404 for a part that can never be saved, as opposed to one that is lost for now.
+pub const FILE_DELETED: &str = "the file was deleted";
+
+/// Where a download continues.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[non_exhaustive]
+pub struct BackupOffset {
+    /// The bytes received so far; 0 begins a new backup.
+    #[serde(default)]
+    pub offset: u64,
+}
 
 /// What a backup is to contain.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
@@ -82,7 +95,7 @@ pub struct BackupOutcome {
     pub to: String,
     /// The file. There is none after a failure, or where the log had nothing new.
     pub name: Option<String>,
-    /// Why there is none, or why older ones were not removed.
+    /// Why there is none, which uploaded files it lacks, or why older ones were not removed.
     pub error: Option<String>,
     /// The last entry that it has.
     pub upto: Option<LogPosition>,
@@ -95,17 +108,17 @@ pub struct BackupHealth {
     pub state: BackupState,
     /// When the last successful full backup began, in milliseconds since the Unix epoch.
     pub last_ms: Option<u64>,
-    /// Why they are failing or paused.
+    /// Why they are failing or paused, or what a pending one lacks.
     pub reason: Option<String>,
 }
 
-/// `pending` until the first backup to this destination has succeeded.
+/// `pending` until the first backup to this destination has succeeded, and while uploaded files are being copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum BackupState {
     /// The last backup succeeded, and the next is not overdue.
     Ok,
-    /// The destination has not received its first backup yet.
+    /// The destination has not received its first backup yet, or not all files of the newest one.
     Pending,
     /// An operator or a restore has paused them.
     Paused,

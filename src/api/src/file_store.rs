@@ -5,6 +5,7 @@ use utoipa::{IntoParams, ToSchema};
 
 pub const FILE_STORE_PATH: &str = "/v1/file-store";
 pub const FILE_STORE_CHECK_PATH: &str = "/v1/file-store/check";
+pub const FILE_STORE_REPAIR_PATH: &str = "/v1/file-store/repair";
 
 /// A change of the setting. What it does not name stays as it is.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
@@ -34,13 +35,17 @@ pub struct FileStore {
     /// The folder of this cluster's objects, once a bucket was named.
     #[schema(required)]
     pub folder: Option<String>,
+    /// The folder that they are still being copied from, after a change of the bucket or the encryption.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub previous_folder: Option<String>,
     /// The disk space that files take at this node.
     pub disk_bytes: u64,
     /// The files in the bucket.
     pub bucket_files: u64,
     /// Their length.
     pub bucket_bytes: u64,
-    /// The files that have yet to move or return, including those that are too young.
+    /// The files that have yet to move or return, including those that are too young, and an estimate of those in the previous folder.
     pub waiting_files: u64,
     /// Their length.
     pub waiting_bytes: u64,
@@ -71,6 +76,32 @@ pub struct FileStoreCheck {
     pub lost: Vec<String>,
     /// The objects that belong to no file.
     pub orphans: Vec<String>,
+    /// The next page's `after`; `null` at the end.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+/// Which objects to repair, and from where.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileStoreRepair {
+    /// The backups: a directory on this node, or `s3://BUCKET/PREFIX`. By default, the schedule's.
+    pub backups: Option<String>,
+    /// The previous page's `next`.
+    pub after: Option<String>,
+    /// Also downloads the objects of the right length, and verifies their checksums.
+    #[serde(default)]
+    pub read: bool,
+}
+
+/// A page of a repair.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FileStoreRepaired {
+    /// The objects that were written again.
+    pub repaired: Vec<String>,
+    /// The objects that the backups lack too.
+    pub lost: Vec<String>,
     /// The next page's `after`; `null` at the end.
     #[schema(required)]
     pub next: Option<String>,

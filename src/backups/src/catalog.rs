@@ -2,12 +2,14 @@
 //!
 //! All of it goes by [names](super::name). A restore checks the contents again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context as _, bail};
 use roost_storage::store::Mark;
 use serde::Serialize;
 
+use super::list::{COMPLETE, PENDING};
 use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of_keys};
 
 /// How far ahead another cluster's newest file may be dated for a new file to be dated after it.
@@ -44,6 +46,9 @@ pub struct Span<'a> {
     /// How many log parts lie between them.
     pub log_parts: usize,
     pub(crate) encrypted: bool,
+    /// Whether some of its uploaded files are yet to be copied.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_files: bool,
     /// The first part that cannot be restored, since the one before it is missing.
     pub gap_before: Option<&'a str>,
 }
@@ -97,6 +102,39 @@ impl Catalog {
         &self.others
     }
 
+    /// The full backups and log parts whose uploaded files are yet to be copied, the oldest first.
+    #[doc(hidden)]
+    pub fn incomplete(&self) -> Vec<&Name> {
+        let [pending, complete] = [PENDING, COMPLETE].map(|ending| {
+            BTreeSet::from_iter(self.others.iter().filter_map(|it| it.strip_suffix(ending)))
+        });
+        self.files
+            .iter()
+            .filter(|it| pending.contains(&*it.text) && !complete.contains(&*it.text))
+            .collect()
+    }
+
+    /// Refuses a time that a chain does not reach.
+    #[doc(hidden)]
+    pub fn check_reach(&self, chain: &Chain<'_>, until_ms: u64) -> anyhow::Result<()> {
+        let last = chain.files().max_by_key(|file| file.order()).unwrap_or(chain.full);
+        let mark = |file: &Name| file.origin.as_ref().map(|origin| origin.mark);
+        let next = self.fulls().find(|it| it.cluster() == last.cluster() && it.time_ms >= until_ms);
+        // With the same mark, nothing was written in between.
+        if last.time_ms >= until_ms || next.and_then(mark).is_some_and(|it| Some(it) == mark(last))
+        {
+            return Ok(());
+        }
+        let time = |file: &Name| {
+            humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(file.time_ms))
+        };
+        let later = next.map(|it| format!(" or {}", time(it))).unwrap_or_default();
+        bail!(
+            "no saved log reaches that time; the nearest that --until can restore is {}{later}. `roost backup list` shows all",
+            time(last)
+        )
+    }
+
     /// The full backups, the oldest first.
     pub fn fulls(&self) -> impl DoubleEndedIterator<Item = &Name> {
         self.files.iter().filter(|file| !file.is_part)
@@ -148,6 +186,7 @@ impl Catalog {
 
     /// What can be restored, the oldest first.
     pub fn spans(&self) -> Vec<Span<'_>> {
+        let incomplete = self.incomplete();
         let span = |full| {
             let chain = self.section(full);
             let (linked, rest) = chain.parts.split_at(chain.linked());
@@ -159,6 +198,7 @@ impl Catalog {
                 until_ms: self.after(full).map_or(until_ms, |next| until_ms.min(next.time_ms)),
                 log_parts: linked.len(),
                 encrypted: chain.files().any(|file| file.is_sealed),
+                lacks_files: chain.files().any(|file| incomplete.contains(&file)),
                 gap_before: rest.first().map(|part| part.text.as_str()),
             }
         };

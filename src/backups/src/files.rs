@@ -1,37 +1,26 @@
 //! Uploaded files beside the backups. Each part is copied once, however many backups need it.
 //!
-//! ```text
-//! files-CLUSTER[-KEY]/PART   a part, encrypted with the key of this fingerprint
-//! BACKUP.files               that folder's name, then the parts that this backup or log part needs, one to a line
-//! ```
-//!
-//! The list is written first, so that pruning spares its parts; then the parts; then the backup itself.
+//! Parts are in `files-CLUSTER[-KEY]/`, encrypted with the key of this fingerprint. They follow their backup, by its [list](crate::list).
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{Read as _, Write as _};
 use std::path::Path;
 use std::pin::Pin;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, FutureExt as _};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
-use roost_cluster::{entry_payload, host};
-use roost_storage::codec;
-use roost_storage::command::Command;
+use roost_cluster::host;
 use roost_storage::files::files_of_snapshot_file;
 use roost_storage::limits::MAX_PART_BYTES;
-use roost_storage::log::read_part;
 use roost_storage::model::{FileId, Part};
 use roost_storage::parts::PartName;
-use roost_storage::store::Payload;
 
+use crate::list::{COMPLETE, List, Named, PENDING, folder_name};
 use crate::sealed::sealed_len;
 use crate::{Key, Name, Place, SHARD, Scratch, Source, Writer};
 
-const LIST: &str = ".files";
-const FOLDER: &str = "files-";
 /// A list without its backup may be that of one that is still being saved, for this long.
 const UNFINISHED_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -69,49 +58,6 @@ impl std::fmt::Display for MissingFiles {
 
 impl std::error::Error for MissingFiles {}
 
-/// The versions of one part that a backup names: several if attempts overlapped. At most one is saved.
-struct Named {
-    versions: Vec<(PartName, Part)>,
-    /// Whether the backup itself shows that it is needed.
-    is_required: bool,
-}
-
-/// The parts that a full backup names, or that a log part tries to commit.
-fn named(file: &Source, is_log: bool) -> anyhow::Result<Vec<Named>> {
-    if !is_log {
-        let files = files_of_snapshot_file(file, Path::new("it"), SHARD)?.into_iter();
-        let named = files.flat_map(|file| {
-            file.parts
-                .into_iter()
-                .map(move |part| Named { versions: vec![part], is_required: file.is_complete })
-        });
-        return Ok(named.collect());
-    }
-    let mut found = BTreeMap::<_, Vec<_>>::new();
-    read_part(file.reader()?, |entry| {
-        if let Some(Payload::Batch(bytes)) = entry_payload(&entry) {
-            for command in codec::decode_batch(bytes)?.commands {
-                if let Command::AddParts { id, first, parts, .. } = command {
-                    for (number, part) in (first..).zip(parts) {
-                        found
-                            .entry((id, number))
-                            .or_default()
-                            .push((PartName::new(id, number, &part), part));
-                    }
-                }
-            }
-        }
-        Ok(true)
-    })?;
-    let longest = |mut versions: Vec<(PartName, Part)>| {
-        // Only the version that fills a part or ends its file is needed, and no command has a longer one.
-        versions.sort_by_key(|(name, _)| Reverse(name.len));
-        versions.truncate(versions.partition_point(|(name, _)| name.len == versions[0].0.len));
-        Named { versions, is_required: false }
-    };
-    Ok(found.into_values().map(longest).collect())
-}
-
 /// A backup or log part that is about to be stored.
 pub struct Unsaved<'a> {
     /// Its content.
@@ -146,62 +92,200 @@ pub async fn repair_files(
 
 async fn copy_files(
     place: &Place,
-    Unsaved { file, name, key, scratch }: Unsaved<'_>,
+    unsaved: Unsaved<'_>,
     read: ReadPart<'_>,
-    mut stop: Stop<'_>,
+    stop: Stop<'_>,
     rereads: bool,
 ) -> anyhow::Result<BTreeSet<FileId>> {
-    let is_log = name.is_part;
-    let needed = host::apart(move || named(&file, is_log)).await??;
-    if needed.is_empty() {
-        return Ok(BTreeSet::new());
+    let (list, Unsaved { name, key, scratch, .. }) = (unsaved.list().await?, unsaved);
+    let fetch = &|name, part, _| {
+        read(name, part).map(|read| Ok(read?.map_or(Fetched::Lost, Fetched::Bytes))).boxed()
+    };
+    let copy = async {
+        if !list.parts.is_empty() {
+            list.put_complete(place, name, scratch).await?;
+        }
+        Completion { place, key, scratch, fetch, rereads }.copy(&list, key).await
+    };
+    tokio::select! {
+        gaps = copy => gaps.map(|it| &it.lost | &it.deleted),
+        why = stop => Err(why),
     }
-    let sealed = key.map(|key| format!("-{}", key.fingerprint())).unwrap_or_default();
-    let folder_name = format!("{FOLDER}{}{sealed}", name.cluster());
-    let mut list = format!("{folder_name}\n");
-    list.extend(needed.iter().flat_map(|it| &it.versions).map(|(name, _)| format!("{name}\n")));
-    let draft = scratch.file("part");
-    write(&draft, list.into(), None).await?;
-    place.put(&draft, &format!("{}{LIST}", name.text), stop.as_mut()).await?;
+}
 
-    let folder = &place.folder_in(&folder_name)?;
-    // What a log part commits is new.
-    let there = &BTreeMap::from_iter(if is_log { Vec::new() } else { folder.sizes().await? });
-    let copy = |Named { versions, is_required }| async move {
-        for (name, part) in versions {
+impl Unsaved<'_> {
+    async fn list(&self) -> anyhow::Result<List> {
+        let (file, name, key) = (self.file.clone(), self.name.clone(), self.key.cloned());
+        host::apart(move || match name.is_part {
+            true => List::of_log(&name, key.as_ref(), &file),
+            false => Ok(List::of_state(
+                &name,
+                key.as_ref(),
+                files_of_snapshot_file(&file, Path::new("it"), SHARD)?,
+            )),
+        })
+        .await?
+    }
+
+    /// Records at the destination which files have to [follow](Completion); returns whether there are any.
+    #[doc(hidden)]
+    pub async fn announce_files(&self, place: &Place) -> anyhow::Result<bool> {
+        self.list().await?.put_pending(place, self.name, self.scratch).await
+    }
+}
+
+/// What the cluster says of a part.
+#[doc(hidden)]
+pub enum Fetched {
+    /// None if the backup does not need it.
+    Bytes(Bytes),
+    Deleted,
+    Lost,
+}
+
+/// The files that were not copied.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Gaps {
+    /// They never will be. Only a restore to a time before their deletion lacks them.
+    pub deleted: BTreeSet<FileId>,
+    lost: BTreeSet<FileId>,
+}
+
+/// Asks for a part of a full backup, or of the log after an entry.
+type Fetch<'a> =
+    &'a (dyn Fn(PartName, Part, Option<u64>) -> BoxFuture<'a, anyhow::Result<Fetched>> + Sync);
+
+/// Copies the files of backups that are saved. It skips the parts that are there, so it resumes after any interruption.
+#[doc(hidden)]
+pub struct Completion<'a> {
+    pub place: &'a Place,
+    pub key: Option<&'a Key>,
+    pub scratch: &'a Scratch,
+    pub fetch: Fetch<'a>,
+    /// Whether it reads those parts, and replaces the corrupt ones.
+    pub rereads: bool,
+}
+
+impl Completion<'_> {
+    /// Completes the `wanted` ones under its key, the newest first. One that fails holds up no other.
+    ///
+    /// # Errors
+    /// What the first of those lacks.
+    pub async fn run(
+        &self,
+        wanted: &(dyn Fn(&Name) -> bool + Sync),
+    ) -> anyhow::Result<Vec<(Name, Gaps)>> {
+        let (catalog, mut done, mut failure) = (self.place.catalog().await?, Vec::new(), None);
+        let backups: Vec<_> =
+            catalog.incomplete().into_iter().rev().filter(|it| wanted(it)).collect();
+        for backup in backups {
+            match self.complete(backup).await {
+                Ok(gaps) => done.push((backup.clone(), gaps)),
+                // Another process may have completed it.
+                Err(_)
+                    if self.place.size(&format!("{}{COMPLETE}", backup.text)).await.is_some() => {}
+                Err(why) => {
+                    failure = failure.or(Some(
+                        why.context(format!("{} has its messages, but lacks files", backup.text)),
+                    ));
+                }
+            }
+        }
+        failure.map_or(Ok(done), Err)
+    }
+
+    async fn complete(&self, backup: &Name) -> anyhow::Result<Gaps> {
+        let pending = format!("{}{PENDING}", backup.text);
+        let list = List::read(self.place, &pending, &self.scratch.file("read")).await?;
+        let own = self.place.folder().filter(|_| self.key.is_none()).and_then(Key::of_directory);
+        let Some(key) = [self.key, own.as_ref().or(self.key)]
+            .into_iter()
+            .find(|key| list.folder == folder_name(backup.cluster(), *key))
+        else {
+            return Ok(Gaps::default());
+        };
+        let gaps = self.copy(&list, key).await?;
+        ensure!(
+            gaps.lost.is_empty(),
+            "they are lost (`roost file remove` gives them up): {}",
+            name_files(&gaps.lost)
+        );
+        list.put_complete(self.place, backup, self.scratch).await?;
+        // Where deleting is forbidden it stays, and the complete list outranks it.
+        let _ = self.place.remove(&pending).await;
+        Ok(gaps)
+    }
+
+    async fn copy(&self, list: &List, key: Option<&Key>) -> anyhow::Result<Gaps> {
+        let folder = &self.place.folder_in(&list.folder)?;
+        // A log part has few, among all that the folder has.
+        let listed = &match list.after {
+            None => Some(BTreeMap::from_iter(folder.sizes().await?)),
+            Some(_) => None,
+        };
+        let lacking = list.parts.iter().filter(|it| {
+            listed.as_ref().is_some_and(|all| !all.contains_key(&it.name.to_string()))
+        });
+        self.place.check_space(lacking.map(|it| u64::from(it.name.len)).sum(), true)?;
+        let parts = list
+            .parts
+            .chunk_by(|a, b| (a.name.file, a.name.number) == (b.name.file, b.name.number));
+        let copies = stream::iter(parts)
+            .map(|versions| self.copy_part((folder, key), listed.as_ref(), versions, list.after));
+        let (mut copies, mut gaps) = (copies.buffer_unordered(AT_ONCE).boxed(), Gaps::default());
+        while let Some(gap) = copies.try_next().await? {
+            match gap {
+                Some((file, Fetched::Lost)) => gaps.lost.insert(file),
+                Some((file, _)) => gaps.deleted.insert(file),
+                None => continue,
+            };
+        }
+        Ok(gaps)
+    }
+
+    async fn copy_part(
+        &self,
+        (folder, key): (&Place, Option<&Key>),
+        listed: Option<&BTreeMap<String, u64>>,
+        versions: &[Named],
+        after: Option<u64>,
+    ) -> anyhow::Result<Option<(FileId, Fetched)>> {
+        for &Named { name, part, is_required } in versions {
             let (text, len) = (name.to_string(), u64::from(part.len));
-            if there.get(&text) == Some(&key.map_or(len, |_| sealed_len(len)))
-                && (!rereads
-                    || read_saved(folder, (name, part), key, &scratch.file("read"))
+            let there = match listed {
+                Some(all) => all.get(&text).copied(),
+                None => folder.size(&text).await,
+            };
+            if there == Some(key.map_or(len, |_| sealed_len(len)))
+                && (!self.rereads
+                    || read_saved(folder, (name, part), key, &self.scratch.file("read"))
                         .await?
                         .is_some())
             {
                 break;
             }
-            let bytes = match read(name, part).await? {
-                Some(bytes) if !bytes.is_empty() => bytes,
-                Some(_) if !is_required => continue,
-                _ => return Ok(Some(name.file)),
+            let bytes = match (self.fetch)(name, part, after).await? {
+                Fetched::Bytes(bytes) if !bytes.is_empty() => bytes,
+                Fetched::Bytes(_) if !is_required => continue,
+                gap => return Ok(Some((name.file, gap))),
             };
             ensure!(part.matches(&bytes), "part {name} does not match its checksum");
-            let draft = scratch.file(&text);
+            self.place.check_space(len, true)?;
+            let draft = self.scratch.file(&text);
             write(&draft, bytes, key.cloned()).await?;
-            folder.put(&draft, &text, std::future::pending()).await?;
+            let stored = folder.put(&draft, &text, std::future::pending()).await;
             // An upload to a bucket leaves it.
             let _ = std::fs::remove_file(draft);
-            break;
+            return stored.map(|()| None);
         }
         Ok(None)
-    };
-    let copies = stream::iter(needed).map(copy).buffer_unordered(AT_ONCE);
-    tokio::select! {
-        gaps = copies.try_collect::<BTreeSet<_>>() => Ok(gaps?.into_iter().flatten().collect()),
-        why = stop => Err(why),
     }
 }
 
-/// The bytes of a part that a folder has; `None` if they are corrupt.
-async fn read_saved(
+/// The bytes of a part that a folder has; `None` if they are corrupt, or not in a directory.
+pub(crate) async fn read_saved(
     folder: &Place,
     (name, part): (PartName, Part),
     key: Option<&Key>,
@@ -209,6 +293,9 @@ async fn read_saved(
 ) -> anyhow::Result<Option<Vec<u8>>> {
     let (name, key, mut download) = (name.to_string(), key.cloned(), None);
     let path = folder.fetch(&name, &mut download, near).await?;
+    if !path.try_exists()? {
+        return Ok(None);
+    }
     host::apart(move || {
         let (most, mut bytes) = (u64::from(MAX_PART_BYTES) + 1, Vec::new());
         let is_read = match key {
@@ -222,7 +309,7 @@ async fn read_saved(
     .await?
 }
 
-async fn write(path: &Path, bytes: Bytes, key: Option<Key>) -> anyhow::Result<()> {
+pub(crate) async fn write(path: &Path, bytes: Bytes, key: Option<Key>) -> anyhow::Result<()> {
     let path = path.to_owned();
     host::apart(move || {
         let mut file = Writer::create(&path, key.as_ref())?;
@@ -230,34 +317,6 @@ async fn write(path: &Path, bytes: Bytes, key: Option<Key>) -> anyhow::Result<()
         written.with_context(|| format!("cannot write {}", path.display()))
     })
     .await?
-}
-
-/// Reads a list: the name of its folder, and its parts.
-async fn read_list(
-    place: &Place,
-    list: &str,
-    near: &Path,
-) -> anyhow::Result<(String, Vec<PartName>)> {
-    const MAX_LINE_BYTES: u64 = 256;
-    let mut download = None;
-    let path = place.fetch(list, &mut download, near).await?;
-    let read = move || {
-        let (mut file, mut line) = (BufReader::new(std::fs::File::open(path)?), String::new());
-        let mut next = |line: &mut String| {
-            line.clear();
-            file.by_ref().take(MAX_LINE_BYTES).read_line(line).map(|bytes| bytes > 0)
-        };
-        next(&mut line)?;
-        let (folder, mut parts) = (line.trim().to_owned(), Vec::new());
-        let is_plain = folder.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-        ensure!(folder.starts_with(FOLDER) && is_plain, "its first line names no folder of parts");
-        while next(&mut line)? {
-            let Some(name) = PartName::parse(line.trim()) else { bail!("a line names no part") };
-            parts.push(name);
-        }
-        Ok((folder, parts))
-    };
-    host::apart(read).await?.with_context(|| format!("cannot read {}", place.address(list)))
 }
 
 /// Removes the lists of a cluster's `expired` backups, and the parts that no other list names.
@@ -271,8 +330,8 @@ pub async fn prune_files(
     let lists = async || {
         let names: BTreeSet<String> = place.names().await?.into_iter().collect();
         let own = names.iter().filter_map(|list| {
-            let backup =
-                Name::parse(list.strip_suffix(LIST)?).filter(|it| it.cluster() == cluster)?;
+            let backup = Name::parse(list.strip_suffix(COMPLETE).or(list.strip_suffix(PENDING))?)
+                .filter(|it| it.cluster() == cluster)?;
             let is_over =
                 expired.contains(&&*backup.text) || backup.time_ms + UNFINISHED_MS < now_ms;
             Some((list.clone(), is_over && !names.contains(&backup.text)))
@@ -283,82 +342,30 @@ pub async fn prune_files(
         lists().await?.into_iter().filter(|it| it.1).map(|it| it.0).collect();
     let mut parts = BTreeSet::new();
     for list in &needless {
-        let (folder, named) = read_list(place, list, near).await?;
-        parts.extend(named.into_iter().map(|name| (folder.clone(), name)));
+        let List { folder, parts: named, .. } = List::read_either(place, list, near).await?;
+        parts.extend(named.into_iter().map(|it| (folder.clone(), it.name)));
     }
     if parts.is_empty() {
         return Ok(());
     }
     // Listed again, just before anything is removed: a backup may have begun meanwhile.
     for (list, _) in lists().await?.into_iter().filter(|(list, _)| !needless.contains(list)) {
-        let (folder, named) = read_list(place, &list, near).await?;
-        for name in named {
+        let List { folder, parts: named, .. } = List::read_either(place, &list, near).await?;
+        for Named { name, .. } in named {
             parts.remove(&(folder.clone(), name));
         }
     }
-    let mut open: Option<(String, Place)> = None;
-    for (folder, name) in parts {
-        let known = open.take().filter(|(known, _)| *known == folder).map(|(_, place)| place);
-        let within = known.map_or_else(|| place.folder_in(&folder), Ok)?;
-        within.remove(&name.to_string()).await?;
-        open = Some((folder, within));
+    let mut folders = BTreeMap::<_, Vec<_>>::new();
+    parts.into_iter().for_each(|(folder, name)| folders.entry(folder).or_default().push(name));
+    for (folder, names) in folders {
+        let folder = &place.folder_in(&folder)?;
+        let remove = |name: PartName| async move { folder.remove(&name.to_string()).await };
+        stream::iter(names).map(Ok).try_for_each_concurrent(AT_ONCE, remove).await?;
     }
     for list in &needless {
         place.remove(list).await?;
     }
     Ok(())
-}
-
-/// The parts beside some backups, for a restore.
-#[derive(Debug, Default)]
-pub struct SavedFiles {
-    /// Each folder, with the names in it and whether they are encrypted.
-    folders: Vec<(Place, BTreeSet<String>, bool)>,
-}
-
-impl SavedFiles {
-    /// Finds the folders that these backups and log parts name.
-    pub async fn beside(place: &Place, backups: &[&str], near: &Path) -> anyhow::Result<Self> {
-        // A single file may be readable where its folder cannot be listed. Its parts are then reported as missing.
-        let (names, mut folders) = (place.names().await.unwrap_or_default(), BTreeSet::new());
-        for list in
-            backups.iter().map(|backup| format!("{backup}{LIST}")).filter(|it| names.contains(it))
-        {
-            folders.insert(read_list(place, &list, near).await?.0);
-        }
-        let mut found = Self::default();
-        for name in folders {
-            let folder = place.folder_in(&name)?;
-            let names = folder.names().await?.into_iter().collect();
-            found.folders.push((folder, names, name[FOLDER.len()..].contains('-')));
-        }
-        Ok(found)
-    }
-
-    /// Whether any of them is encrypted.
-    pub fn is_sealed(&self) -> bool {
-        self.folders.iter().any(|(.., is_sealed)| *is_sealed)
-    }
-
-    /// A part's bytes; `None` if it is missing or corrupt.
-    pub async fn read(
-        &self,
-        (name, part): (PartName, Part),
-        key: Option<&Key>,
-        near: &Path,
-    ) -> anyhow::Result<Option<Vec<u8>>> {
-        let text = name.to_string();
-        for (folder, _, is_sealed) in
-            self.folders.iter().filter(|(_, names, _)| names.contains(&text))
-        {
-            if let Some(bytes) =
-                read_saved(folder, (name, part), key.filter(|_| *is_sealed), near).await?
-            {
-                return Ok(Some(bytes));
-            }
-        }
-        Ok(None)
-    }
 }
 
 /// Names some files in a sentence.

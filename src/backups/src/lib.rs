@@ -11,7 +11,11 @@ mod sealed;
 mod source;
 mod scratch;
 mod check;
+mod reserve;
+mod state;
+mod list;
 mod files;
+mod saved;
 mod hold;
 pub mod limits;
 
@@ -29,20 +33,23 @@ use serde::{Deserialize, Serialize};
 use limits::MAX_SAVED_KEYS_BYTES;
 
 pub use bucket::objects::{S3Objects, bucket_url, new_destination};
+pub use bucket::variables::{check_distinct, ignored_variable};
 pub use bucket::{ABORT_GRACE, reach_buckets};
 pub use catalog::{Catalog, Chain, Span, up_to};
 pub use check::{SHARD, check_backup, check_part};
 pub use files::{
-    MissingFiles, ReadPart, SavedFiles, Stop, Unsaved, name_files, prune_files, repair_files,
-    save_files,
+    Completion, Fetched, Gaps, MissingFiles, ReadPart, Stop, Unsaved, name_files, prune_files,
+    repair_files, save_files,
 };
 pub use hold::while_holding;
 pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
-pub use place::{DRAFT, Place};
+pub use place::{Content, DRAFT, Place};
 pub use roost_api::backups::BackupSchedule as Schedule;
+pub use saved::{FileReader, FileSource, SavedFiles};
 pub use scratch::Scratch;
 pub use sealed::{KEY_FILE, Key, Writer};
 pub use source::Source;
+pub use state::{ChannelWriter, NewBackup, SavedState};
 
 /// What came of the last one that was tried; the cluster keeps this too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,14 +1,17 @@
 //! Where backups are kept: a folder, or a bucket of an S3-like store.
 
 use std::fs::{self, File};
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
-use roost_cluster::host;
+use bytes::Bytes;
+use futures_util::stream::{self, BoxStream, StreamExt as _};
+use roost_cluster::{DiskUsage, host};
 
 use super::bucket::Bucket;
+use super::reserve::Reserve;
 use super::{Catalog, Scratch};
 
 /// How a bucket's address begins.
@@ -21,7 +24,11 @@ pub const DRAFT: &str = ".part";
 pub struct Place {
     address: String,
     bucket: Option<Arc<Bucket>>,
+    reserve: Reserve,
 }
+
+/// A file's bytes.
+pub type Content<'a> = BoxStream<'a, anyhow::Result<Bytes>>;
 
 impl Place {
     /// Reads a folder's path, or `s3://bucket/prefix`.
@@ -39,7 +46,13 @@ impl Place {
             }
             _ => None,
         };
-        Ok(Self { address: text.to_owned(), bucket })
+        Ok(Self { address: text.to_owned(), bucket, reserve: Reserve::default() })
+    }
+
+    /// Whether an address is that of a bucket.
+    #[doc(hidden)]
+    pub fn is_bucket(address: &str) -> bool {
+        address.trim().to_lowercase().starts_with(BUCKET)
     }
 
     /// Splits a backup's address into its place and its name.
@@ -66,11 +79,59 @@ impl Place {
         name: &str,
         stop: impl Future<Output = anyhow::Error>,
     ) -> anyhow::Result<()> {
-        let Some(bucket) = &self.bucket else {
+        if self.bucket.is_none() {
+            self.check_space(file.metadata()?.len(), false)?;
             let (folder, file, name) = (self.address.clone(), file.to_owned(), name.to_owned());
             return host::apart(move || move_into(folder.as_ref(), &file, &name)).await?;
-        };
-        let stored = bucket.put(file, name, stop).await;
+        }
+        let content = stream::try_unfold(File::open(file)?, |file| async {
+            let mut bytes = Vec::new();
+            let read = move || {
+                (&file)
+                    .take(1 << 20)
+                    .read_to_end(&mut bytes)
+                    .map(|len| (len > 0).then(|| (bytes.into(), file)))
+            };
+            Ok(host::apart(read).await??)
+        });
+        self.upload(content.boxed(), name, stop).await
+    }
+
+    /// It leaves the space that a node needs, if it shares the disk of that node's data directory.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn beside_node(self, data: &Path, usage: DiskUsage) -> Self {
+        Self {
+            reserve: self
+                .folder()
+                .and_then(|folder| Reserve::of(folder, data, usage))
+                .unwrap_or_default(),
+            ..self
+        }
+    }
+
+    /// Refuses so many more bytes if the node needs their space. Uploaded files are refused before state and log are.
+    #[doc(hidden)]
+    pub fn check_space(&self, bytes: u64, are_files: bool) -> anyhow::Result<()> {
+        self.reserve.check(Path::new(&self.address), bytes, are_files)
+    }
+
+    /// A file's length, if it can be found.
+    pub(crate) async fn size(&self, name: &str) -> Option<u64> {
+        match &self.bucket {
+            Some(bucket) => bucket.size(name).await,
+            None => Path::new(&self.address).join(name).metadata().ok().map(|it| it.len()),
+        }
+    }
+
+    pub(crate) async fn upload(
+        &self,
+        content: Content<'_>,
+        name: &str,
+        stop: impl Future<Output = anyhow::Error>,
+    ) -> anyhow::Result<()> {
+        let stored =
+            self.bucket.as_ref().context("it is no bucket")?.put(content, name, stop).await;
         stored.with_context(|| format!("{} can't be stored", self.address(name)))
     }
 
@@ -91,7 +152,7 @@ impl Place {
 
     /// A folder in it.
     pub(crate) fn folder_in(&self, name: &str) -> anyhow::Result<Self> {
-        Self::parse(&self.address(name))
+        Ok(Self { reserve: self.reserve, ..Self::parse(&self.address(name))? })
     }
 
     /// The files directly in it.
@@ -159,7 +220,7 @@ fn sizes_in(folder: &Path) -> std::io::Result<Vec<(String, u64)>> {
     }
 }
 
-fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Result<()> {
+pub(crate) fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Result<()> {
     let (to, draft) = (folder.join(name), folder.join(format!("{name}{DRAFT}")));
     let moved = || {
         fs::create_dir_all(folder)?;

@@ -36,9 +36,11 @@ pub(crate) fn sealed_len(len: u64) -> u64 {
 /// The key's name in the key folder.
 pub const KEY_FILE: &str = "backup.key";
 
+const DIRECTORY_KEY: &str = "files.key";
+
 /// What backups are sealed with: 32 bytes, in a file as hexadecimal digits.
 #[derive(Clone)]
-pub struct Key(Zeroizing<[u8; 32]>);
+pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
 
 impl fmt::Debug for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -69,13 +71,43 @@ impl Key {
 
     /// That of a key folder, which is made if there is none.
     pub fn open_or_make(folder: &Path) -> anyhow::Result<Self> {
-        let file = folder.join(KEY_FILE);
+        Self::read_or_make(&folder.join(KEY_FILE))
+    }
+
+    /// The key that a directory of unencrypted backups has for the files of an encrypted bucket. It is no secret from who can
+    /// read those backups, which contain the bucket's own key.
+    pub(crate) fn of_directory(folder: &Path) -> Option<Self> {
+        Self::read(&folder.join(DIRECTORY_KEY)).ok()
+    }
+
+    /// What a backup's uploaded files are encrypted with: its own key, or else for encrypted ones the directory's.
+    #[doc(hidden)]
+    pub fn for_files(
+        backup: Option<&Self>,
+        place: &crate::Place,
+        are_encrypted: bool,
+    ) -> anyhow::Result<Option<Self>> {
+        let Some(folder) = place.folder().filter(|_| are_encrypted && backup.is_none()) else {
+            return Ok(backup.cloned());
+        };
+        if !folder.join(DIRECTORY_KEY).try_exists()? {
+            let scratch = crate::Scratch::new(folder)?;
+            Self::read_or_make(&scratch.file(DIRECTORY_KEY))?;
+            // A link never replaces the key of a concurrent backup. Not every file system has links.
+            if std::fs::hard_link(scratch.file(DIRECTORY_KEY), folder.join(DIRECTORY_KEY)).is_ok() {
+                File::open(folder)?.sync_all()?;
+            }
+        }
+        Self::read_or_make(&folder.join(DIRECTORY_KEY)).map(Some)
+    }
+
+    fn read_or_make(file: &Path) -> anyhow::Result<Self> {
         if !file.try_exists()? {
             let key: [u8; 32] = rand::random();
             let digits = HEXLOWER.encode(&key);
-            roost_config::keys::replace(&file, format!("{digits}\n").as_bytes())?;
+            roost_config::keys::replace(file, format!("{digits}\n").as_bytes())?;
         }
-        Self::read(&file)
+        Self::read(file)
     }
 
     /// Tells keys apart without revealing them.
@@ -100,13 +132,7 @@ pub(crate) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
 }
 
 /// Writes a new file. With a key, only encrypted bytes reach the disk.
-pub struct Writer {
-    file: BufWriter<File>,
-    stream: Option<StreamBE32<XChaCha20Poly1305>>,
-    /// The part that is being filled, and its number.
-    part: Vec<u8>,
-    number: u32,
-}
+pub struct Writer(Sealer<BufWriter<File>>);
 
 impl Writer {
     /// Makes the file.
@@ -119,7 +145,40 @@ impl Writer {
         key: Option<&Key>,
         nonce: [u8; NONCE_BYTES],
     ) -> anyhow::Result<Self> {
-        let mut file = BufWriter::new(create(path)?);
+        Ok(Self(Sealer::new(BufWriter::new(create(path)?), key, nonce)?))
+    }
+
+    /// Ends the file, and makes it durable.
+    pub fn finish(self) -> io::Result<()> {
+        self.0.finish()?.into_inner()?.sync_all()
+    }
+}
+
+impl Write for Writer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Encrypts what is written through it, if it has a key.
+pub(crate) struct Sealer<W> {
+    file: W,
+    stream: Option<StreamBE32<XChaCha20Poly1305>>,
+    /// The part that is being filled, and its number.
+    part: Vec<u8>,
+    number: u32,
+}
+
+impl<W: Write> Sealer<W> {
+    pub(crate) fn new(
+        mut file: W,
+        key: Option<&Key>,
+        nonce: [u8; NONCE_BYTES],
+    ) -> io::Result<Self> {
         if key.is_some() {
             file.write_all(&[&MAGIC[..], &[VERSION], &nonce].concat())?;
         }
@@ -138,14 +197,13 @@ impl Writer {
         written
     }
 
-    /// Ends the file, and makes it durable.
-    pub fn finish(mut self) -> io::Result<()> {
+    pub(crate) fn finish(mut self) -> io::Result<W> {
         self.write_part(true)?;
-        self.file.into_inner()?.sync_all()
+        Ok(self.file)
     }
 }
 
-impl Write for Writer {
+impl<W: Write> Write for Sealer<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.stream.is_none() {
             return self.file.write(bytes);

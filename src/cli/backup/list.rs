@@ -10,7 +10,7 @@ use super::ask_schedule;
 
 /// List the backups in a directory or bucket, and the times they can restore to
 ///
-/// Prints one line for each full backup, with the log parts that continue it. Only file names are read, so no key
+/// Prints one line for each full backup, with the log parts that continue it. Other times cannot be restored. Only file names are read, so no key
 /// is needed; `roost backup verify` checks the contents.
 #[derive(Debug, Args)]
 pub(super) struct List {
@@ -46,7 +46,12 @@ impl List {
             (false, true) => say!("{address} has no backups"),
             (false, false) => print(&spans),
         }
-        for Span { backup, gap_before, .. } in &spans {
+        for Span { backup, gap_before, lacks_files, .. } in &spans {
+            if *lacks_files {
+                note!(
+                    "warning: the chain of {backup} has its messages, but not all uploaded files yet"
+                );
+            }
             if let Some(part) = gap_before {
                 note!(
                     "warning: the chain of {backup} has a gap: the file before {part} is missing"

@@ -1,24 +1,16 @@
 //! The files that an address stands for, and restoring them: for `roost restore` and `roost backup verify` alike.
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
-use anyhow::{Context as _, anyhow, bail};
-use bytes::Bytes;
+use anyhow::{Context as _, bail};
 use roost_backups::{
-    Chain, Key, NO_CLUSTER, Name, Place, S3Objects, SavedFiles, Scratch, Source, is_cluster_id,
-    up_to,
+    Chain, Key, NO_CLUSTER, Name, Place, SavedFiles, Scratch, Source, is_cluster_id, up_to,
 };
-use roost_cluster::{ObjectStore as _, host};
-use roost_config::{NodeConfig, Settings};
-use roost_node::{PutObject, Restored, Saved, restore_to_bucket};
-use roost_storage::files::bucket::{Destination, ObjectName};
+use roost_cluster::host;
+use roost_config::Settings;
+use roost_node::{Restored, Saved, SavedParts, restore_to_bucket};
+use roost_tools::output::note;
 use tokio::runtime::Handle;
-
-/// A restore cannot resume, so once its bucket has worked, it outlasts a minute of failures.
-const PUT_ATTEMPTS: u32 = 13;
-const PUT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Finds the key file; it is asked only for encrypted files.
 pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;
@@ -33,34 +25,32 @@ pub(in crate::cli) struct Chosen {
     until_ms: u64,
 }
 
-/// Where the files go that were in a bucket.
-pub(in crate::cli) enum MovedFiles {
-    Disk,
-    Bucket(String),
-    /// They are only verified, since they need not fit on any disk.
-    Nowhere,
+/// The chosen files, ready to be read.
+pub(in crate::cli) struct Fetched {
+    pub(in crate::cli) saved: Saved,
+    pub(in crate::cli) files: SavedFiles,
+    pub(in crate::cli) key: Option<Key>,
+    near: PathBuf,
+    _downloads: Option<Scratch>,
 }
 
-/// Stores an object and reads it back.
-async fn put(
-    objects: &S3Objects,
-    to: &Destination,
-    name: ObjectName,
-    bytes: Bytes,
-    attempts: u32,
-) -> anyhow::Result<()> {
-    let attempt = async || {
-        objects.put(to, name, bytes.clone()).await?;
-        let is_equal = objects.get(to, name).await?.as_ref() == Some(&bytes);
-        is_equal.then_some(()).ok_or_else(|| "an object was read back with other bytes".to_owned())
-    };
-    for _ in 1..attempts {
-        if attempt().await.is_ok() {
-            return Ok(());
-        }
-        tokio::time::sleep(PUT_PAUSE).await;
+impl Fetched {
+    /// Runs a restore on a thread, from which it can read the parts of uploaded files.
+    pub(in crate::cli) async fn restore<T: Send + 'static>(
+        self,
+        restore: impl FnOnce(&Saved, SavedParts<'_>) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        // The downloads stay here, so that a signal removes them.
+        let (Self { saved, files, key, near, _downloads }, runtime) = (self, Handle::current());
+        host::apart(move || {
+            let restored = restore(&saved, &|parts| {
+                let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
+                runtime.block_on(futures_util::future::try_join_all(reads))
+            });
+            restored.inspect(|_| files.cause().into_iter().for_each(|why| note!("warning: {why}")))
+        })
+        .await?
     }
-    attempt().await.map_err(|why| anyhow!("{to} can't be written: {why}"))
 }
 
 /// Reads the value of `--cluster`.
@@ -101,6 +91,7 @@ impl Chosen {
             let place = Place::parse(address)?;
             let catalog = place.catalog().await?;
             let chain = catalog.choose(cluster, limit_ms).with_context(failed)?;
+            until_ms.map_or(Ok(()), |ms| catalog.check_reach(&chain, ms)).with_context(failed)?;
             return Ok(Self { until_ms: limit_ms, ..Self::of(&place, &chain) });
         }
         let (place, file) = Place::of_file(address)?;
@@ -126,6 +117,7 @@ impl Chosen {
         } else {
             catalog.chain(&name)
         };
+        until_ms.map_or(Ok(()), |ms| catalog.check_reach(&chain, ms)).with_context(failed)?;
         Ok(Self { until_ms: limit_ms, ..Self::of(&place, &up_to(chain, limit_ms)) })
     }
 
@@ -135,55 +127,23 @@ impl Chosen {
         names.map(|name| name.time_ms.min(self.until_ms)).max()
     }
 
-    /// Makes the data folder. Downloads go into a temporary folder in `near`, and stay encrypted there.
-    pub(in crate::cli) async fn restore(
+    /// Downloads go into a temporary folder in `near`, and stay encrypted there.
+    pub(in crate::cli) async fn fetch(
         &self,
-        config: &NodeConfig,
         key: KeyFile<'_>,
         near: &Path,
-        moved: MovedFiles,
-    ) -> anyhow::Result<Restored> {
+    ) -> anyhow::Result<Fetched> {
         let mut downloads = None;
         let file = fetch(&self.place, &self.backup, key, &mut downloads, near).await?;
         let mut log = Vec::new();
         for part in &self.log {
             log.push(fetch(&self.place, part, key, &mut downloads, near).await?);
         }
-        let (config, saved) = (config.clone(), Saved { file, log, until_ms: self.until_ms });
+        let saved = Saved { file, log, until_ms: self.until_ms };
         let names: Vec<&str> = self.log.iter().chain([&self.backup]).map(String::as_str).collect();
         let files = SavedFiles::beside(&self.place, &names, near).await?;
         let key = files.is_sealed().then(|| Key::read(&key()?)).transpose()?;
-        let (runtime, near) = (Handle::current(), near.to_owned());
-        host::apart(move || {
-            let (objects, attempts) = (S3Objects::default(), AtomicU32::new(1));
-            let upload: PutObject<'_> = &|to, name, bytes| {
-                runtime.block_on(put(
-                    &objects,
-                    to,
-                    name,
-                    bytes.into(),
-                    attempts.load(Ordering::Relaxed),
-                ))?;
-                attempts.store(PUT_ATTEMPTS, Ordering::Relaxed);
-                Ok(())
-            };
-            let discard: PutObject<'_> = &|_, _, _| Ok(());
-            let bucket = match &moved {
-                MovedFiles::Disk => None,
-                MovedFiles::Bucket(url) => Some((url.as_str(), upload)),
-                MovedFiles::Nowhere => Some(("", discard)),
-            };
-            restore_to_bucket(
-                &config,
-                &saved,
-                &|parts| {
-                    let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
-                    runtime.block_on(futures_util::future::try_join_all(reads))
-                },
-                bucket,
-            )
-        })
-        .await?
+        Ok(Fetched { saved, files, key, near: near.to_owned(), _downloads: downloads })
     }
 
     /// Restores into a temporary folder, and removes that again.
@@ -191,7 +151,13 @@ impl Chosen {
         let near = std::env::temp_dir();
         let scratch = Scratch::new(&near)?;
         let settings = Settings { data: Some(scratch.file("data")), ..Settings::default() };
-        self.restore(&settings.resolve()?, key, &near, MovedFiles::Nowhere).await
+        let (config, fetched) = (settings.resolve()?, self.fetch(key, &near).await?);
+        // Moved files are only read, since they need not fit on any disk.
+        fetched
+            .restore(move |saved, parts| {
+                restore_to_bucket(&config, saved, parts, Some(("", &|_, _, _| Ok(()))))
+            })
+            .await
     }
 }
 

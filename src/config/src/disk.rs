@@ -62,7 +62,8 @@ impl DiskLimits {
     }
 
     /// Measures the folder as a whole, but for the parts of files, which are many and are counted as they come and go. A tenth of what it may take is left for what frees space.
-    fn measure(&self) -> DiskUsage {
+    #[doc(hidden)]
+    pub fn measure(&self) -> DiskUsage {
         let other = allocated_without(&self.data, &self.data.join(parts::FOLDER));
         let limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
         // A disk that can't be asked says so when it is written to.

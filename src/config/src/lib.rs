@@ -185,8 +185,8 @@ pub struct Settings {
     /// [default: 256MiB, or 1/16 of --memory]
     #[arg(long, env = "ROOST_DIRTY_BYTES", value_name = "SIZE")]
     pub dirty_bytes: Option<ByteSize>,
-    /// The number of Raft log entries retained so that offline nodes can catch up without a snapshot
-    /// [default: 20000]
+    /// The number of Raft log entries retained so that offline nodes can catch up without a snapshot. By default,
+    /// more are retained in proportion to the store [default: 20000]
     #[arg(long, env = "ROOST_LOG_KEEP_ENTRIES", value_name = "N", value_parser = plainly::<u64>)]
     pub log_keep_entries: Option<u64>,
     /// The maximum size of the data directory, with files and the search index, such as 20GiB; near it, sends are

@@ -8,7 +8,7 @@ use roost_config::NodeConfig;
 use roost_config::disk::{DiskLimits, remove_folder};
 use roost_storage::engine::{self, EngineKind};
 use roost_storage::log::{Log, LogOptions};
-use roost_storage::store::INCOMING_PREFIX;
+use roost_storage::store::{INCOMING_PREFIX, Spool};
 
 use super::{lock, open_disk, open_store, repair, shard_folder};
 
@@ -21,8 +21,10 @@ pub fn remove(config: &NodeConfig) {
     remove_backup_drafts(data);
     let shard = data.join(shard_folder());
     remove_files(&shard.join("log"), |name| name.ends_with(".old") || name == "spare.tmp");
+    let is_installing = open_disk(data)
+        .map_or(true, |disk| Spool::is_committed(&*disk, &shard_folder().join("state")));
     remove_files(&shard.join("state"), |name| {
-        name.starts_with(INCOMING_PREFIX) || name == "checkpoint.tmp"
+        name.starts_with(INCOMING_PREFIX) && !is_installing || name == "checkpoint.tmp"
     });
     if let Ok(Some(kind)) = engine::owner(&shard.join("engine"))
         && !repair::is_due(data)

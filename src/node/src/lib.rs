@@ -23,6 +23,7 @@ mod addresses;
 mod bootstrap;
 mod leftovers;
 mod repair;
+mod replacement;
 mod quarantine;
 mod rejoin;
 mod repair_history;
@@ -69,9 +70,9 @@ pub use released::is_mending_due;
 pub use repair::{MetDamage, is_due as is_repair_due};
 pub use restore::{
     Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_in_batches,
-    restore_to_bucket, restore_with_files,
+    restore_messages, restore_to_bucket, restore_with_files,
 };
-pub use restore_files::{PutObject, SavedParts};
+pub use restore_files::{PutObject, SavedParts, fetch_restored_files};
 pub use stopped::StoppedNode;
 pub use successor::Renumbered;
 
@@ -93,6 +94,8 @@ pub struct Node {
     hub: Arc<Hub>,
     data: PathBuf,
     disk: Arc<dyn Disk>,
+    /// Notified when the store has to be replaced.
+    restart: Arc<tokio::sync::Notify>,
     _lock: File,
 }
 
@@ -188,6 +191,7 @@ impl Node {
             |(it, config, disk)| repair::record_peers(it, config, disk).boxed(),
         );
         slow_disk::start(&cluster, data.join(LOCK_FILE));
+        let restart = replacement::start(&cluster, config, &disk);
         if let Some(successor) = successor {
             let job = Job::on_demand("rejoin").limit_minutes(30);
             jobs.spawn(job, (cluster.clone(), successor.formerly), |(it, ids)| {
@@ -199,7 +203,7 @@ impl Node {
             Ok(edge) => {
                 let folder = data.to_owned();
                 edge.on_check_passed(move || repair_history::note_verified(&folder));
-                Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, _lock: lock })
+                Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, restart, _lock: lock })
             }
             Err(error) => {
                 // Its tasks would go on as a member, and keep the folder from the next start.
@@ -229,7 +233,10 @@ impl Node {
     pub async fn failed(&self) -> String {
         let mut stopped = self.hub.stopped();
         // The hub outlives this call, so there is an answer if the wait ends.
-        let reason = stopped.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
+        let reason = tokio::select! {
+            reason = stopped.wait_for(Option::is_some) => reason.ok().and_then(|it| it.clone()),
+            () = self.restart.notified() => return replacement::REASON.to_owned(),
+        };
         if self.cluster.removed().is_some() {
             std::future::pending::<()>().await;
         }

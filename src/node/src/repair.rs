@@ -1,14 +1,13 @@
 //! A node whose store is damaged, or does not open, takes the state of a peer and goes on by itself.
 //!
-//! Before its replica starts, it brings a peer's whole state into a file. Only then do its own store's files go into
-//! [quarantine], and that state takes their place. Its log and its vote stay, and with them all that it had promised. From the first sign of
+//! Before its replica starts, it [replaces](super::replacement) its store, whose files go into
+//! [quarantine](super::quarantine). Its log and its vote stay, and with them all that it had promised. From the first sign of
 //! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
 //!
 //! Without a whole log, or on an older copy of its folder, it [goes on under a new number](super::successor). Neither is tried again once
 //! [earlier repairs](super::repair_history) have not helped.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,22 +15,20 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, ensure};
 use futures_util::future::BoxFuture;
 use roost_cluster::jobs::{self, Job};
-use roost_cluster::{Cluster, ClusterOptions, DIVERGED, fetch_state, host, recovery};
+use roost_cluster::{Cluster, ClusterOptions, DIVERGED, host};
 use roost_config::NodeConfig;
-use roost_config::disk::{DiskLimits, allocated_bytes, is_full_disk};
+use roost_config::disk::{allocated_bytes, is_full_disk};
+use roost_storage::Fault;
 use roost_storage::Gather as _;
 use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::Disk;
 use roost_storage::log::{Log, LogOptions};
-use roost_storage::store::{Store, check_snapshot_file};
-use roost_storage::{Fault, background};
+use roost_storage::store::Store;
 use tokio::time::{Instant, sleep};
 
 use super::repair_history::{Incident, Repairs};
-use super::{
-    SHARD, addresses, bootstrap, open_storage, open_store, quarantine, replace, shard_folder,
-    successor,
-};
+use super::replacement::{self, Replacement};
+use super::{addresses, bootstrap, open_storage, replace, shard_folder, successor};
 
 /// Says that the store is damaged, and how.
 const NOTE_FILE: &str = "damaged";
@@ -39,7 +36,7 @@ const NOTE_FILE: &str = "damaged";
 const OUTDATED_FILE: &str = "outdated";
 /// Where the other nodes are: a store that does not open can't say it. It is there only once the log has a vote.
 const PEERS_FILE: &str = "neighbours.toml";
-/// A peer's state on its way.
+/// Where an earlier release downloaded a peer's state.
 const STATE_FILE: &str = "shards/0/neighbour.snap";
 /// What is wrong with a log that has none.
 const LOG_GONE: &str = "the files of the log are gone";
@@ -102,12 +99,16 @@ fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()>
 
 /// Whether that is noted.
 pub fn is_due(data: &Path) -> bool {
-    data.join(NOTE_FILE).exists() || data.join(OUTDATED_FILE).exists()
+    [NOTE_FILE, OUTDATED_FILE, replacement::MARKER].iter().any(|name| data.join(name).exists())
 }
 
 /// Takes the note back, and drops what a repair had fetched.
 pub(crate) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
     remove(disk, STATE_FILE)?;
+    for name in disk.list(replacement::FOLDER.as_ref()).unwrap_or_default() {
+        disk.remove(&Path::new(replacement::FOLDER).join(name))?;
+    }
+    remove(disk, replacement::MARKER)?;
     remove(disk, OUTDATED_FILE)?;
     remove(disk, NOTE_FILE)
 }
@@ -181,8 +182,21 @@ pub(crate) async fn open(
     let noted =
         roost_config::read_start(&config.data.join(NOTE_FILE)).ok().filter(|_| !peers.is_empty());
     let mut repairs = Repairs::read(&config.data);
-    let incident = match repairs.pending.clone().filter(|it| noted.as_ref() == Some(&it.fault)) {
+    let pending = repairs.pending.clone().filter(|it| noted.as_ref() == Some(&it.fault));
+    let replacement = Replacement { config, disk, options, peers: &peers, incident: None };
+    if pending.is_none() && config.data.join(replacement::MARKER).exists() {
+        let files = allocated_bytes(&config.data.join(roost_storage::parts::FOLDER));
+        if replacement::given_up(&config.data).is_none() && !replacement.make_space(files).await? {
+            remove(disk.as_ref(), replacement::MARKER)?;
+        } else if let Ok(log) = open_log(disk).await {
+            replacement.run(log).await?;
+            forget(disk.as_ref())?;
+            return open_storage(config, disk).await;
+        }
+    }
+    let incident = match pending {
         Some(incident) => incident,
+        None if replacement::given_up(&config.data).is_some() => Incident::now(LOG_GONE),
         None => {
             // Another build's note is only a suspicion. If it misjudged the store, it did so on every node, and they would
             // all wait for each other's state.
@@ -224,17 +238,18 @@ pub(crate) async fn open(
     }
     repairs.admit(&incident, &config.data)?;
     tracing::error!("this node's store is corrupt; repairing it from a peer: {}", incident.fault);
-    let why = match take(config, disk, options, (&peers, &log), incident.clone()).await {
-        Ok(store) => {
+    let why = match (Replacement { incident: Some(&incident), ..replacement }).run(log).await {
+        Ok(()) => {
             repairs.finish(incident);
             repairs.write(disk.as_ref())?;
             forget(disk.as_ref())?;
+            let opened = open_storage(config, disk).await?;
             tracing::info!("this node's store has been repaired");
-            return Ok((log, store));
+            return Ok(opened);
         }
+        Err(why) if replacement::given_up(&config.data).is_some() => return Err(why),
         Err(why) => why,
     };
-    drop(log);
     if incident.fault.contains(DIVERGED) {
         let advice = "If it was restored from a different backup than its peers, replace this node";
         return Err(why
@@ -305,46 +320,4 @@ pub(crate) async fn with_retries<'a, T>(
         }
         sleep(ASK_AGAIN).await;
     }
-}
-
-/// Puts the state of a peer in the place of this node's.
-async fn take(
-    config: &NodeConfig,
-    disk: &Arc<dyn Disk>,
-    options: &ClusterOptions,
-    (peers, log): (&BTreeMap<u64, String>, &Arc<Log>),
-    incident: Incident,
-) -> anyhow::Result<Arc<Store>> {
-    let file = PathBuf::from(STATE_FILE);
-    let own_bytes = allocated_bytes(&config.data.join(shard_folder()).join("engine"));
-    quarantine::release(&config.into(), own_bytes);
-    let least = log.state().purged.map_or(0, |purged| purged.index);
-    let elected = with_retries(|| fetch_state(options, peers, least, (disk, &file))).await?;
-    let (config, disk, log) = (config.clone(), disk.clone(), log.clone());
-    let taken = host::apart(move || {
-        let state = background::run(|| check_snapshot_file(disk.as_ref(), &file, SHARD))??;
-        let applied = state.applied.context("the peer has no state yet")?;
-        recovery::take_over(config.node_id, &log, applied, elected)?;
-        put(&config, &disk, &file, &incident).map(Arc::new)
-    });
-    taken.await?
-}
-
-/// Makes the store anew, out of a snapshot's file.
-fn put(
-    config: &NodeConfig,
-    disk: &Arc<dyn Disk>,
-    file: &Path,
-    incident: &Incident,
-) -> anyhow::Result<Store> {
-    let folder = config.data.join(shard_folder()).join("engine");
-    let kind = config.engine.or_else(|| engine::whose_files(&folder));
-    quarantine::set_aside(&config.data, &["engine", "state"], incident)?;
-    quarantine::release(&DiskLimits::from(config), fs::metadata(config.data.join(file))?.len());
-    let store = open_store(config, disk, kind.unwrap_or_default())?;
-    let arrived = store.incoming_snapshot_path();
-    disk.rename(file, &arrived)?;
-    // Nodes that serve on the same machine go first.
-    background::run(|| store.import_snapshot(&arrived))??;
-    Ok(store)
 }

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io;
+use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use roost_backups::{
-    Outcome, Record, Schedule, Source, Writer, about_schedule, check_backup, check_part, descendant,
+    FileSource, Outcome, Record, Schedule, Source, about_schedule, check_backup, check_part,
+    descendant,
 };
 use roost_cluster::{MemberNode, NodeId, recovery, replay};
 use roost_config::disk::{DiskLimits, remove_folder};
@@ -31,7 +32,7 @@ use roost_storage::store::{Counts, Lineage, Store};
 use roost_storage::version;
 
 use super::restore_files::{
-    FileSource, PutObject, RestoredFiles, SavedParts, check_space, restore_files,
+    Pass, PutObject, RestoredFiles, SavedParts, Scope, check_space, restore_files,
 };
 use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
 
@@ -142,6 +143,35 @@ pub fn restore_to_bucket(
     part: SavedParts<'_>,
     bucket: Option<(&str, PutObject<'_>)>,
 ) -> anyhow::Result<Restored> {
+    restore_with(config, saved, Pass { saved: part, bucket, scope: Scope::All })
+        .map(|(restored, _)| restored)
+}
+
+/// Restores the messages, and records where the files will come from. Those that had moved get a new folder at `files_to`,
+/// which is returned too.
+///
+/// # Errors
+/// Those of [`restore_in_batches`].
+#[doc(hidden)]
+pub fn restore_messages(
+    config: &NodeConfig,
+    saved: &Saved,
+    (part, later): (SavedParts<'_>, &FileSource),
+    files_to: Option<&str>,
+) -> anyhow::Result<(Restored, Option<Destination>)> {
+    let unused: PutObject<'_> = &|_, _, _| bail!("an unfinished upload is in the bucket");
+    restore_with(
+        config,
+        saved,
+        Pass { saved: part, bucket: files_to.zip(Some(unused)), scope: Scope::Unfinished(later) },
+    )
+}
+
+fn restore_with(
+    config: &NodeConfig,
+    saved: &Saved,
+    pass: Pass<'_>,
+) -> anyhow::Result<(Restored, Option<Destination>)> {
     let parts = saved.check()?;
     let data = config.data.as_path();
     let is_new = !data.exists();
@@ -151,7 +181,7 @@ pub fn restore_to_bucket(
     // Again, now that nobody else can write there: a failure removes the shard.
     check_empty(data)?;
     let had_files = data.join(parts::FOLDER).exists();
-    build(config, &disk, (saved, FileSource { saved: part, bucket }), &parts).inspect_err(|_| {
+    build(config, &disk, (saved, pass), &parts).inspect_err(|_| {
         // Whatever cannot be removed is refused by the next attempt, with the reason.
         let _ = remove_folder(&data.join(shard_folder()));
         let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
@@ -159,7 +189,8 @@ pub fn restore_to_bucket(
             let _ = remove_folder(&data.join(parts::FOLDER));
             let _ = fs::remove_dir(data.join(parts::FOLDER).with_file_name(""));
         }
-        let _ = [BOOT_FILE, LOCK_FILE].map(|name| fs::remove_file(data.join(name)));
+        let _ =
+            [BOOT_FILE, LOCK_FILE, FileSource::FILE].map(|name| fs::remove_file(data.join(name)));
         let _ = is_new.then(|| fs::remove_dir(data));
     })
 }
@@ -167,17 +198,18 @@ pub fn restore_to_bucket(
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    (saved, source): (&Saved, FileSource<'_>),
+    (saved, source): (&Saved, Pass<'_>),
     parts: &[(PartEnds, Option<Lineage>)],
-) -> anyhow::Result<Restored> {
+) -> anyhow::Result<(Restored, Option<Destination>)> {
     let unusable = || format!("{} can't be restored", saved.file.address);
     let store = open_store(config, disk, config.engine.unwrap_or_default())?;
-    let copy = store.incoming_snapshot_path();
-    let mut copied = Writer::create(&config.data.join(&copy), None)?;
-    io::copy(&mut saved.file.reader()?, &mut copied)
-        .and_then(|_| copied.finish())
-        .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
-    store.import_snapshot(&copy).with_context(unusable)?;
+    let (mut spool, mut file, mut piece) = (store.open_spool()?, saved.file.reader()?, Vec::new());
+    while file.by_ref().take(1 << 20).read_to_end(&mut piece)? > 0 {
+        spool
+            .append(0, &std::mem::take(&mut piece))
+            .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
+    }
+    store.check_spool(&spool).and_then(|_| store.install_spool(spool)).with_context(unusable)?;
     for (file, (ends, lineage)) in saved.log.iter().zip(parts) {
         let name = &file.address;
         if !is_one_history(&store.lineage(), file, *ends, lineage.as_ref())? {
@@ -212,6 +244,12 @@ fn build(
         }
     }
 
+    if let (Scope::Unfinished(later), 1..) = (source.scope, files) {
+        let mut later = later.clone();
+        later.old_bucket =
+            store.view(|view| view.bucket())?.destination.filter(|_| destination.is_some());
+        later.write(&config.data)?;
+    }
     let store_id = rand::random();
     let own = MemberNode {
         peer_addr: config.peer_address(),
@@ -220,9 +258,12 @@ fn build(
         replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
-    begin_history_with(config.node_id, own, &log, &store, cancelled, destination)?;
+    begin_history_with(config.node_id, own, &log, &store, cancelled, destination.clone())?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
-    Ok(Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files })
+    Ok((
+        Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files },
+        destination,
+    ))
 }
 
 /// Makes a store that was filled from a backup, and an empty log, a new cluster of one node.

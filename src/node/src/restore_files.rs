@@ -1,17 +1,26 @@
 //! Puts a backup's uploaded files on the restored node's disk, or those that had moved into a new folder of a bucket.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use roost_backups::new_destination;
-use roost_cluster::DiskSpace;
+use futures_util::future::try_join_all;
+use roost_backups::{FileSource, S3Objects, new_destination};
+use roost_cluster::{Backups as _, DiskSpace, ObjectCopy, host, share_after};
+use roost_config::NodeConfig;
 use roost_storage::files::bucket::{Destination, ObjectName, Stage};
 use roost_storage::model::{FileId, Keeping, Part};
 use roost_storage::parts::{Found, PartName, Parts};
 use roost_storage::store::Store;
+use tokio::runtime::Handle;
+
+use super::{lock, open_disk, open_storage};
 
 const PAGE: usize = 256;
 const AT_ONCE: usize = 16;
+/// Of a page that fails. After them, the operator resumes.
+const RETRIES: u64 = 5;
 
 /// Gives the bytes of several parts, which match them; `None` for each that the backups lack.
 pub type SavedParts<'a> = &'a dyn Fn(&[(PartName, Part)]) -> anyhow::Result<Vec<Option<Vec<u8>>>>;
@@ -22,10 +31,21 @@ pub type PutObject<'a> =
 
 /// Where the bytes of files come from, and where they go.
 #[derive(Clone, Copy)]
-pub(crate) struct FileSource<'a> {
+pub(crate) struct Pass<'a> {
     pub(crate) saved: SavedParts<'a>,
     /// The address for the files that had moved, unless they go to the disk too.
     pub(crate) bucket: Option<(&'a str, PutObject<'a>)>,
+    pub(crate) scope: Scope<'a>,
+}
+
+/// Which files a pass writes.
+#[derive(Clone, Copy)]
+pub(crate) enum Scope<'a> {
+    All,
+    /// Only unfinished uploads, which are cancelled unless they are whole. The others come later, from there.
+    Unfinished(&'a FileSource),
+    /// Those that have not moved to the bucket.
+    Disk,
 }
 
 /// What became of them.
@@ -56,7 +76,7 @@ pub(crate) fn check_space(store: &Store, mut space: DiskSpace) -> anyhow::Result
 pub(crate) fn restore_files(
     store: &Store,
     to: &Parts,
-    source: FileSource<'_>,
+    source: Pass<'_>,
 ) -> anyhow::Result<RestoredFiles> {
     let old = store.view(|view| view.bucket())?.destination;
     let bucket = source
@@ -79,8 +99,14 @@ pub(crate) fn restore_files(
         let Some(last) = page.last() else { break };
         after = Some(last.upload.file.id);
         let mut lacking = Vec::new();
-        for id in page.iter().filter(|it| it.keeping != Keeping::Over).map(|it| it.upload.file.id) {
+        for record in page.iter().filter(|it| it.keeping != Keeping::Over) {
+            let id = record.upload.file.id;
             restored.count += 1;
+            match source.scope {
+                Scope::Unfinished(_) if record.is_complete() => continue,
+                Scope::Disk if store.view(|view| view.is_moved(id))? => continue,
+                _ => {}
+            }
             for (number, part) in (0..).zip(store.view(|view| view.parts(id))?) {
                 let name = PartName::new(id, number, &part);
                 match to.read(name, &part) {
@@ -107,4 +133,54 @@ pub(crate) fn restore_files(
         }
     }
     Ok(RestoredFiles { destination: bucket.map(|(destination, _)| destination), ..restored })
+}
+
+/// Fetches what a stopped node has left for later, and skips what it has. Returns the files that the backups lack; without
+/// any, the node needs them no longer. `progress` gets the share of the bucket's files that is left, in percent.
+///
+/// # Errors
+/// Why the backups, the bucket or the data directory cannot be used now.
+#[doc(hidden)]
+pub async fn fetch_restored_files(
+    config: &NodeConfig,
+    progress: impl Fn(u64),
+) -> anyhow::Result<(BTreeSet<FileId>, Option<String>)> {
+    let (disk, _lock) = (open_disk(&config.data)?, lock(&config.data)?);
+    let Some(source) = FileSource::read(&config.data)? else { return Ok(Default::default()) };
+    let (_, store) = open_storage(config, &disk).await?;
+    let reader = Arc::new(source.open(&store, &config.data.join(roost_service::BACKUP_DRAFTS))?);
+    let (runtime, from, state) = (Handle::current(), reader.clone(), store.clone());
+    let on_disk = host::apart(move || {
+        let saved: SavedParts<'_> = &|parts| {
+            let read = runtime
+                .block_on(try_join_all(parts.iter().map(|(name, part)| from.read(*name, *part))));
+            Ok(read.map_err(anyhow::Error::msg)?.into_iter().map(|it| it.map(Vec::from)).collect())
+        };
+        restore_files(&state, &Parts::open(disk)?, Pass { saved, bucket: None, scope: Scope::Disk })
+    });
+    let mut missing = on_disk.await??.missing;
+    if let Some(to) = &store.view(|view| view.bucket())?.destination {
+        let (objects, source) = (&S3Objects::default(), &|name, part| reader.read(name, part));
+        let (copy, mut after, mut failures) =
+            (ObjectCopy { store: &store, objects, to, source, trusts: &|_| true }, None, 0);
+        loop {
+            match copy.page(after).await {
+                Ok(page) => {
+                    missing.extend(page.missing.iter().map(|name| name.of.0));
+                    let Some(next) = page.next else { break };
+                    (after, failures) = (Some(next), 0);
+                    progress(share_after(after, 100));
+                }
+                Err(why) => {
+                    failures += 1;
+                    ensure!(failures <= RETRIES, "cannot copy the files to {to}: {why}");
+                    tokio::time::sleep(Duration::from_secs(failures)).await;
+                }
+            }
+        }
+    }
+    if missing.is_empty() {
+        std::fs::remove_file(config.data.join(FileSource::FILE))?;
+    }
+    Ok((missing, reader.files.cause()))
 }

@@ -43,6 +43,11 @@ impl StoppedNode {
         }
         let disk = open_disk(data)?;
         let lock = lock(data)?;
+        if super::replacement::given_up(data).is_some() {
+            bail!(
+                "this node is replacing its store by a peer's, and has none now; use another node"
+            );
+        }
         let node_id = read_identity(&identity)?.node_id;
         let settings =
             Settings { data: Some(data.to_owned()), node_id: Some(node_id), ..Settings::default() };

@@ -138,6 +138,8 @@ pub struct Service {
     changing_settings: tokio::sync::Mutex<()>,
     /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
     uploading: tokio::sync::Mutex<()>,
+    /// How far a restored node is with its files.
+    restoring: parking_lot::Mutex<Option<roost_api::Warning>>,
     paces: policies::rates::Paces,
     links: admin::Links,
     check: admin::Check,
@@ -231,6 +233,7 @@ impl Service {
             settings: settings::active::Cache::default(),
             changing_settings: tokio::sync::Mutex::default(),
             uploading: tokio::sync::Mutex::default(),
+            restoring: None.into(),
             paces: policies::rates::Paces::default(),
             links: admin::Links::default(),
             check: admin::Check::default(),

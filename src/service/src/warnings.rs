@@ -1,8 +1,11 @@
 //! What a node tells its operator in `GET /v1/cluster`. `roost status` and the console show each warning as it is.
 
+use std::time::Duration;
+
 use roost_api::Warning;
 use roost_cluster::Unfit;
 use roost_cluster::host::unix_ms;
+use roost_cluster::snapshot::{Progress, Recipient};
 
 use super::Service;
 use crate::tls::Certificates;
@@ -53,10 +56,21 @@ pub fn all(service: &Service) -> Vec<Warning> {
         all.push(Warning::new("files_unavailable", message, action, true));
     }
     if let objects @ 1.. = service.cluster.file_status().lost_objects {
-        let message = format!("{objects} objects of files are missing or corrupt in the bucket");
-        let action = "`roost files check` lists them. Put them back, or give the files up with `roost file remove`";
+        let (message, action) = match service.cluster.bucket_refusal() {
+            Some(why) => (
+                format!("{objects} objects of files cannot be read, such as {why}"),
+                "Restore them in the bucket or with `roost files repair`, and change the bucket's lifecycle rule",
+            ),
+            None => (
+                format!("{objects} objects of files are missing or corrupt in the bucket"),
+                "`roost files repair` puts them back from backups. Otherwise give the files up with `roost file remove`",
+            ),
+        };
         all.push(Warning::new("file_objects_lost", message, action, true));
     }
+    all.extend(service.cluster.outgoing().progress().iter().filter_map(transfer));
+    all.extend(service.restoring.lock().clone());
+    all.extend(crate::backups::health::warning(service));
     all.extend(crate::jobs::warnings(service));
     all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
@@ -72,6 +86,35 @@ pub fn all(service: &Service) -> Vec<Warning> {
         all.extend(certificate(shown, !service.options.acme_domains.is_empty()));
     }
     all
+}
+
+/// The sender reports a transfer, since a node under repair does not answer.
+fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option<Warning> {
+    const QUIET: Duration = Duration::from_secs(15);
+    let (code, to) = match to {
+        Recipient::Node(node) => ("state_transfer", format!("node {node}")),
+        // It is kept in case its last bytes got lost.
+        _ if sent >= total => return None,
+        _ => ("backup_transfer", "a backup".to_owned()),
+    };
+    let seconds = |time: u64| humantime::format_duration(Duration::from_secs(time));
+    let left = u128::from(total.saturating_sub(sent)) * (used - began).as_millis()
+        / u128::from(sent.max(1))
+        / 1_000;
+    let outlook = match used.elapsed() {
+        _ if sent >= total => "nearly done".to_owned(),
+        idle if idle > QUIET => format!("interrupted {} ago", seconds(idle.as_secs())),
+        _ => format!("about {} left", seconds(left as u64 + 1)),
+    };
+    let (percent, sent, total) = (sent * 100 / total.max(1), sent >> 20, total >> 20);
+    let message =
+        format!("sending its state to {to}: {sent} of about {total} MiB ({percent} %), {outlook}");
+    Some(Warning::new(
+        code,
+        message,
+        "Wait: it resumes after an interruption, unless the sender restarts",
+        false,
+    ))
 }
 
 fn certificate(shown: &Certificates, by_acme: bool) -> Option<Warning> {

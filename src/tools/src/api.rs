@@ -3,6 +3,8 @@
 //!
 //! A call that is repeated must be one that may be: a read, or a change with a `client_id`.
 
+mod state;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -287,12 +289,25 @@ impl Api {
         path: &str,
         mut each: impl FnMut(&[u8]) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
+        let (_, mut answer) = self.begin_download(&self.addresses, path).await?;
+        while let Some(part) = answer.chunk().await? {
+            each(&part)?;
+        }
+        Ok(())
+    }
+
+    /// The first of these nodes that begins an answer, and that answer.
+    async fn begin_download<'a>(
+        &self,
+        addresses: &'a [String],
+        path: &str,
+    ) -> anyhow::Result<(&'a String, Response)> {
         check_path(path)?;
         // Who can't answer that knows why, and so does whoever asks the same in short.
         let mut reason = ApiError::NoAnswer("there is none".to_owned());
-        for address in self.addresses.iter() {
+        for address in addresses {
             let request = self.send(address, |url| self.http.get(format!("{url}{path}")));
-            let mut answer = match timeout_at(Instant::now() + self.patience, request).await {
+            let answer = match timeout_at(Instant::now() + self.patience, request).await {
                 Ok(Ok(answer)) if answer.status().is_success() => answer,
                 Ok(Ok(answer)) => {
                     let status = answer.status();
@@ -313,10 +328,7 @@ impl Api {
                     continue;
                 }
             };
-            while let Some(part) = answer.chunk().await? {
-                each(&part)?;
-            }
-            return Ok(());
+            return Ok((address, answer));
         }
         Err(reason.into())
     }

@@ -83,6 +83,7 @@ enum FileCommand {
     Store(file_store::Store),
     Status(file_store::Status),
     Check(file_store::Check),
+    Repair(file_store::Repair),
 }
 
 fn quota(text: &str) -> Result<FileQuota, String> {
@@ -98,6 +99,7 @@ impl File {
         match self.command {
             FileCommand::Store(store) => store.run().await?,
             FileCommand::Status(status) => status.run().await?,
+            FileCommand::Repair(repair) => repair.run().await?,
             FileCommand::Check(check) => check.run().await?,
             FileCommand::List { user, conversation, listing } => {
                 let filters = [("user", &user), ("conversation", &conversation)];

@@ -1,4 +1,4 @@
-//! `roost files store`, `status` and `check`: files in a bucket.
+//! `roost files store`, `status`, `check` and `repair`: files in a bucket.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use clap::Args;
 use reqwest::Method;
 use roost_api::escape;
 use roost_api::file_store::{
-    FILE_STORE_CHECK_PATH, FILE_STORE_PATH, FileStore, FileStoreChange, FileStoreCheck,
+    FILE_STORE_CHECK_PATH, FILE_STORE_PATH, FILE_STORE_REPAIR_PATH, FileStore, FileStoreChange,
+    FileStoreCheck, FileStoreRepair, FileStoreRepaired,
 };
 use roost_config::duration;
 use tokio::time::Instant;
@@ -23,7 +24,8 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// Move files to an S3-compatible bucket, or bring them back
 ///
 /// Each node takes the address and the credentials from its AWS_* variables, and tests them before the setting changes.
-/// What you do not name stays as it is.
+/// With s3://NAME@BUCKET it reads NAME_AWS_* instead. After a change of the bucket or the encryption, the leader copies the
+/// objects over. What you do not name stays as it is.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -111,6 +113,9 @@ fn print(store: &FileStore) {
     if let Some(folder) = &store.folder {
         say!("folder: {}", text(folder));
     }
+    if let Some(folder) = &store.previous_folder {
+        say!("still copying from: {}", text(folder));
+    }
     say!("on disk: {} bytes at this node", number(store.disk_bytes));
     say!(
         "in the bucket: {} bytes in {} files",
@@ -158,9 +163,58 @@ impl Check {
             number(lost),
             number(orphans)
         );
+        if lost > 0 {
+            api.fetch::<FileStore>(Method::GET, FILE_STORE_PATH)
+                .await?
+                .errors
+                .iter()
+                .for_each(|why| say!("error: {}", text(why)));
+            bail!(
+                "some files cannot be read; each object's name begins with its file's ID. `roost files repair` puts them back from backups"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Put the bucket's lost objects back from backups, while the cluster runs
+///
+/// A node reads the backups, with its own variables and backup.key. The command fails if they lack an object too.
+#[derive(Debug, Args)]
+pub(crate) struct Repair {
+    /// A directory on that node, or s3://BUCKET/PREFIX [default: the schedule's destination]
+    backups: Option<String>,
+    /// Also download the objects that have the right length, and verify their checksums
+    #[arg(long)]
+    read: bool,
+    #[command(flatten)]
+    target: Target,
+}
+
+impl Repair {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let (api, mut request) = (self.target.api()?.waiting(PATIENCE), FileStoreRepair::default());
+        let local = self.backups.as_ref().and_then(|it| std::fs::canonicalize(it).ok());
+        (request.backups, request.read) =
+            (local.map(|it| it.display().to_string()).or(self.backups), self.read);
+        let (mut repaired, mut lost) = (0, 0);
+        loop {
+            let body = Some(serde_json::to_vec(&request)?.into());
+            let page: FileStoreRepaired = api
+                .ask(0, Method::POST, FILE_STORE_REPAIR_PATH, body, Instant::now() + PATIENCE)
+                .await?;
+            page.lost.iter().for_each(|name| say!("not in the backups: {}", text(name)));
+            (repaired, lost) =
+                (repaired + page.repaired.len() as u64, lost + page.lost.len() as u64);
+            request.after = page.next;
+            if request.after.is_none() {
+                break;
+            }
+        }
+        say!("objects: {} repaired, {} still missing or corrupt", number(repaired), number(lost));
         ensure!(
             lost == 0,
-            "some files cannot be read; each object's name begins with its file's ID"
+            "some files cannot be read; try other backups, or give the files up with `roost file remove`"
         );
         Ok(())
     }

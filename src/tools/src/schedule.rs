@@ -52,9 +52,8 @@ impl Schedule {
         if let Some(cluster) = cluster {
             say!("cluster: {cluster}");
         }
-        let sets_encrypt =
-            self.changes.iter().any(|it| it.trim().to_lowercase().starts_with("encrypt"));
-        if kept.encrypt && sets_encrypt {
+        // Encrypted files turn it on with any change.
+        if kept.encrypt && !self.changes.is_empty() {
             note!(
                 "note: copy backup.key from this node's key directory to all other nodes, and keep a copy elsewhere: \
                  nothing can be restored without it"

@@ -147,6 +147,7 @@ fn print_tables(answers: &[Answer]) {
     if let Some(BackupHealth { state, last_ms, reason }) = backups(answers) {
         let state = match state {
             BackupState::Ok => "ok".to_owned(),
+            BackupState::Pending if reason.is_some() => "copying files".to_owned(),
             BackupState::Pending => "waiting for the first one at this destination".to_owned(),
             BackupState::Paused => format!(
                 "paused ({})",

@@ -13,6 +13,7 @@
 //! bounds or keys are wrong. Only the end of the file proves what came before: callers that must
 //! not act on half a file run [`verify`] first.
 
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -74,14 +75,33 @@ pub(super) enum Frame<'a> {
     },
 }
 
-/// Reads a file front to back, checking it.
-pub(super) struct Reader {
+/// A file from its start.
+struct Sequential {
     file: Arc<dyn DiskFile>,
+    at: u64,
+    len: u64,
+}
+
+impl Read for Sequential {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let len = (self.len - self.at).min(buffer.len() as u64) as usize;
+        if len > 0 {
+            self.file.read_at(self.at, &mut buffer[..len])?;
+        }
+        self.at += len as u64;
+        Ok(len)
+    }
+}
+
+/// Reads a file front to back, checking it.
+pub(super) struct Reader<'a> {
+    source: Box<dyn Read + 'a>,
     name: String,
     kind: FileKind,
     head: Head,
-    file_len: u64,
     at: u64,
+    /// Whether it skipped the start, and so cannot check the trailer.
+    is_resumed: bool,
     frames: u64,
     changes: u64,
     hash: Xxh3,
@@ -89,7 +109,7 @@ pub(super) struct Reader {
     buffer: Vec<u8>,
 }
 
-impl Reader {
+impl<'a> Reader<'a> {
     /// Opens a file and reads its head.
     pub(super) fn open(
         disk: &dyn Disk,
@@ -100,13 +120,24 @@ impl Reader {
         let name = path.display().to_string();
         let failed = |error| Fault::io(format!("open {name}"), error);
         let file = disk.open(path, OpenMode::Existing).map_err(failed)?;
-        let file_len = file.len().map_err(failed)?;
+        let len = file.len().map_err(failed)?;
+        Self::new(Box::new(Sequential { file, at: 0, len }), name, kind, shard, 0)
+    }
+
+    /// Reads a source that stands at offset `at`: the start, or a frame of a file that was verified before.
+    pub(super) fn new(
+        source: Box<dyn Read + 'a>,
+        name: String,
+        kind: FileKind,
+        shard: ShardId,
+        at: u64,
+    ) -> Result<Self, Fault> {
         let mut reader = Self {
-            file,
+            source,
             kind,
             head: Head { shard, base: None, meta: Vec::new() },
-            file_len,
-            at: 0,
+            at,
+            is_resumed: at > 0,
             frames: 0,
             changes: 0,
             hash: Xxh3::new(),
@@ -114,6 +145,9 @@ impl Reader {
             buffer: Vec::new(),
             name,
         };
+        if reader.is_resumed {
+            return Ok(reader);
+        }
         reader.read_file_head()?;
         reader.read_frame()?;
         match codec::decode_bare(&reader.name, &reader.buffer, MAX_FRAME_BYTES)? {
@@ -131,9 +165,20 @@ impl Reader {
         &self.head
     }
 
-    /// The file's length in bytes.
-    pub(super) fn file_len(&self) -> u64 {
-        self.file_len
+    /// The offset of the next frame.
+    pub(super) fn offset(&self) -> u64 {
+        self.at
+    }
+
+    fn is_at_end(&mut self) -> Result<bool, Fault> {
+        self.source.read(&mut [0]).map(|len| len == 0).map_err(|error| self.unreadable(error))
+    }
+
+    fn unreadable(&self, error: io::Error) -> Fault {
+        match error.kind() {
+            ErrorKind::UnexpectedEof => self.corrupt("ends before its trailer"),
+            _ => Fault::io(format!("read {}", self.name), error),
+        }
     }
 
     /// Gives the next frame's changes to the sink; `false` once the trailer has confirmed the whole
@@ -150,11 +195,11 @@ impl Reader {
                 changes.into_iter().try_for_each(sink)?;
                 Ok(true)
             }
-            Frame::Trailer { .. } if self.at != self.file_len => {
+            Frame::Trailer { .. } if !self.is_at_end()? => {
                 Err(self.corrupt("has data after its trailer"))
             }
             Frame::Trailer { frames: f, changes: c, hash: h }
-                if (f, c, h) != (frames, self.changes, hash) =>
+                if !self.is_resumed && (f, c, h) != (frames, self.changes, hash) =>
             {
                 Err(self.corrupt("does not match its trailer"))
             }
@@ -200,13 +245,8 @@ impl Reader {
 
     /// Fills the buffer with the next `size` bytes.
     fn read(&mut self, size: usize) -> Result<(), Fault> {
-        if self.file_len - self.at < size as u64 {
-            return Err(self.corrupt("ends before its trailer"));
-        }
         self.buffer.resize(size, 0);
-        self.file
-            .read_at(self.at, &mut self.buffer)
-            .map_err(|error| Fault::io(format!("read {}", self.name), error))?;
+        self.source.read_exact(&mut self.buffer).map_err(|error| self.unreadable(error))?;
         self.hash.update(&self.buffer);
         self.at += size as u64;
         Ok(())
@@ -241,7 +281,7 @@ pub(super) fn verify(
 ) -> Result<(Head, u64), Fault> {
     let mut reader = Reader::open(disk, path, kind, shard)?;
     while reader.next(&mut |_| Ok(()))? {}
-    Ok((reader.head().clone(), reader.file_len()))
+    Ok((reader.head().clone(), reader.offset()))
 }
 
 pub(super) fn frame_checksum(len: [u8; 4], payload: &[u8]) -> u32 {

@@ -26,6 +26,8 @@ mod writer;
 mod key;
 mod stream;
 mod snapshot;
+mod spool;
+mod install;
 mod moment;
 #[cfg(test)]
 mod tests;
@@ -42,7 +44,8 @@ use self::file::{FileKind, Head, Reader};
 pub(crate) use self::moment::Pairs;
 use self::snapshot::ExportedSnapshot;
 pub use self::snapshot::INCOMING_PREFIX;
-pub(crate) use self::snapshot::{check_file, each_pair_of_file};
+pub(crate) use self::snapshot::{SnapshotReader, check_file};
+pub use self::spool::Spool;
 pub(crate) use self::stream::Stream;
 use self::writer::Writer;
 use crate::Fault;
@@ -289,14 +292,14 @@ impl Cold {
         self.rename(&draft, path)
     }
 
-    fn open_file(&self, path: &Path, kind: FileKind) -> Result<Reader, Fault> {
+    fn open_file(&self, path: &Path, kind: FileKind) -> Result<Reader<'static>, Fault> {
         Reader::open(&*self.disk, path, kind, self.shard)
     }
 
     /// Puts a file's meta and changes into the engine, durably: all changes, or half of them.
     ///
     /// The meta is the lowest key, so it goes first; it says nothing as long as the file is there.
-    fn put_file(&self, file: &mut Reader, half: bool) -> Result<(), Fault> {
+    fn put_file(&self, file: &mut Reader<'_>, half: bool) -> Result<(), Fault> {
         let meta = file.head().meta.clone();
         let mut stored = key::stored(self.shard, key::META);
         self.engine.write_sorted(&mut |sink| {

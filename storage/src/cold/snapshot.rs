@@ -7,6 +7,8 @@
 //!                                    ▲ from here on the new state counts
 //! ```
 //!
+//! That import is for a local file. A peer's snapshot goes through a [spool](super::spool).
+//!
 //! Promised: a snapshot holds exactly the newest checkpoint. A file is imported only if every byte of it
 //! is right; a refused one leaves the tier as it was. A crash during an import ends with the old state
 //! before `install.snap` has its name, and after it with the new one: recovery does the install again
@@ -35,7 +37,7 @@ use crate::model::ShardId;
 
 /// Earlier versions wrote exports under this name first.
 const EXPORT_DRAFT: &str = "export.tmp";
-const INSTALL: &str = "install.snap";
+pub(super) const INSTALL: &str = "install.snap";
 const EXPORT_PREFIX: &str = "snapshot-";
 /// How the names of files that are being received start.
 pub const INCOMING_PREFIX: &str = "incoming-";
@@ -61,22 +63,34 @@ pub(crate) fn check_file(disk: &dyn Disk, path: &Path, shard: ShardId) -> Result
     file::verify(disk, path, FileKind::Snapshot, shard).map(|(head, _)| head.meta)
 }
 
-/// Visits each key of a snapshot file with its value.
-///
-/// # Errors
-/// What is wrong with the file, and what `visit` says.
-pub(crate) fn each_pair_of_file(
-    disk: &dyn Disk,
-    path: &Path,
-    shard: ShardId,
-    mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), Fault>,
-) -> Result<(), Fault> {
-    let mut reader = file::Reader::open(disk, path, FileKind::Snapshot, shard)?;
-    while reader.next(&mut |change| match change {
-        ChangeRef::Put(key, value) => visit(key, value),
-        ChangeRef::Delete(_) => Ok(()),
-    })? {}
-    Ok(())
+/// Reads a snapshot once, from a file or a stream, and checks it.
+pub(crate) struct SnapshotReader<'a>(file::Reader<'a>);
+
+impl<'a> SnapshotReader<'a> {
+    pub(crate) fn open(disk: &dyn Disk, path: &Path, shard: ShardId) -> Result<Self, Fault> {
+        file::Reader::open(disk, path, FileKind::Snapshot, shard).map(Self)
+    }
+
+    pub(crate) fn new(source: &'a mut dyn std::io::Read, shard: ShardId) -> Result<Self, Fault> {
+        file::Reader::new(Box::new(source), "the snapshot".to_owned(), FileKind::Snapshot, shard, 0)
+            .map(Self)
+    }
+
+    pub(crate) fn meta(&self) -> &[u8] {
+        &self.0.head().meta
+    }
+
+    /// Visits each key with its value.
+    pub(crate) fn each_pair(
+        mut self,
+        mut visit: impl FnMut(&[u8], &[u8]) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        while self.0.next(&mut |change| match change {
+            ChangeRef::Put(key, value) => visit(key, value),
+            ChangeRef::Delete(_) => Ok(()),
+        })? {}
+        Ok(())
+    }
 }
 
 impl Cold {
@@ -114,6 +128,10 @@ impl Cold {
             self.look_for_room(bytes)?;
         }
         self.stop_on_fault(|| stream.next(size))
+    }
+
+    pub(crate) fn seek(&self, stream: &mut Stream, offset: u64) -> Result<(), Fault> {
+        self.stop_on_fault(|| stream.seek(offset))
     }
 
     /// Writes everything, as of the newest checkpoint, into a file; gives the same file again while
@@ -227,7 +245,7 @@ impl Cold {
     /// Does an interrupted install again.
     pub(super) fn recover_install(&self) -> Result<(), Fault> {
         let install = self.path(INSTALL);
-        if !self.exists(&install)? {
+        if !self.exists(&install)? || self.resume_install()? {
             return Ok(());
         }
         file::verify(&*self.disk, &install, FileKind::Snapshot, self.shard)?;
@@ -242,8 +260,11 @@ impl Cold {
             .map_err(|error| Fault::io(format!("list {}", self.dir.display()), error))?;
         // Nothing depends on their being gone, so the folder is not synced.
         for name in names {
-            let draft = matches!(name.as_str(), JOURNAL_DRAFT | EXPORT_DRAFT);
-            if draft || name.starts_with(INCOMING_PREFIX) || name.starts_with(EXPORT_PREFIX) {
+            let draft =
+                matches!(name.as_str(), JOURNAL_DRAFT | EXPORT_DRAFT | super::install::DRAFT);
+            let is_received =
+                name.starts_with(INCOMING_PREFIX) && super::spool::parse(&name).is_none();
+            if draft || is_received || name.starts_with(EXPORT_PREFIX) {
                 self.remove(&self.path(&name))?;
             }
         }
@@ -299,7 +320,7 @@ impl Cold {
     }
 
     /// Removes all of the shard's keys from the engine, the meta too.
-    fn clear(&self) -> Result<(), Fault> {
+    pub(super) fn clear(&self) -> Result<(), Fault> {
         let (start, end) = (key::stored(self.shard, &[]), key::stored(self.shard, key::END));
         let alone = self.engine.scan(&[], &start, 1)?.is_empty()
             && self.engine.scan(&end, key::ENGINE_END, 1)?.is_empty();

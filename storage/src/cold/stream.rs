@@ -4,6 +4,7 @@
 //! written, nobody waits, and several streams may be read at once. Any other engine's content was
 //! written into a file before, which is read.
 
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -15,6 +16,12 @@ use crate::engine::{ChangeRef, Direction, EngineSnapshot};
 use crate::fs::DiskFile;
 use crate::model::ShardId;
 use crate::planted::{self, Bug};
+
+/// How many positions a stream remembers: 64 MiB or more. To go further back, it reads from its start again.
+const MARKS: usize = 256;
+
+/// A position from which a stream can continue: the offset, the next key, and the encoder.
+type Mark = (u64, Option<Vec<u8>>, Encoder);
 
 /// What is left of a snapshot to read.
 pub(crate) enum Stream {
@@ -31,6 +38,12 @@ pub(crate) struct Making {
     next: Option<Vec<u8>>,
     end: Vec<u8>,
     encoder: Encoder,
+    /// The offset of the next byte.
+    at: u64,
+    /// The start, and the latest positions.
+    marks: VecDeque<Mark>,
+    /// The bytes of the engine's files that were passed, and the offset at which the last of them was.
+    passed: (u64, u64),
     /// Bytes that checkpoints had put when this began, and when that was last looked at.
     written: (u64, u64),
 }
@@ -48,6 +61,9 @@ impl Stream {
         let next = Some(key::stored(shard, key::LOWEST));
         let end = key::stored(shard, key::END);
         Ok(Self::Made(Box::new(Making {
+            marks: [(0, next.clone(), encoder.clone())].into(),
+            at: 0,
+            passed: (0, 0),
             content,
             next,
             end,
@@ -61,6 +77,26 @@ impl Stream {
         let Self::Made(making) = self else { return None };
         let (began, looked) = &mut making.written;
         (std::mem::replace(looked, written) != written).then(|| written - *began)
+    }
+
+    /// Continues at an offset, or at the end if that comes first.
+    pub(super) fn seek(&mut self, offset: u64) -> Result<(), Fault> {
+        match self {
+            Self::Made(making) => making.seek(offset)?,
+            Self::File { at, len, .. } => *at = offset.min(*len),
+        }
+        Ok(())
+    }
+
+    /// About how long it is, if the engine's files take so many bytes.
+    pub(crate) fn estimated_len(&self, stored: u64) -> u64 {
+        match self {
+            Self::File { len, .. } => *len,
+            Self::Made(making) => making.at.max(match making.passed {
+                (0, _) => stored,
+                (passed, at) => (u128::from(stored) * u128::from(at) / u128::from(passed)) as u64,
+            }),
+        }
     }
 
     /// The next `size` bytes, or what is left; none at the end.
@@ -82,10 +118,38 @@ impl Making {
     fn next(&mut self, size: usize) -> Result<Vec<u8>, Fault> {
         while self.next.is_some() && self.encoder.ready().len() < size {
             self.go_on(size)?;
+            self.mark();
         }
         let ready = self.encoder.ready();
         let rest = ready.split_off(size.min(ready.len()));
+        self.at += ready.len() as u64;
         Ok(std::mem::replace(ready, rest))
+    }
+
+    /// Remembers the end of what is ready.
+    fn mark(&mut self) {
+        let ready = std::mem::take(self.encoder.ready());
+        let end = self.at + ready.len() as u64;
+        self.marks.push_back((end, self.next.clone(), self.encoder.clone()));
+        *self.encoder.ready() = ready;
+        if self.marks.len() > MARKS {
+            self.marks.remove(1);
+        }
+        let passed = self.content.bytes_before(self.next.as_ref().unwrap_or(&self.end));
+        if passed > self.passed.0 {
+            self.passed = (passed, end);
+        }
+    }
+
+    /// The bytes are the same each time, since frames depend only on the content.
+    fn seek(&mut self, offset: u64) -> Result<(), Fault> {
+        if offset < self.at {
+            self.marks.retain(|(at, ..)| *at <= offset);
+            (self.at, self.next, self.encoder) = self.marks[self.marks.len() - 1].clone();
+        }
+        while self.at < offset && !self.next((offset - self.at).min(1 << 20) as usize)?.is_empty() {
+        }
+        Ok(())
     }
 
     /// Takes in what follows, until so much is ready, or the end.

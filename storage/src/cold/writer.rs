@@ -21,6 +21,7 @@ const CHANGES_VARIANT: u32 = 1;
 const MAX_FRAME_CHANGES: usize = 4_096;
 
 /// Makes a file's bytes front to back.
+#[derive(Clone)]
 pub(super) struct Encoder {
     /// Whole frames that were not taken yet.
     ready: Vec<u8>,
@@ -31,7 +32,7 @@ pub(super) struct Encoder {
 }
 
 /// The encoded changes that wait for their frame to be full.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct OpenFrame {
     changes: usize,
     /// Of keys and values.

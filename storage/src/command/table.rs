@@ -457,7 +457,8 @@ commands! { |tx|
     }
     /// Changes the bucket for files, or which files are in it.
     Bucket(command: BucketCommand) => {
-        version: FILE_BUCKETS, reach: Users(command.work()), adds: false, retry: Repeats,
+        version: FILE_BUCKETS, values: command.version(), precheck: check_extended(tx, command.version()),
+        reach: Users(command.work()), adds: false, retry: Repeats,
         apply: command.apply(tx),
     }
     /// Migration: indexes the lifetimes of the next messages from before this version.

@@ -272,6 +272,11 @@ impl Engine for FjallEngine {
 }
 
 impl EngineSnapshot for Arc<Version> {
+    fn bytes_before(&self, key: &[u8]) -> u64 {
+        let passed = self.tables.iter().filter(|table| **table.metadata.key_range.max() < *key);
+        passed.map(|table| table.metadata.file_size).sum()
+    }
+
     fn visit(
         &self,
         start: &[u8],

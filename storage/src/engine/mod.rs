@@ -289,6 +289,11 @@ pub trait EngineSnapshot: Send + Sync {
         direction: Direction,
         visitor: &mut Visitor<'_>,
     ) -> Result<(), Fault>;
+
+    /// The size of its files that end before a key, for a progress estimate; 0 if it cannot tell.
+    fn bytes_before(&self, _key: &[u8]) -> u64 {
+        0
+    }
 }
 
 fn collect<E: Engine + ?Sized>(

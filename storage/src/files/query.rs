@@ -60,9 +60,25 @@ pub fn files_of_snapshot_file(
     path: &Path,
     shard: ShardId,
 ) -> Result<Vec<SnapshotFile>, Fault> {
+    files_of(cold::SnapshotReader::open(disk, path, shard)?)
+}
+
+/// [`files_of_snapshot_file`] for a stream, which it reads to its end.
+///
+/// # Errors
+/// What is wrong with the stream.
+#[doc(hidden)]
+pub fn files_of_snapshot(
+    source: &mut dyn std::io::Read,
+    shard: ShardId,
+) -> Result<Vec<SnapshotFile>, Fault> {
+    files_of(cold::SnapshotReader::new(source, shard)?)
+}
+
+fn files_of(snapshot: cold::SnapshotReader<'_>) -> Result<Vec<SnapshotFile>, Fault> {
     let (parts, files) = (keys::all_parts(), keys::all_files());
     let (mut found, mut live) = (BTreeMap::<FileId, Vec<_>>::new(), BTreeMap::new());
-    cold::each_pair_of_file(disk, path, shard, |key, value| {
+    snapshot.each_pair(|key, value| {
         if key.starts_with(&parts) {
             let ((id, number), part) =
                 (keys::part_of(key)?, decode(&records::record("a note", value)?)?);

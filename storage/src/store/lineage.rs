@@ -42,6 +42,15 @@ impl Lineage {
         Ok(Self::of(&State::decode(&cold::check_file(disk, path, shard)?)?))
     }
 
+    /// The lineage that a snapshot's first frame names.
+    ///
+    /// # Errors
+    /// What is wrong with that frame.
+    #[doc(hidden)]
+    pub fn of_snapshot_start(mut start: &[u8], shard: ShardId) -> Result<Self, Fault> {
+        Ok(Self::of(&State::decode(cold::SnapshotReader::new(&mut start, shard)?.meta())?))
+    }
+
     /// Where the state stands; `None` before the log named any life.
     pub fn mark(&self) -> Option<Mark> {
         self.lives.last().map(|(life, _)| Mark { life: *life, at: self.written })

@@ -20,7 +20,7 @@ use super::seen::Learning;
 use super::tx::Ledger;
 use super::{AppliedState, Counts, Digest, SnapshotFile, Store, checkpoint, inspect, recount};
 use crate::background::Pace;
-use crate::cold::Stream;
+use crate::cold::{Spool, Stream};
 use crate::fs::Disk;
 use crate::model::{LogPosition, ShardId};
 use crate::planted::Bug;
@@ -37,6 +37,15 @@ pub struct OutgoingSnapshot {
     /// The state that it holds.
     pub state: AppliedState,
     stream: Stream,
+    /// The size of the store's files.
+    stored: u64,
+}
+
+impl OutgoingSnapshot {
+    /// About how many bytes it has. The estimate improves as it is read.
+    pub fn estimated_len(&self) -> u64 {
+        self.stream.estimated_len(self.stored)
+    }
 }
 
 /// Reads a snapshot file to its end, which may lie anywhere, and says what state it holds.
@@ -147,7 +156,11 @@ impl Store {
     pub fn open_snapshot(&self) -> Result<OutgoingSnapshot, Fault> {
         self.with_checkpoint(|| {
             let (stream, meta) = self.cold.stream()?;
-            Ok(OutgoingSnapshot { state: State::decode(&meta)?.applied_state(), stream })
+            Ok(OutgoingSnapshot {
+                state: State::decode(&meta)?.applied_state(),
+                stream,
+                stored: self.cold.disk_bytes().unwrap_or(0),
+            })
         })
     }
 
@@ -162,6 +175,44 @@ impl Store {
         size: usize,
     ) -> Result<Vec<u8>, Fault> {
         self.unless_refused(|| self.cold.read(&mut snapshot.stream, size))
+    }
+
+    /// Makes [`Store::read_snapshot`] continue at an offset.
+    ///
+    /// # Errors
+    /// Any [`Fault`] stops the store.
+    pub fn seek_snapshot(&self, snapshot: &mut OutgoingSnapshot, offset: u64) -> Result<(), Fault> {
+        self.guard(|| self.cold.seek(&mut snapshot.stream, offset))
+    }
+
+    /// What has arrived of a peer's snapshot. Only one may be open at a time.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the disk.
+    #[doc(hidden)]
+    pub fn open_spool(&self) -> Result<Spool, Fault> {
+        // The small states of tests get several pieces too.
+        self.cold.open_spool((self.thresholds() != super::Thresholds::SHIPPED).then_some(4_096))
+    }
+
+    /// [Verifies](Spool::verify) a spool, and checks that the disk has the space to install it.
+    ///
+    /// # Errors
+    /// Why it cannot be installed.
+    #[doc(hidden)]
+    pub fn check_spool(&self, spool: &Spool) -> Result<AppliedState, Fault> {
+        let state = spool.verify(self.cold.shard())?;
+        self.unless_refused(|| self.cold.look_for_room(self.cold.space_to_install(spool)?))?;
+        Ok(state)
+    }
+
+    /// [`Store::install_snapshot`] for a checked spool.
+    ///
+    /// # Errors
+    /// Any [`Fault`] stops the store.
+    #[doc(hidden)]
+    pub fn install_spool(&self, spool: Spool) -> Result<AppliedState, Fault> {
+        self.replace_state(|| self.cold.install_spool(spool))
     }
 
     /// Writes the newest checkpoint into a snapshot file, which stays until the next one. Checkpoints wait
@@ -233,11 +284,18 @@ impl Store {
     /// # Errors
     /// Any [`Fault`] stops the store.
     pub fn install_snapshot(&self, path: &Path) -> Result<AppliedState, Fault> {
+        self.replace_state(|| self.cold.install_received(path))
+    }
+
+    fn replace_state(
+        &self,
+        install: impl FnOnce() -> Result<(), Fault>,
+    ) -> Result<AppliedState, Fault> {
         let mut working = self.maintenance.lock();
         self.change(|| {
             let mut ledger = self.applier.lock();
             let _alone = self.gate.write();
-            self.cold.install_received(path)?;
+            install()?;
             let state = State::decode(&self.cold.meta().unwrap_or_default())?;
             let applied_state = state.applied_state();
             *ledger = Ledger::over(state.clone(), self.options.seen_records);

@@ -85,7 +85,7 @@ pub use self::types::{
 };
 use crate::Fault;
 use crate::cold::Cold;
-pub use crate::cold::INCOMING_PREFIX;
+pub use crate::cold::{INCOMING_PREFIX, Spool};
 use crate::conversations::ConversationRecord;
 use crate::devices::DeviceRecord;
 use crate::engine::Engine;

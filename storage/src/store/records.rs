@@ -84,7 +84,7 @@ impl State {
     }
 
     /// The part that callers see.
-    pub(super) fn applied_state(&self) -> AppliedState {
+    pub(crate) fn applied_state(&self) -> AppliedState {
         AppliedState { applied: self.applied, membership: self.membership.clone() }
     }
 

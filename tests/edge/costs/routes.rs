@@ -24,6 +24,8 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("GET /v1/dev", DEV),
     ("POST /v1/dev/kill", DEV),
     ("GET /v1/backup", EVERYTHING),
+    ("GET /v1/backup/transfers/{id}", EVERYTHING),
+    ("POST /v1/file-store/repair", "it needs a bucket, and reads a page of its objects' records"),
     ("GET /v1/check", EVERYTHING),
     ("POST /v1/erasure", EVERYTHING),
     ("GET /v1/file-store/check", "it needs a bucket, and reads a page of its objects' records"),

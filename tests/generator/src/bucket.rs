@@ -4,7 +4,7 @@ use roost_storage::Fault;
 use roost_storage::files::FILES_PER_STEP;
 use roost_storage::files::bucket::{
     BucketCommand, BucketState, Deletion, Destination, MAX_BUCKET_URL_BYTES, Move, MoveStep,
-    Placement, Stage,
+    ObjectName, Placement, Stage,
 };
 use roost_storage::store::View;
 
@@ -14,6 +14,7 @@ use crate::Generator;
 #[derive(Debug, Default)]
 pub(crate) struct KnownBucket {
     state: BucketState,
+    previous: Option<Box<Destination>>,
     placements: Vec<Placement>,
     deletions: Vec<Deletion>,
 }
@@ -22,6 +23,7 @@ impl KnownBucket {
     pub(crate) fn of(view: &View<'_>) -> Result<Self, Fault> {
         Ok(Self {
             state: view.bucket()?,
+            previous: view.relocation()?.map(|it| it.from.into()),
             placements: view.placements(None, 20)?,
             deletions: view.object_deletions(None, 20)?,
         })
@@ -53,6 +55,19 @@ impl Generator {
                     _ => (self.number(50), self.any_move()),
                 };
                 BucketCommand::Deleted((0..count).map(deletion).collect())
+            }
+            16..20 => {
+                let version = if self.errs(10) { self.number(3) } else { state.version };
+                match self.known.bucket.previous.clone() {
+                    Some(to) if self.rng.chance(25) => BucketCommand::Relocate { version, to },
+                    _ if self.rng.chance(50) => {
+                        BucketCommand::Relocate { version, to: self.destination() }
+                    }
+                    _ => BucketCommand::Relocated {
+                        version,
+                        upto: self.maybe(50, |it| ObjectName::new(it.any_move(), 0)),
+                    },
+                }
             }
             _ => BucketCommand::Step {
                 step: self.move_step(),

@@ -19,6 +19,8 @@ const LATE_MS: (u64, u64) = (700, 8_000);
 #[derive(Default)]
 pub(crate) struct Contents {
     pub(crate) objects: BTreeMap<ObjectName, Bytes>,
+    /// The folders that have each object. A deletion reaches all, since a previous folder is its operator's to delete.
+    pub(crate) folders: BTreeSet<(ObjectName, u64)>,
     /// While it has faults.
     pub(crate) random: Option<Random>,
     pub(crate) is_down: bool,
@@ -67,19 +69,25 @@ impl SimBucket {
 
 #[async_trait]
 impl ObjectStore for SimBucket {
-    async fn put(&self, _: &Destination, name: ObjectName, bytes: Bytes) -> Result<(), String> {
+    async fn put(&self, at: &Destination, name: ObjectName, bytes: Bytes) -> Result<(), String> {
+        let folder = at.folder;
         let is_stored = self.draw(70) != 1;
         self.request(LATE_MS.0, move |it| {
             let deletions = it.deletions.get(&name.of).copied().unwrap_or(0);
             it.late.extend((deletions > 0).then_some(name.of));
             it.excused.extend((deletions > 1).then_some(name.of));
+            it.folders.extend(is_stored.then_some((name, folder)));
             it.objects.extend(is_stored.then_some((name, bytes)));
         })
         .await
     }
 
-    async fn get(&self, _: &Destination, name: ObjectName) -> Result<Option<Bytes>, String> {
-        self.request(1, move |it| it.objects.get(&name).cloned()).await
+    async fn get(&self, at: &Destination, name: ObjectName) -> Result<Option<Bytes>, String> {
+        let folder = at.folder;
+        self.request(1, move |it| {
+            it.objects.get(&name).filter(|_| it.folders.contains(&(name, folder))).cloned()
+        })
+        .await
     }
 
     async fn delete(&self, _: &Destination, name: ObjectName) -> Result<(), String> {
@@ -94,11 +102,15 @@ impl ObjectStore for SimBucket {
 
     async fn list(
         &self,
-        _: &Destination,
+        at: &Destination,
         after: Option<ObjectName>,
     ) -> Result<Vec<(ObjectName, u64)>, String> {
+        let folder = at.folder;
         self.request(1, move |it| {
-            let rest = it.objects.iter().filter(|(name, _)| Some(**name) > after);
+            let rest = it
+                .objects
+                .iter()
+                .filter(|(name, _)| Some(**name) > after && it.folders.contains(&(**name, folder)));
             rest.take(20).map(|(name, bytes)| (*name, bytes.len() as u64)).collect()
         })
         .await

@@ -8,9 +8,11 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use roost_cluster::{Link, LinkConnection, NodeId, PeerServer, TransportError};
+use roost_storage::codec;
 use tokio::sync::mpsc;
 
 use crate::net::{Envelope, Net, What};
+use crate::random::Random;
 
 /// One node's end.
 pub(crate) struct SimLink {
@@ -74,6 +76,13 @@ impl Link for SimLink {
                     tokio::spawn(async move {
                         let late = net.late.take(from, &bytes);
                         let mut answer = answer(&server, &connections, from, conn, &bytes).await;
+                        // The connection breaks, after a quarter of a snapshot's parts and installations.
+                        if is_of_snapshot(&bytes)
+                            && net.is_unreliable()
+                            && Random::new(call).percent(25)
+                        {
+                            answer = None;
+                        }
                         if let Some(late) = late {
                             tokio::time::sleep(late.delay).await;
                             answer = answer.filter(|_| !late.is_lost);
@@ -108,6 +117,16 @@ async fn answer(
         false => connections.lock().remove(&conn),
     };
     Some(answer.into())
+}
+
+fn is_of_snapshot(call: &Bytes) -> bool {
+    const RAFT: u32 = 1;
+    let Ok((RAFT, _shard, message)) = codec::decode::<(u32, u16, Bytes)>("a call", call, 1 << 24)
+    else {
+        return false;
+    };
+    // After the version, the variants for a part and for an installation.
+    matches!(message[..], [_, 4 | 5, ..])
 }
 
 #[async_trait]

@@ -27,6 +27,7 @@ mod workload;
 mod net;
 mod late;
 mod link;
+mod log_writer;
 mod sessions;
 
 mod damage;
@@ -66,6 +67,8 @@ mod many;
 mod planted;
 #[cfg(test)]
 mod scenarios;
+#[cfg(test)]
+mod transfers;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

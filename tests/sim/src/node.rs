@@ -18,7 +18,7 @@ use roost_cluster::{Cluster, Founding, NodeChange, NodeOptions, ReplicaOptions, 
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk, Trouble};
-use roost_storage::log::{Log, LogDriver, LogOptions};
+use roost_storage::log::{Log, LogOptions};
 use roost_storage::model::ShardId;
 use roost_storage::store::{INCOMING_PREFIX, Store, StoreOptions};
 use tokio::runtime::{Builder, Runtime};
@@ -28,6 +28,7 @@ use tokio::time::{Instant, advance, sleep};
 use crate::bucket::SimBucket;
 use crate::feed;
 use crate::link::SimLink;
+use crate::log_writer::sync_log;
 use crate::net::{Net, Place};
 use crate::plan::{Plan, Since};
 use crate::random::Random;
@@ -203,6 +204,12 @@ impl Node {
     /// How long its syncs take at most from now on.
     pub(crate) fn set_sync_ms(&self, sync_ms: u64) {
         self.sync_ms.store(sync_ms, Ordering::Relaxed);
+    }
+
+    /// Whether it starts now. A start may sync, and takes one turn, so it waits for a hung disk.
+    pub(crate) fn is_due(&self, now_ms: u64) -> bool {
+        let is_hung = self.sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG;
+        self.running.is_none() && self.start_at.is_some_and(|at| at <= now_ms) && !is_hung
     }
 
     /// Starts it.
@@ -474,24 +481,4 @@ impl Node {
 
 fn engine(plan: &Plan) -> Arc<MemoryEngine> {
     Arc::new(if plan.whole_checkpoints { MemoryEngine::whole() } else { MemoryEngine::new() })
-}
-
-/// Writes the log: what gathered while the last sync ran shares the next one.
-async fn sync_log(
-    mut driver: LogDriver,
-    wake: Arc<Notify>,
-    (lasting_ms, sync_ms): (u64, Arc<AtomicU64>),
-    mut random: Random,
-) {
-    loop {
-        wake.notified().await;
-        while sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG {
-            sleep(Duration::from_millis(20)).await;
-        }
-        let most = sync_ms.load(Ordering::Relaxed);
-        if lasting_ms + most > 0 {
-            sleep(Duration::from_millis(lasting_ms + random.within(0, most))).await;
-        }
-        driver.write_waiting();
-    }
 }

@@ -16,7 +16,7 @@ use crate::workload::Workload;
 use crate::world::World;
 use crate::{finale, lasting};
 
-const FAIR: Weather =
+pub(crate) const FAIR: Weather =
     Weather { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
 
 /// The call that installs a snapshot has a timeout of minutes, and relies on its connection to break.

@@ -285,7 +285,7 @@ impl World {
     fn start_if_due(&mut self, at: usize) {
         let now_ms = self.now_ms;
         let node = &mut self.nodes[at];
-        if node.running.is_some() || node.start_at.is_none_or(|start| start > now_ms) {
+        if !node.is_due(now_ms) {
             return;
         }
         let id = node.id;

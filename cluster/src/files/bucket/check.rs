@@ -1,19 +1,17 @@
 //! Compares the bucket with the state, a page at a time, while files move and are deleted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _};
-use roost_storage::files::FILES_PER_STEP;
-use roost_storage::files::bucket::{Destination, ObjectName, Placement};
+use roost_storage::files::bucket::{BucketState, Destination, ObjectName};
 use tokio::time::Instant;
 
 use super::mover::{AT_ONCE, Mover};
 use crate::files::error::FileError;
 
-/// The time and the objects after which a page ends.
+/// The time after which a page ends.
 const PAGE_TIME: Duration = Duration::from_secs(3);
-const PAGE_OBJECTS: usize = 2_000;
 
 /// What a comparison found.
 #[derive(Debug, Default)]
@@ -50,19 +48,9 @@ pub(crate) async fn page(
     );
     // A move begins before its first put, so the state now knows every move that the listing shows.
     mover.transfer.refresh().await?;
-    let read = mover.group.view(move |view| {
-        let first = after.map_or(Ok(None), |name| view.placement(name.of.0))?;
-        let others = view.placements(after.map(|name| name.of.0), FILES_PER_STEP)?;
-        let read_to =
-            others.get(FILES_PER_STEP - 1).map(|it| ObjectName::new((it.file, u32::MAX), u32::MAX));
-        let files = first.into_iter().chain(others).filter(|it| it.stage.is_in_bucket());
-        let names = files.flat_map(Placement::objects).filter(|name| Some(*name) > after);
-        Ok((names.take(PAGE_OBJECTS).collect::<BTreeSet<_>>(), read_to))
-    });
-    let (mut names, read_to) = read.await?;
-    let ends =
-        [read_to, names.iter().nth(PAGE_OBJECTS - 1).copied(), listed.keys().next_back().copied()];
-    page.next = ends.into_iter().flatten().min();
+    let (mut names, read_to) =
+        mover.group.view(move |view| super::replicate::names_after(view, after)).await?;
+    page.next = read_to.into_iter().chain(listed.keys().next_back().copied()).min();
     names.extend(listed.keys());
     names.retain(|name| page.next.is_none_or(|end| *name <= end));
 
@@ -94,6 +82,10 @@ pub(super) async fn compare(
     len: Option<u64>,
 ) -> Result<Finding, FileError> {
     let (id, bucket) = (name.of.0, &mover.files.bucket);
+    let BucketState { version, destination, .. } = mover.state().await?;
+    if destination.as_ref() != Some(at) {
+        return Ok(Finding::Changing);
+    }
     let named = || {
         mover.group.view(move |view| {
             let is_current = view.bucket_copy(id)?.is_some_and(|(_, of)| of == name.of);
@@ -106,11 +98,14 @@ pub(super) async fn compare(
         return Ok(if is_orphan { Finding::Orphan } else { Finding::Changing });
     };
     let looks_right = len == Some(part.len.into()) && !bucket.lost.lock().contains(&name);
-    if looks_right || bucket.read(at, name, part).await?.is_some() {
+    if looks_right
+        || mover.transfer.read_previous(name, part).await?.is_some()
+        || bucket.read(at, name, part).await?.is_some()
+    {
         return Ok(Finding::Intact);
     }
     mover.transfer.refresh().await?;
-    if named().await?.is_none() {
+    if named().await?.is_none() || mover.state().await?.version != version {
         return Ok(Finding::Changing);
     }
     bucket.note_lost(name);

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use roost_raft::jobs::{self, Job};
-use roost_storage::files::bucket::{BucketState, ObjectName};
+use roost_storage::files::bucket::{BucketState, ObjectName, Stage};
 
 use super::copy::Copier;
 use super::delete::Deleter;
 use super::mover::Mover;
+use super::recover::{self, Relocator};
 use super::store::READING;
-use super::{bring_back, check, peers};
+use super::{bring_back, check};
 use crate::files::error::FileError;
 
 /// After a round without work, and after the first failure. It doubles with each further one, so many times.
@@ -23,6 +24,7 @@ const WATCH_EVERY: Duration = Duration::from_secs(10);
 enum Work {
     Copy(Copier),
     BringBack,
+    Relocate(Relocator),
     Delete(Deleter),
     /// With the lost object that was read again last.
     Watch(Option<ObjectName>),
@@ -46,6 +48,9 @@ async fn await_bucket(mover: &Arc<Mover>) {
         repeat(it, "moving files", Work::Copy(Copier::default())).boxed()
     });
     start(job("bucket_return"), |it| repeat(it, "bringing files back", Work::BringBack).boxed());
+    start(job("bucket_relocate"), |it| {
+        repeat(it, "copying from the previous bucket", Work::Relocate(Relocator::default())).boxed()
+    });
     start(job("bucket_delete"), |it| {
         repeat(it, "deleting objects", Work::Delete(Deleter::default())).boxed()
     });
@@ -57,13 +62,7 @@ async fn await_bucket(mover: &Arc<Mover>) {
 async fn repeat(mover: &Mover, activity: &'static str, mut work: Work) {
     let mut failures = 0;
     while jobs::is_wanted() {
-        let result = match (&mut work, mover.state().await) {
-            (_, Err(why)) => Err(why),
-            (Work::Watch(last), Ok(state)) => watch(mover, &state, last).await.map(|()| false),
-            (Work::Copy(copier), Ok(state)) => copier.round(mover, &state).await,
-            (Work::BringBack, Ok(state)) => bring_back::round(mover, &state).await,
-            (Work::Delete(deleter), _) => deleter.round(mover).await,
-        };
+        let result = round(mover, &mut work).await;
         // A cluster without a leader has its own alert.
         if !matches!(result, Err(FileError::Submit(_))) {
             mover.files.bucket.report(activity, result.as_ref().err());
@@ -78,12 +77,26 @@ async fn repeat(mover: &Mover, activity: &'static str, mut work: Work) {
     mover.files.bucket.report(activity, None);
 }
 
-/// Makes one request, so that an outage and its end show without a download. Forgets lost objects that are needless or back.
+/// Returns whether there may be more to do at once.
+async fn round(mover: &Mover, work: &mut Work) -> Result<bool, FileError> {
+    let state = &mover.state().await?;
+    match (work, mover.check_folder(state).await) {
+        (Work::Watch(last), Ok(())) => watch(mover, state, last).await,
+        (Work::Copy(copier), Ok(())) => copier.round(mover, state).await,
+        (Work::Delete(deleter), Ok(())) => deleter.round(mover).await,
+        (Work::Relocate(relocator), Ok(())) => relocator.round(mover, state).await,
+        (Work::BringBack, _) => bring_back::round(mover, state).await,
+        (Work::Relocate(_), Err(_)) => Ok(false),
+        (_, Err(why)) => Err(why),
+    }
+}
+
+/// Makes one request, so that an outage and its end show without a download. Forgets or repairs lost objects.
 async fn watch(
     mover: &Mover,
     state: &BucketState,
     last: &mut Option<ObjectName>,
-) -> Result<(), FileError> {
+) -> Result<bool, FileError> {
     let (bucket, files, after) = (&mover.files.bucket, mover.files.clone(), *last);
     let next = mover.group.view(move |view| {
         let lost = files.bucket.lost.lock().clone();
@@ -96,13 +109,19 @@ async fn watch(
     });
     *last = next.await?;
     match (state.destination.as_ref().filter(|_| state.is_in_use()), *last) {
-        (Some(at), Some(name)) => check::compare(mover, at, name, None).await.map(drop),
-        (Some(at), None) => bucket
-            .store()?
-            .get(at, peers::probe_name(&mover.files))
-            .await
-            .map(drop)
-            .map_err(FileError::Bucket),
-        (None, _) => Ok(()),
+        (Some(at), Some(name)) => match check::compare(mover, at, name, None).await? {
+            check::Finding::Lost => recover::repair(mover, at, name).await,
+            _ => Ok(true),
+        },
+        (Some(at), None) => {
+            // Some services answer 403 for a name that does not exist.
+            let known = mover.group.view(|view| view.placements_at(Stage::Moved, None, 1)).await?;
+            let probed = match known.first() {
+                Some(file) => bucket.store()?.probe(at, ObjectName::new(file.current(), 0)).await,
+                None => bucket.store()?.list(at, None).await.map(drop),
+            };
+            probed.map(|()| false).map_err(FileError::Bucket)
+        }
+        (None, _) => Ok(false),
     }
 }

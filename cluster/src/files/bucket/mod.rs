@@ -6,12 +6,15 @@
 //! | [`peers`] | what nodes ask each other: whether they reach the bucket, and whether they have a file again |
 //! | [`mover`] | what the following share |
 //! | [`copy`], [`bring_back`], [`delete`] | the leader's jobs |
+//! | [`replicate`], [`recover`] | giving a destination the objects that it lacks, from another bucket or a backup |
 //! | [`check`] | comparing the bucket with the state |
 //! | [`jobs`] | running the jobs, and reporting their failures |
 
 pub(crate) mod store;
 pub(crate) mod peers;
 pub(crate) mod mover;
+pub(crate) mod replicate;
+pub(crate) mod recover;
 mod copy;
 mod bring_back;
 mod delete;

@@ -36,6 +36,37 @@ impl Mover {
         Ok(self.group.view(|view| view.bucket()).await?)
     }
 
+    /// Refuses a destination that has none of the cluster's objects: this node's variables then name another service, where
+    /// files would be lost and deletions do nothing. They cannot change while it runs.
+    pub(super) async fn check_folder(&self, state: &BucketState) -> Result<(), FileError> {
+        let bucket = &self.files.bucket;
+        let Some(at) = state.destination.as_ref().filter(|_| state.in_bucket().files > 0) else {
+            return Ok(());
+        };
+        if bucket.recognized.lock().as_ref() == Some(at) || bucket.is_restoring() {
+            return Ok(());
+        }
+        let is_new = self.group.view(|view| view.relocation()).await?.is_some();
+        if bucket
+            .store()?
+            .list(at, None)
+            .await
+            .map_err(FileError::Bucket)?
+            .iter()
+            .any(|(name, _)| name.of.1 > 0)
+        {
+            *bucket.recognized.lock() = Some(at.clone());
+        } else if !is_new {
+            self.transfer.refresh().await?;
+            if self.state().await?.in_bucket().files > 0 {
+                return Err(FileError::Bucket(format!(
+                    "{at} has none of this cluster's objects; check AWS_ENDPOINT, or if they were deleted, run `roost files repair`"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Commits a command, and waits until this node has applied it.
     pub(super) async fn commit(&self, command: BucketCommand) -> Result<(), FileError> {
         let deadline = self.group.deadline(TIMEOUT);

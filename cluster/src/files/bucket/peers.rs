@@ -135,7 +135,7 @@ pub(crate) async fn probe_all(
 }
 
 /// A name that no file's object has, since moves count from 1.
-pub(super) fn probe_name(files: &Files) -> ObjectName {
+fn probe_name(files: &Files) -> ObjectName {
     ObjectName::new((FileId(u128::from(files.new_attempt()).to_be_bytes()), 0), 0)
 }
 

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use roost_storage::files::Part;
 use roost_storage::files::bucket::{Destination, ObjectName};
+use roost_storage::parts::PartName;
 
 use crate::files::error::FileError;
 
@@ -35,12 +36,38 @@ pub trait ObjectStore: Send + Sync {
 
     /// Takes the latest outcome of an activity, to raise an alert if it keeps failing.
     fn report(&self, activity: &str, error: Option<&str>);
+
+    /// Tests that an object can be requested, with as few bytes as possible. It need not be intact.
+    async fn probe(&self, at: &Destination, name: ObjectName) -> Result<(), String> {
+        self.get(at, name).await.map(drop)
+    }
+
+    /// What the service said about an object that it has, but does not give out.
+    fn refusal(&self, _name: ObjectName) -> Option<String> {
+        None
+    }
+}
+
+/// The parts of files in backups: the last resort of a read.
+#[doc(hidden)]
+#[async_trait]
+pub trait Backups: Send + Sync {
+    /// A part's verified bytes, if they are there.
+    async fn read(&self, name: PartName, part: Part) -> Result<Option<Bytes>, String>;
+
+    /// Whether this node was restored, and has yet to fetch its files. They are not lost, then.
+    fn is_restoring(&self) -> bool {
+        false
+    }
 }
 
 /// This node's access to the bucket, and what it has found wrong there.
 #[derive(Default)]
 pub(crate) struct Bucket {
     pub(crate) store: OnceLock<Arc<dyn ObjectStore>>,
+    pub(crate) backups: Mutex<Option<Arc<dyn Backups>>>,
+    /// The destination in which this process has seen the cluster's objects.
+    pub(super) recognized: Mutex<Option<Destination>>,
     /// The activities whose latest attempt failed.
     errors: Mutex<BTreeMap<&'static str, String>>,
     /// Objects that the state names, and that are missing or corrupt.
@@ -56,6 +83,25 @@ impl Bucket {
         store.ok_or_else(|| FileError::Bucket("this node is still starting".to_owned()))
     }
 
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.backups.lock().as_ref().is_some_and(|it| it.is_restoring())
+    }
+
+    pub(crate) async fn read_saved(
+        &self,
+        name: PartName,
+        part: Part,
+    ) -> Result<Option<Bytes>, FileError> {
+        let Some(backups) = self.backups.lock().clone() else { return Ok(None) };
+        backups.read(name, part).await.map_err(FileError::Bucket)
+    }
+
+    /// Why some of the lost objects cannot be read although they exist.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let store = self.store.get()?;
+        self.lost.lock().iter().find_map(|name| store.refusal(*name))
+    }
+
     /// A part's bytes; `None` if its object is missing or does not match the checksum.
     pub(crate) async fn read(
         &self,
@@ -66,6 +112,10 @@ impl Bucket {
         let found = self.store()?.get(from, name).await.map_err(FileError::Bucket)?;
         Ok(found.filter(|bytes| part.matches(bytes)).inspect(|_| {
             self.lost.lock().remove(&name);
+            // Probes have move 0.
+            if name.of.1 > 0 {
+                *self.recognized.lock() = Some(from.clone());
+            }
         }))
     }
 
@@ -99,6 +149,7 @@ impl Bucket {
             .iter()
             .map(|(activity, why)| format!("{activity}: {why}"))
             .chain(lost)
+            .chain(self.refusal())
             .collect()
     }
 }

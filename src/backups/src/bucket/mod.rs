@@ -1,21 +1,24 @@
 //! A prefix in a bucket of an S3-compatible store.
 //!
 //! Transfers have no overall time limit. After a failure a download resumes at its offset, and an upload at its part.
-//! An upload that fails or is stopped is aborted.
+//! An upload that fails or is stopped is aborted. The library retries what the service refuses for now. Lost connections are
+//! retried here, since the library would give up by a total time.
 
 mod transport;
+pub(crate) mod errors;
+pub(crate) mod variables;
 mod encryption;
 pub(crate) mod objects;
 
-use std::fs::File;
 use std::io::Write as _;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use bytes::Bytes;
+use futures_util::stream::BoxStream;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsAuthorizer};
 use object_store::client::{HttpConnector as _, HttpRequest, HttpRequestBody};
@@ -24,16 +27,17 @@ use object_store::multipart::MultipartStore as _;
 use object_store::path::Path as ObjectPath;
 use object_store::signer::Signer as _;
 use object_store::{
-    ClientConfigKey, ClientOptions, GetOptions, GetRange, ObjectStore as _, PutPayload, RetryConfig,
+    BackoffConfig, ClientConfigKey, ClientOptions, GetOptions, GetRange, ObjectMeta,
+    ObjectStore as _, PutPayload, RetryConfig,
 };
 use reqwest::Method;
-use roost_cluster::host;
-use roost_config::{duration, quote};
+use roost_config::duration;
 use roost_outbound::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 
 use self::transport::{Connector, Transient, is_on};
 use super::limits::MAX_LISTING_PAGES;
+use super::place::Content;
 use super::sealed::create;
 
 pub use self::transport::reach_buckets;
@@ -42,12 +46,10 @@ pub use self::transport::reach_buckets;
 const STALL: Duration = Duration::from_secs(30);
 /// A transfer is given up after this many stall limits without progress.
 const STALLS: u32 = 4;
-/// The longest `Retry-After` that a request for a file waits for.
-const MAX_FILE_WAIT: Duration = Duration::from_secs(60);
 /// The smallest part that S3 accepts, so that a dropped connection costs little.
-const PART_BYTES: u64 = 5 << 20;
-/// The most parts that S3 accepts.
-const MAX_PARTS: u64 = 10_000;
+const PART_BYTES: usize = 5 << 20;
+/// S3 accepts 10,000 parts, and the length is not known, so their size doubles after so many.
+const PARTS_PER_SIZE: usize = 1_000;
 /// Parts that are uploaded at a time.
 const PARALLEL: usize = 2;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
@@ -81,18 +83,9 @@ impl Bucket {
     }
 
     fn open(address: &str, mut connector: Connector) -> anyhow::Result<Self> {
-        let (bucket, prefix) = address.split_once('/').unwrap_or((address, ""));
-        if bucket.is_empty() {
-            bail!("s3://{address} names no bucket");
-        }
+        let variables::Address { bucket, prefix, variables } = variables::Address::parse(address)?;
         let (mut builder, mut options) = (AmazonS3Builder::new(), ClientOptions::new());
-
-        for (name, value) in std::env::vars_os() {
-            let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
-            let value = value.trim();
-            if !name.starts_with("AWS_") || value.is_empty() {
-                continue;
-            }
+        for (name, value) in &variables {
             match name.to_lowercase().parse() {
                 Ok(AmazonS3ConfigKey::Client(ClientConfigKey::Timeout)) => {
                     connector.stall = duration::parse(value).context("AWS_TIMEOUT")?;
@@ -118,7 +111,15 @@ impl Bucket {
             .with_bucket_name(bucket)
             .with_client_options(options.clone())
             .with_http_connector(connector)
-            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+            .with_retry(RetryConfig {
+                max_retries: if connector.is_for_backups { 9 } else { 2 },
+                retry_timeout: Duration::MAX,
+                backoff: BackoffConfig {
+                    max_backoff: Duration::from_secs(5),
+                    base: 3.0,
+                    ..BackoffConfig::default()
+                },
+            })
             .build()?;
         Ok(Self {
             store,
@@ -136,14 +137,11 @@ impl Bucket {
         failures.stalls += u32::from(matches!(why, Transient::Stall(_)));
         let elapsed = failures.since.get_or_insert_with(Instant::now).elapsed();
         let Failures { count, stalls, .. } = *failures;
-        let least = if let Transient::Status(_, least) = why { least } else { Duration::ZERO };
         let is_hopeless = match why {
+            Transient::Status(..) => bail!("{why}"),
             // A reader waits, or a job repeats it.
-            _ if !self.connector.is_for_backups => {
-                count >= 3 || stalls >= 1 || least > MAX_FILE_WAIT
-            }
+            _ if !self.connector.is_for_backups => count >= 3 || stalls >= 1,
             _ if !self.has_answered.load(Ordering::Relaxed) => count >= 6 || stalls >= 2,
-            Transient::Status(..) => count >= 10,
             _ => {
                 elapsed >= self.connector.stall.saturating_mul(STALLS)
                     && (count >= 8 || stalls >= 3)
@@ -153,7 +151,7 @@ impl Bucket {
             bail!("{why} ({count} attempts)");
         }
 
-        sleep(BACKOFF.pause(count - 1, least)).await;
+        sleep(BACKOFF.pause(count - 1, Duration::ZERO)).await;
         Ok(())
     }
 
@@ -169,36 +167,49 @@ impl Bucket {
                     self.has_answered.store(true, Ordering::Relaxed);
                     return Ok(answer);
                 }
-                Err(error) => anyhow::Error::from(error),
+                Err(error) => error,
             };
-            let transient = error.chain().find_map(|cause| cause.downcast_ref::<Transient>());
-            // The library's message repeats all of its causes.
-            let why = transient
-                .cloned()
-                .ok_or_else(|| anyhow!(quote::remote_error(&error.to_string())))?;
+            let why =
+                std::iter::successors(std::error::Error::source(&error), |cause| cause.source())
+                    .find_map(|cause| cause.downcast_ref::<Transient>().cloned())
+                    .ok_or_else(|| errors::explain(&error))?;
             self.pause(&mut failures, why).await?;
         }
     }
 
-    /// The names directly under the prefix.
+    /// The names directly under the prefix, with their lengths. An archived object has none.
     pub(crate) async fn sizes(&self) -> anyhow::Result<Vec<(String, u64)>> {
+        let options = PaginatedListOptions { delimiter: Some("/".into()), ..Default::default() };
+        self.list(options, usize::MAX, |it| Some((it.location.filename()?.to_owned(), it.size)))
+            .await
+    }
+
+    /// Reads pages until it has `enough` items. The library's own loop would follow a faulty service for ever.
+    async fn list<T>(
+        &self,
+        mut options: PaginatedListOptions,
+        enough: usize,
+        item: impl Fn(&ObjectMeta) -> Option<T>,
+    ) -> anyhow::Result<Vec<T>> {
         let prefix = (!self.prefix.as_ref().is_empty()).then(|| format!("{}/", self.prefix));
-        let mut options =
-            PaginatedListOptions { delimiter: Some("/".into()), ..Default::default() };
-        let mut names = Vec::new();
+        let mut items = Vec::new();
         for _ in 0..MAX_LISTING_PAGES {
-            let page = self.retry(|| self.store.list_paginated(prefix.as_deref(), options.clone()));
-            let page = page.await?;
-            let objects = page.result.objects.iter();
-            names.extend(
-                objects.filter_map(|it| Some((it.location.filename()?.to_owned(), it.size))),
-            );
-            options.page_token = page.page_token;
-            if options.page_token.is_none() {
-                return Ok(names);
+            let page = self
+                .retry(|| self.store.list_paginated(prefix.as_deref(), options.clone()))
+                .await?;
+            items.extend(page.result.objects.iter().filter_map(&item));
+            options.page_token = page.page_token.filter(|token| !token.is_empty());
+            if options.page_token.is_none() || items.len() >= enough {
+                return Ok(items);
             }
         }
         bail!("the listing has more than {MAX_LISTING_PAGES} pages")
+    }
+
+    /// An object's length, if it can be found.
+    pub(crate) async fn size(&self, name: &str) -> Option<u64> {
+        let path = self.prefix.child(name);
+        self.retry(|| self.store.head(&path)).await.ok().map(|it| it.size)
     }
 
     /// Downloads an object into a new file.
@@ -249,26 +260,28 @@ impl Bucket {
         self.retry(|| self.store.put(&to, bytes.clone())).await.map(drop)
     }
 
-    /// Uploads a file, unless `stop` comes first.
+    /// Uploads a stream, unless `stop` comes first. The object appears only if the stream ends without an error.
     pub(crate) async fn put(
         &self,
-        file: &Path,
+        content: Content<'_>,
         name: &str,
         stop: impl Future<Output = anyhow::Error>,
     ) -> anyhow::Result<()> {
-        let file = Arc::new(File::open(file)?);
-        let (to, len) = (self.prefix.child(name), file.metadata()?.len());
-        if len <= PART_BYTES {
-            let bytes = read(&file, 0, len).await?;
-            return tokio::select! {
-                stored = self.put_bytes(name, bytes) => stored,
-                why = stop => Err(why),
-            };
-        }
-        let id = OnceLock::new();
-        let mut stop = std::pin::pin!(stop);
+        let (to, id, mut stop) = (self.prefix.child(name), OnceLock::new(), std::pin::pin!(stop));
+        let mut parts = in_parts(content);
+        let start = async {
+            match (parts.try_next().await?.unwrap_or_default(), parts.try_next().await?) {
+                (only, None) => self.put_bytes(name, only).await.map(|()| None),
+                (first, Some(second)) => Ok(Some([first, second].map(Ok))),
+            }
+        };
+        let Some(start) =
+            (tokio::select! { start = start => start?, why = &mut stop => return Err(why) })
+        else {
+            return Ok(());
+        };
         let (why, is_stopped) = tokio::select! {
-            stored = self.put_parts(&file, len, &to, &id) => match stored {
+            stored = self.put_parts(stream::iter(start).chain(parts).boxed(), &to, &id) => match stored {
                 Ok(()) => return Ok(()),
                 Err(why) => (why, false),
             },
@@ -292,8 +305,7 @@ impl Bucket {
 
     async fn put_parts(
         &self,
-        file: &Arc<File>,
-        len: u64,
+        parts: BoxStream<'_, anyhow::Result<PutPayload>>,
         to: &ObjectPath,
         id: &OnceLock<String>,
     ) -> anyhow::Result<()> {
@@ -310,13 +322,14 @@ impl Bucket {
         {
             tracing::warn!("an empty unfinished upload of {to} may be left: {why:#}");
         }
-        let part_bytes = PART_BYTES.max(len.div_ceil(MAX_PARTS));
-        let parts = stream::iter(0..len.div_ceil(part_bytes)).map(|index| async move {
-            let offset = index * part_bytes;
-            let bytes = read(file, offset, part_bytes.min(len - offset)).await?;
-            self.retry(|| self.store.put_part(to, id, index as usize, bytes.clone())).await
+        let parts = parts.enumerate().map(|(index, bytes)| async move {
+            let bytes = bytes?;
+            let part = self.retry(|| self.store.put_part(to, id, index, bytes.clone())).await?;
+            anyhow::Ok((part, bytes.content_length() as u64))
         });
-        let parts: Vec<_> = parts.buffered(PARALLEL).try_collect().await?;
+        let (parts, lens): (Vec<_>, Vec<_>) =
+            parts.buffered(PARALLEL).boxed().try_collect().await?;
+        let len: u64 = lens.iter().sum();
         match self.retry(|| self.store.complete_multipart(to, id, parts.clone())).await {
             Ok(_) => Ok(()),
             // An attempt whose answer was lost may have completed it.
@@ -366,10 +379,7 @@ impl Bucket {
         }
         let listing = String::from_utf8_lossy(&listing);
         for upload in listing.split("<Upload>").skip(1) {
-            let field = |name: &str| {
-                let (_, rest) = upload.split_once(&format!("<{name}>"))?;
-                rest.split('<').next().map(str::to_owned)
-            };
+            let field = |name| errors::element(upload, name).map(str::to_owned);
             let is_same =
                 field("Key").is_some_and(|key| key.trim_start_matches('/') == to.as_ref());
             if let Some(id) = field("UploadId").filter(|id| is_same && Some(id) != except) {
@@ -380,7 +390,24 @@ impl Bucket {
     }
 }
 
-async fn read(file: &Arc<File>, offset: u64, len: u64) -> anyhow::Result<PutPayload> {
-    let (file, mut bytes) = (Arc::clone(file), vec![0; usize::try_from(len)?]);
-    Ok(host::apart(move || file.read_exact_at(&mut bytes, offset).map(|()| bytes.into())).await??)
+/// Gathers a stream into the parts of an upload.
+fn in_parts(content: Content<'_>) -> BoxStream<'_, anyhow::Result<PutPayload>> {
+    let parts = stream::try_unfold(
+        (content.fuse(), Bytes::new(), 0),
+        |(mut content, mut rest, index)| async move {
+            let (mut pieces, mut lacking) = (Vec::new(), PART_BYTES << (index / PARTS_PER_SIZE));
+            loop {
+                let piece = rest.split_to(lacking.min(rest.len()));
+                lacking -= piece.len();
+                pieces.extend(Some(piece).filter(|it| !it.is_empty()));
+                match if lacking > 0 { content.try_next().await? } else { None } {
+                    Some(more) => rest = more,
+                    None => break,
+                }
+            }
+            Ok((!pieces.is_empty())
+                .then(|| (PutPayload::from_iter(pieces), (content, rest, index + 1))))
+        },
+    );
+    parts.fuse().boxed()
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use async_trait::async_trait;
 use bytes::Bytes;
-use object_store::list::{PaginatedListOptions, PaginatedListStore as _};
-use object_store::{Error, ObjectStore as _, PutPayload};
+use object_store::list::PaginatedListOptions;
+use object_store::{Error, GetOptions, ObjectStore as _, PutPayload};
 use parking_lot::Mutex;
 use roost_cluster::{ObjectStore, host};
 use roost_config::quote::excerpt;
@@ -16,8 +16,8 @@ use roost_storage::files::bucket::{Destination, MAX_BUCKET_URL_BYTES, ObjectName
 
 use super::Bucket;
 use super::encryption::{OVERHEAD_BYTES, decrypt, encrypt};
+use super::errors::{ARCHIVED, explain};
 use super::transport::Connector;
-use crate::limits::MAX_LISTING_PAGES;
 
 const SCHEME: &str = "s3://";
 /// How long no byte may move, unless `AWS_TIMEOUT` says otherwise.
@@ -37,7 +37,7 @@ pub fn bucket_url(text: &str) -> anyhow::Result<String> {
     let (_, rest) =
         rest.with_context(|| format!("\"{}\" is not s3://BUCKET/PREFIX", excerpt(text)))?;
     let rest = rest.trim_end_matches('/');
-    let bucket = rest.split('/').next().unwrap_or_default();
+    let (_, bucket) = super::variables::split_name(rest.split('/').next().unwrap_or_default())?;
     ensure!(
         bucket.starts_with(|it: char| it.is_ascii_alphanumeric())
             && bucket.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it)),
@@ -57,27 +57,31 @@ pub fn new_destination(url: String, encrypts: bool) -> Destination {
 /// Reaches buckets as the `AWS_*` variables say.
 #[derive(Debug, Default)]
 pub struct S3Objects {
-    /// The folder that was used last, with its connections.
-    open: Mutex<Option<(String, Arc<Bucket>)>>,
+    /// The folders that were used last, with their connections.
+    open: Mutex<Vec<(String, Arc<Bucket>)>>,
+    /// The archived object that was requested last, and what the service said.
+    archived: Mutex<Option<(ObjectName, String)>>,
     monitor: Arc<Monitor>,
 }
 
 impl S3Objects {
     /// Lasting failures go to this monitor.
     pub fn new(monitor: Arc<Monitor>) -> Self {
-        Self { open: Mutex::default(), monitor }
+        Self { monitor, ..Self::default() }
     }
 
     fn bucket(&self, at: &Destination) -> Result<Arc<Bucket>, String> {
         let (address, mut open) = (at.to_string(), self.open.lock());
-        if let Some((_, bucket)) = open.as_ref().filter(|(known, _)| *known == address) {
+        if let Some((_, bucket)) = open.iter().find(|(known, _)| *known == address) {
             return Ok(bucket.clone());
         }
         let bucket = Bucket::open(
             address.trim_start_matches(SCHEME),
             Connector { stall: STALL, is_for_backups: false },
         );
-        Ok(open.insert((address, Arc::new(bucket.map_err(cause)?))).1.clone())
+        open.insert(0, (address, Arc::new(bucket.map_err(cause)?)));
+        open.truncate(2);
+        Ok(open[0].1.clone())
     }
 }
 
@@ -85,40 +89,12 @@ fn cause(error: impl Into<anyhow::Error>) -> String {
     format!("{:#}", error.into())
 }
 
-/// S3's code for an error, with what it means. The library's text differs for each request, and hides the code at its end.
-fn explain(error: Error) -> Error {
-    let text = error.to_string();
-    let code =
-        text.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')).map(|(code, _)| code);
-    let meaning = match (code, &error) {
-        (Some("NoSuchBucket"), _) => "the bucket does not exist",
-        (
-            Some("InvalidAccessKeyId" | "SignatureDoesNotMatch" | "ExpiredToken" | "InvalidToken"),
-            _,
-        ) => "the credentials are rejected; check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
-        (Some("RequestTimeTooSkewed"), _) => "this node's clock is wrong",
-        (Some("AuthorizationHeaderMalformed" | "PermanentRedirect"), _) => {
-            "the region is wrong; check AWS_REGION"
-        }
-        (Some("AccessDenied"), _)
-        | (_, Error::PermissionDenied { .. } | Error::Unauthenticated { .. }) => {
-            "permission denied"
-        }
-        (Some(_), _) => "the request was refused",
-        (None, Error::NotFound { .. }) => "this address is unknown there; check AWS_ENDPOINT",
-        (None, _) => return error,
-    };
-    let code = code.map(|code| format!(" ({})", excerpt(code))).unwrap_or_default();
-    Error::Generic { store: "S3", source: format!("{meaning}{code}").into() }
-}
-
 /// Makes a request, with a few quick retries.
 async fn request<T, F: Future<Output = Result<T, Error>>>(
     bucket: &Bucket,
     send: impl Fn() -> F,
 ) -> Result<T, String> {
-    let answer = bucket.retry(|| async { send().await.map_err(explain) }).await;
-    answer.map_err(|why| cause(why).trim_start_matches("Generic S3 error: ").to_owned())
+    bucket.retry(send).await.map_err(cause)
 }
 
 /// Tells a missing object from a missing bucket, and from the 404 of a proxy.
@@ -129,12 +105,10 @@ fn if_present<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
     }
 }
 
-/// Whether an object is far too long, or a lifecycle rule has archived it.
-fn is_unreadable(error: &Error) -> bool {
+fn is_too_long(error: &Error) -> bool {
     let mut causes =
         std::iter::successors(std::error::Error::source(error), |cause| cause.source());
     causes.any(|cause| matches!(cause.downcast_ref(), Some(roost_outbound::Error::TooLong(_))))
-        || error.to_string().contains("<Code>InvalidObjectState<")
 }
 
 #[async_trait]
@@ -153,14 +127,18 @@ impl ObjectStore for S3Objects {
         request(&bucket, || bucket.store.put(&path, payload.clone())).await.map(drop)
     }
 
-    async fn get(&self, from: &Destination, name: ObjectName) -> Result<Option<Bytes>, String> {
-        let (bucket, name) = (self.bucket(from)?, name.to_string());
+    async fn get(&self, from: &Destination, object: ObjectName) -> Result<Option<Bytes>, String> {
+        let (bucket, name) = (self.bucket(from)?, object.to_string());
         let path = bucket.prefix.child(name.as_str());
         let found = request(&bucket, || async {
             match bucket.store.get(&path).await {
                 // The transport has read all of it, within its limit.
                 Ok(found) => found.bytes().await.map(Some),
-                Err(why) if is_unreadable(&why) => Ok(Some(Bytes::new())),
+                Err(why) if is_too_long(&why) => Ok(Some(Bytes::new())),
+                Err(why) if explain(&why).code == ARCHIVED => {
+                    *self.archived.lock() = Some((object, format!("{object}: {}", explain(&why))));
+                    Ok(Some(Bytes::new()))
+                }
                 Err(why) => if_present(Err(why)),
             }
         });
@@ -185,26 +163,37 @@ impl ObjectStore for S3Objects {
         let bucket = self.bucket(from)?;
         let (prefix, overhead) =
             (format!("{}/", bucket.prefix), from.key.map_or(0, |_| OVERHEAD_BYTES));
-        let mut options = PaginatedListOptions {
+        let options = PaginatedListOptions {
             offset: after.map(|name| format!("{prefix}{name}")),
             ..Default::default()
         };
         // A page may be empty, or have only objects that are not Roost's.
-        for _ in 0..MAX_LISTING_PAGES {
-            let page =
-                request(&bucket, || bucket.store.list_paginated(Some(&prefix), options.clone()))
-                    .await?;
-            let objects = page.result.objects.iter().filter_map(|it| {
-                let name = ObjectName::parse(it.location.as_ref().strip_prefix(&prefix)?)?;
-                (Some(name) > after).then_some((name, it.size.saturating_sub(overhead)))
-            });
-            let objects: Vec<_> = objects.collect();
-            options.page_token = page.page_token;
-            if !objects.is_empty() || options.page_token.is_none() {
-                return Ok(objects);
+        let objects = bucket.list(options, 1, |it| {
+            let name = ObjectName::parse(it.location.as_ref().strip_prefix(&prefix)?)?;
+            (Some(name) > after).then_some((name, it.size.saturating_sub(overhead)))
+        });
+        objects.await.map_err(cause)
+    }
+
+    async fn probe(&self, at: &Destination, name: ObjectName) -> Result<(), String> {
+        let bucket = self.bucket(at)?;
+        let path = bucket.prefix.child(name.to_string());
+        let options = || GetOptions { range: Some((0..1).into()), ..GetOptions::default() };
+        request(&bucket, || async {
+            match bucket.store.get_opts(&path, options()).await {
+                Err(why) if explain(&why).is_about_object() => Ok(()),
+                found => found.map(drop),
             }
-        }
-        Err(format!("the listing has more than {MAX_LISTING_PAGES} pages"))
+        })
+        .await
+    }
+
+    fn refusal(&self, name: ObjectName) -> Option<String> {
+        self.archived
+            .lock()
+            .as_ref()
+            .filter(|(known, _)| *known == name)
+            .map(|(_, why)| why.clone())
     }
 
     fn report(&self, activity: &str, error: Option<&str>) {

@@ -1,11 +1,13 @@
 //! Puts the [shared client](roost_outbound) under `object_store`, whose own time limit covers a whole request.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
 use http_body_util::BodyExt as _;
+use md5::{Digest as _, Md5};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
     HttpResponseBody, HttpService,
@@ -18,7 +20,11 @@ use roost_outbound::{
     Client, Error, Monitor, Network, Problem, Profile, Reach, Scope, is_temporary,
 };
 
+use super::errors::{element, quote};
 use crate::limits::MAX_BUCKET_RESPONSE_BYTES;
+
+/// The longest `Retry-After` that a request for a file waits for.
+const MAX_FILE_WAIT: Duration = Duration::from_secs(60);
 
 static NETWORK: Mutex<Option<(Network, Arc<Monitor>)>> = Mutex::new(None);
 
@@ -34,9 +40,9 @@ pub(super) enum Transient {
     Connection(String),
     #[error("nothing was transferred for {}; AWS_TIMEOUT sets this limit", humantime::format_duration(*.0))]
     Stall(Duration),
-    /// With its `Retry-After`.
-    #[error("the server answered {0}")]
-    Status(StatusCode, Duration),
+    /// With the service's own words, which the library would drop.
+    #[error("the server answered {0}{1}")]
+    Status(StatusCode, String),
 }
 
 impl Transient {
@@ -54,8 +60,11 @@ impl From<Transient> for HttpError {
 
 /// Whether an option is on, as the library reads it.
 pub(super) fn is_on(options: &ClientOptions, key: ClientConfigKey) -> bool {
-    let value = options.get_config_value(&key).unwrap_or_default().to_lowercase();
-    ["1", "true", "on", "yes", "y"].contains(&value.as_str())
+    options.get_config_value(&key).is_some_and(|value| is_true(&value))
+}
+
+pub(super) fn is_true(value: &str) -> bool {
+    ["1", "true", "on", "yes", "y"].contains(&value.to_lowercase().as_str())
 }
 
 /// Makes clients.
@@ -75,7 +84,12 @@ impl HttpConnector for Connector {
             .map_err(|why| format!("{why:#}"))
             .and_then(|profile| Client::new(&network, profile))
             .map_err(|why| object_store::Error::Generic { store: "S3", source: why.into() })?;
-        Ok(HttpClient::new(Transport { client, monitor }))
+        Ok(HttpClient::new(Transport {
+            client,
+            monitor,
+            is_patient: self.is_for_backups,
+            needs_checksum: false.into(),
+        }))
     }
 }
 
@@ -131,12 +145,15 @@ fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> 
 struct Transport {
     client: Client,
     monitor: Arc<Monitor>,
+    is_patient: bool,
+    /// Whether the service has asked for checksums, as Amazon does with Object Lock.
+    needs_checksum: AtomicBool,
 }
 
 #[async_trait]
 impl HttpService for Transport {
     /// Reads the whole answer, unless it is a download: the caller watches that one.
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let failed = |why: Error| {
             self.monitor.request("", Some(why.clone().into()));
             match why {
@@ -148,10 +165,21 @@ impl HttpService for Transport {
         let is_download = request.headers().contains_key(RANGE);
         let may_be_refused =
             is_download || [Method::HEAD, Method::DELETE].contains(request.method());
+        let is_listing = request.uri().query().is_some_and(|query| query.contains("list-type="));
+        let mut lacks_checksum = request.method() == Method::PUT;
+        if lacks_checksum && self.needs_checksum.load(Ordering::Relaxed) {
+            let digest = Md5::digest(request.body().clone().collect().await?.to_bytes());
+            request.headers_mut().insert(
+                "content-md5",
+                data_encoding::BASE64.encode(&digest).parse().expect("Base64 is ASCII"),
+            );
+            lacks_checksum = false;
+        }
         let mut answer = self.client.forward(request).await.map_err(failed)?;
         let status = answer.head.status();
         let has_failed = is_temporary(status) || !status.is_success() && !may_be_refused;
-        let why = Transient::Status(status, answer.retry_after().unwrap_or_default());
+        let (why, wait) =
+            (Transient::Status(status, String::new()), answer.retry_after().unwrap_or_default());
         self.monitor.request(
             "",
             has_failed.then(|| Problem::of_status(Scope::Service, why.to_string(), status)),
@@ -162,13 +190,44 @@ impl HttpService for Transport {
             }));
         }
         let body = answer.read(MAX_BUCKET_RESPONSE_BYTES).await.map_err(failed)?;
-        let names = |code| String::from_utf8_lossy(&body).contains(code);
+        if status.is_success() {
+            let body = if is_listing {
+                mark_archived(&String::from_utf8_lossy(&body)).into()
+            } else {
+                body.into()
+            };
+            return Ok(hyper::Response::from(answer.head).map(|_| body));
+        }
+        let text = String::from_utf8_lossy(&body);
+        let names = |word| status == StatusCode::BAD_REQUEST && text.to_lowercase().contains(word);
+        let wants_checksum = lacks_checksum && (names("checksum") || names("content-md5"));
+        self.needs_checksum.fetch_or(wants_checksum, Ordering::Relaxed);
         if is_temporary(status)
-            || status == StatusCode::BAD_REQUEST
-                && (names("RequestTimeout") || names("IncompleteBody"))
+            || wants_checksum
+            || names("requesttimeout")
+            || names("incompletebody")
         {
-            return Err(why.into());
+            let why = Transient::Status(status, quote(&text));
+            if wait > MAX_FILE_WAIT && !self.is_patient {
+                return Err(why.into());
+            }
+            // The library retries errors of this kind, but does not read `Retry-After`.
+            tokio::time::sleep(wait).await;
+            return Err(HttpError::new(HttpErrorKind::Request, why));
         }
         Ok(hyper::Response::from(answer.head).map(|_| body.into()))
     }
+}
+
+/// Gives archived objects a length of 0, so that nothing counts on them. The library does not pass the storage class on.
+fn mark_archived(listing: &str) -> String {
+    const CLASSES: [&str; 5] =
+        ["glacier", "deep_archive", "archive", "coldarchive", "deepcoldarchive"];
+    let mark = |object: &str| match element(object, "StorageClass").zip(element(object, "Size")) {
+        Some((class, size)) if CLASSES.contains(&class.to_lowercase().as_str()) => {
+            object.replace(&format!("<Size>{size}<"), "<Size>0<")
+        }
+        _ => object.to_owned(),
+    };
+    listing.split_inclusive("</Contents>").map(mark).collect()
 }

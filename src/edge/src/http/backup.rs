@@ -7,7 +7,8 @@ use axum::extract::State;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use roost_api::backups::{
-    BACKUP_HOLD_PATH, BACKUP_PART_PATH, BACKUP_PATH, BACKUPS_PATH, BackupRange,
+    BACKUP_HOLD_PATH, BACKUP_PART_PATH, BACKUP_PATH, BACKUP_TRANSFER_PATH, BACKUPS_PATH,
+    BackupOffset, BackupRange,
 };
 use roost_api::files::PartChecksum;
 use roost_service::Admin;
@@ -27,6 +28,13 @@ pub(super) fn routes() -> Vec<Route> {
                  writes and verifies it, and `roost restore` makes a cluster of it. It names uploaded files, but omits their bytes (`Roost-Omits: files`): \
                  `roost backup` copies those part by part.")
             .ok(200, "The file; only a complete one can be restored")
+            .errors(&[404])
+            .with(file),
+        get(BACKUP_TRANSFER_PATH, "backupTransfer", transfer)
+            .summary("Download a full backup, or resume its download")
+            .details("The ID is a random 32-bit number. An interrupted download can continue at the same node for a minute, \
+                 and after that gets 404. A request at the file's end releases it at once.")
+            .ok(200, "The file from that offset on")
             .errors(&[404])
             .with(file),
         get(BACKUP_PART_PATH, "backupPart", part)
@@ -71,6 +79,16 @@ async fn download(
     let file = context.backup(&by, range).await?;
     Ok(([(CONTENT_TYPE.as_str(), FILE), ("roost-omits", "files")], Body::from_stream(file))
         .into_response())
+}
+
+async fn transfer(
+    State(context): State<Arc<Context>>,
+    By(by): By<Admin>,
+    Path(id): Path<u32>,
+    Params(from): Params<BackupOffset>,
+) -> Result<Response, ApiError> {
+    let file = context.backup_transfer(&by, id, from.offset).await?;
+    Ok(([(CONTENT_TYPE, FILE)], Body::from_stream(file)).into_response())
 }
 
 async fn part(

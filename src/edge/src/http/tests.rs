@@ -143,9 +143,13 @@ fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
             {
                 Some(Rights::Admin)
             }
-            "/v1/backup/parts/{name}" | "/v1/backup/holds/{id}" => Some(Rights::Admin),
+            "/v1/backup/parts/{name}" | "/v1/backup/holds/{id}" | "/v1/backup/transfers/{id}" => {
+                Some(Rights::Admin)
+            }
             "/v1/files/{id}/signed" => None,
-            "/v1/file-store" | "/v1/file-store/check" => Some(Rights::Admin),
+            "/v1/file-store" | "/v1/file-store/check" | "/v1/file-store/repair" => {
+                Some(Rights::Admin)
+            }
             path if ["/v1/file", "/v1/uploads"].iter().any(|own| path.starts_with(own)) => {
                 Some(Rights::User)
             }

@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use futures_util::stream::{BoxStream, try_unfold};
+use futures_util::stream::{BoxStream, TryStreamExt as _, once, try_unfold};
 use roost_api::backups::{BackupOutcome, BackupRange, BackupSchedule, Backups};
-use roost_backups::{Outcome, Record, about_schedule};
-use roost_cluster::{Cluster, host, state_part};
+use roost_backups::{ChannelWriter, Outcome, Record, about_schedule};
+use roost_cluster::snapshot::{Recipient, Transfer};
+use roost_cluster::{Cluster, host};
 use roost_config::quote::{excerpt, is_control};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::LogPosition;
-use roost_storage::store::OutgoingSnapshot;
 use tokio::sync::mpsc;
 
+use super::backlog::Lane;
 use super::destination;
 use crate::admin::status::log_position;
 use crate::admin::{ChangeError, Precondition, Tagged};
@@ -32,8 +33,8 @@ const LEAST_LOG_MS: u64 = 10_000;
 type File = BoxStream<'static, io::Result<Bytes>>;
 
 impl Service {
-    /// All that was acknowledged before, at one moment, or the log after an entry. The node writes its state to disk
-    /// first, so that nothing waits for the reader. A file that ends early fails its verification.
+    /// All that was acknowledged before, at one moment, or the log after an entry.
+    /// A file that ends early fails its verification.
     pub async fn backup(&self, _: &Admin, range: BackupRange) -> Result<File, ErrorBody> {
         self.cluster.keep_parts_for_backup();
         self.refreshed(false).await?;
@@ -46,25 +47,51 @@ impl Service {
             };
             return log_part(self.cluster.clone(), entry.ok_or_else(invalid)?, range.history).await;
         }
-        let (store, cluster) = (Arc::clone(self.cluster.store()), self.cluster.clone());
-        let parts = try_unfold(None::<OutgoingSnapshot>, move |snapshot| {
-            let store = Arc::clone(&store);
-            cluster.keep_parts_for_backup();
-            async move {
-                let read = host::background(move || state_part(&store, snapshot));
-                let (part, snapshot) = read.await?;
-                Ok((!part.is_empty()).then_some((part.into(), Some(snapshot))))
-            }
-        });
-        Ok(parts.boxed())
+        let (cluster, to) = (self.cluster.clone(), Recipient::Backup(rand::random()));
+        // Nobody can resume it, so it ends with its stream.
+        let begin = async move {
+            cluster.outgoing().begin(to).await.inspect(|_| cluster.outgoing().close(to))
+        };
+        let cluster = self.cluster.clone();
+        Ok(once(begin)
+            .map_ok(|it| bytes_from(it, 0))
+            .try_flatten()
+            .inspect(move |_| cluster.keep_parts_for_backup())
+            .boxed())
+    }
+
+    /// A full backup that can be resumed at an offset.
+    pub async fn backup_transfer(
+        &self,
+        _: &Admin,
+        id: u32,
+        offset: u64,
+    ) -> Result<File, ErrorBody> {
+        let (outgoing, to) = (self.cluster.outgoing().clone(), Recipient::Backup(id.into()));
+        if offset > 0 {
+            let transfer = outgoing.find(to).ok_or_else(|| {
+                error(ErrorCode::NotFound, "this download has expired: begin a new one")
+            })?;
+            return Ok(bytes_from(transfer, offset));
+        }
+        self.refreshed(false).await?;
+        Ok(once(async move { outgoing.begin(to).await })
+            .map_ok(|it| bytes_from(it, 0))
+            .try_flatten()
+            .boxed())
     }
 
     /// The schedule, and the results of the last backups.
     pub async fn backup_schedule(&self, _: &Admin) -> Result<Tagged<Backups>, ErrorBody> {
         self.refreshed(false).await?;
         let schedule = or_default(settings::read(self, about_schedule()).await?);
-        let last = settings::read(self, Outcome::about()).await?.map(outcome);
-        let last_log = settings::read(self, Outcome::about_part()).await?.map(outcome);
+        let with_backlog = |lane: Lane| {
+            let problem = lane.backlog(self, &schedule).and_then(|it| it.problem());
+            |it: Outcome| outcome(Outcome { error: it.error.or(problem), ..it })
+        };
+        let last = settings::read(self, Outcome::about()).await?.map(with_backlog(Lane::Full));
+        let last_log =
+            settings::read(self, Outcome::about_part()).await?.map(with_backlog(Lane::Log));
         let record: Record = settings::read(self, Record::about()).await?.unwrap_or_default();
         let cluster = record.cluster(&self.cluster.store().lineage());
         Ok(Tagged::new(schedule).map(|schedule| Backups { schedule, cluster, last, last_log }))
@@ -75,12 +102,17 @@ impl Service {
         &self,
         by: &Admin,
         expected: &Precondition,
-        request: BackupSchedule,
+        mut request: BackupSchedule,
     ) -> Result<Tagged<Backups>, ChangeError> {
         validate(&request)?;
         self.refreshed(false).await?;
         let old = or_default(settings::read(self, about_schedule()).await?);
         expected.check(&old)?;
+        // Encrypted files turn it on. Turning it off is refused below.
+        request.encrypt |= !old.encrypt
+            && request.to.as_deref().is_some_and(roost_backups::Place::is_bucket)
+            && request.paused.is_none()
+            && destination::file_bucket(self).await?.is_some_and(|it| it.key.is_some());
         let admitted = Box::pin(destination::admit(self, &old, &request)).await;
         admitted.map_err(|why| bad_request(format!("{why:#}")))?;
         change(self, about_schedule(), |known| {
@@ -125,7 +157,7 @@ fn outcome(Outcome { at_ms, node, to, name, error, upto }: Outcome) -> BackupOut
 async fn log_part(cluster: Cluster, after: LogPosition, history: bool) -> Result<File, ErrorBody> {
     let (sender, mut parts) = mpsc::channel(2);
     let written = tokio::spawn(host::background(move || {
-        cluster.write_log_part(after, history, &mut Sender(sender))
+        cluster.write_log_part(after, history, &mut ChannelWriter(sender))
     }));
     // Where the log does not reach back that far, nothing is written.
     let Some(first) = parts.recv().await else {
@@ -148,16 +180,15 @@ async fn log_part(cluster: Cluster, after: LogPosition, history: bool) -> Result
     Ok(parts.boxed())
 }
 
-/// Passes what is written to a reader on another thread.
-struct Sender(mpsc::Sender<Bytes>);
-
-impl io::Write for Sender {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let sent = self.0.blocking_send(Bytes::copy_from_slice(bytes));
-        sent.map(|()| bytes.len()).map_err(|_| io::ErrorKind::BrokenPipe.into())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+/// Only a request at the end shows that the reader has everything.
+fn bytes_from(transfer: Arc<Transfer>, start: u64) -> File {
+    let parts = try_unfold((transfer, start), move |(transfer, offset)| async move {
+        let part = transfer.read(offset, 1 << 20).await?;
+        let next = offset + part.len() as u64;
+        if next == start {
+            transfer.finish();
+        }
+        Ok((next > offset).then_some((part, (transfer, next))))
+    });
+    parts.boxed()
 }

@@ -1,10 +1,13 @@
 //! Tests a schedule before it is set, and finds the key that it encrypts with.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use roost_backups::{KEY_FILE, Key, Place, Record, Schedule};
+use roost_backups::{KEY_FILE, Key, Place, Record, Schedule, about_schedule, check_distinct};
+use roost_config::disk::DiskLimits;
+use roost_protocol::ErrorBody;
+use roost_storage::files::bucket::Destination;
 use tokio::time::timeout;
 
 use super::round::update;
@@ -16,9 +19,19 @@ const PATIENCE: Duration = Duration::from_secs(3);
 
 /// Refuses a schedule that cannot work on this node. Turning encryption on makes a key if there is none.
 pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> anyhow::Result<()> {
+    if new.paused.is_none() {
+        check_files(service, new).await?;
+    }
     let starts = new.paused.is_none() && (old.paused.is_some() || old.to != new.to);
     if let Some(to) = new.to.as_ref().filter(|to| starts || old.to.as_ref() != Some(to)) {
-        let place = Place::parse(to)?;
+        let place = place(service, to)?;
+        let bucket = service.reads.view(|view| view.bucket()).await.map_err(refused)?;
+        if starts
+            && place.folder().is_some()
+            && place.catalog().await.is_ok_and(|it| it.files().is_empty())
+        {
+            place.check_space(bucket.in_bucket().bytes, true)?;
+        }
         // A slow destination may work all the same; the first backup will tell.
         if starts && let Ok(Err(why)) = timeout(PATIENCE, place.probe()).await {
             // The administrator is told, and this destination is not used.
@@ -52,6 +65,54 @@ pub(super) fn key(service: &Service, record: &Record) -> anyhow::Result<Key> {
     Ok(key)
 }
 
-fn keys_folder(service: &Service) -> anyhow::Result<&Path> {
+pub(super) fn keys_folder(service: &Service) -> anyhow::Result<&Path> {
     service.options.keys.as_deref().context("this node has no key folder")
+}
+
+/// Where temporary files go.
+pub(super) fn drafts(service: &Service) -> anyhow::Result<PathBuf> {
+    Ok(service
+        .options
+        .data
+        .as_ref()
+        .context("this node has no data folder")?
+        .join(crate::BACKUP_DRAFTS))
+}
+
+pub(super) fn place(service: &Service, to: &str) -> anyhow::Result<Place> {
+    Ok(guarded(service, Place::parse(to)?))
+}
+
+/// The place, which leaves this node the disk space for sends.
+pub(super) fn guarded(service: &Service, place: Place) -> Place {
+    let Some(data) = &service.options.data else { return place };
+    let by_default = || DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure();
+    place.beside_node(data, service.cluster.disk_usage().unwrap_or_else(by_default))
+}
+
+/// The bucket that files move to, while it is used.
+pub(super) async fn file_bucket(service: &Service) -> Result<Option<Destination>, ErrorBody> {
+    let state = service.reads.view(|view| view.bucket()).await?;
+    Ok(state.destination.clone().filter(|_| state.is_on || state.in_bucket().files > 0))
+}
+
+/// Refuses a schedule under which the bucket's files must not be copied.
+pub(super) async fn check_files(service: &Service, schedule: &Schedule) -> anyhow::Result<()> {
+    file_bucket(service).await.map_err(refused)?.map_or(Ok(()), |at| check_pair(schedule, &at))
+}
+
+/// Refuses a bucket whose files the running schedule must not copy.
+pub(crate) async fn admit_bucket(service: &Service, at: &Destination) -> anyhow::Result<()> {
+    let schedule = read::<Schedule>(service, about_schedule()).await.map_err(refused)?;
+    schedule.filter(|it| it.paused.is_none()).map_or(Ok(()), |it| check_pair(&it, at))
+}
+
+fn check_pair(schedule: &Schedule, files: &Destination) -> anyhow::Result<()> {
+    let Some(to) = &schedule.to else { return Ok(()) };
+    if files.key.is_some() && !schedule.encrypt && Place::is_bucket(to) {
+        bail!(
+            "backups would give a bucket the key of the encrypted files in plaintext; run `roost backup schedule encrypt=yes`"
+        );
+    }
+    check_distinct(to, &files.url)
 }

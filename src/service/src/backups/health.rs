@@ -1,14 +1,18 @@
 //! How the schedule is doing. Every node tells it from the replicated state, for `GET /v1/cluster` and the metrics.
 
+use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};
 use roost_backups::{Outcome, Record, Schedule, about_schedule};
 use roost_cluster::jobs::{self};
 
 use super::Service;
+use super::backlog::Lane;
 use crate::settings::stored;
 
-/// A backup is overdue this long after twice the schedule's interval.
+/// A backup is overdue this long after twice the schedule's interval, and its files this long after it was saved.
 const SLACK_MS: u64 = 60 * 60 * 1_000;
+/// How long the files of a log part may take unreported.
+const ROUTINE_MS: u64 = 20_000;
 
 /// Keeps the metrics current.
 pub(super) async fn follow(service: &Service) {
@@ -24,7 +28,29 @@ pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
     let full: Option<Outcome> = stored(service, &Outcome::about()).ok()?;
     let part: Option<Outcome> = stored(service, &Outcome::about_part()).ok()?;
     let full_ms = record.and_then(|record| record.full_ms);
-    judge(schedule, full_ms, [full, part], service.cluster.unix_ms())
+    let backlogs = Lane::ALL.map(|lane| lane.backlog(service, &schedule));
+    let (mut health, now_ms) = (
+        judge(schedule, full_ms, [full, part], service.cluster.unix_ms())?,
+        service.cluster.unix_ms(),
+    );
+    for backlog in backlogs.iter().flatten() {
+        let age_ms = now_ms.saturating_sub(backlog.since_ms);
+        let fails = backlog.error.is_some() || age_ms > SLACK_MS;
+        let is_routine = backlog.entries.after.is_some() && age_ms < ROUTINE_MS && !fails;
+        if let (BackupState::Ok | BackupState::Pending, Some(why), false) =
+            (health.state, backlog.problem(), is_routine)
+        {
+            (health.state, health.reason) =
+                (if fails { BackupState::Failing } else { BackupState::Pending }, Some(why));
+        }
+    }
+    Some(health)
+}
+
+/// While the newest backup lacks files.
+pub(crate) fn warning(service: &Service) -> Option<Warning> {
+    let why = health(service).filter(|it| it.state == BackupState::Pending)?.reason?;
+    Some(Warning::new("backup_incomplete", why, "Wait, and keep the older backups meanwhile", true))
 }
 
 fn judge(

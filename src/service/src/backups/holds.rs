@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use roost_api::Deleted;
-use roost_api::backups::{BackupHold, HOLD_MS};
+use roost_api::backups::{BackupHold, FILE_DELETED, HOLD_MS};
 use roost_api::files::PartChecksum;
-use roost_backups::{Name, Record, Schedule, about_schedule};
+use roost_backups::{Fetched, Name, Record, Schedule, about_schedule};
 use roost_cluster::FileError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
@@ -15,12 +15,15 @@ use roost_storage::files::{FileCommand, LOG_HOLD, Part};
 use roost_storage::parts::PartName;
 use roost_storage::version;
 
+use super::backlog::Lane;
 use crate::errors::{bad_request, error, submit_error};
 use crate::settings::read;
 use crate::{Admin, Service};
 
 /// How long deleted files wait for a schedule that is paused or fails: if they take too much disk space, and at most.
 const STALLED: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10 * 60));
+
+pub(super) const RENEW_EVERY: Duration = Duration::from_millis(HOLD_MS / 4);
 /// How long they wait for a log backup that is overdue for another reason, such as a slow full backup.
 const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The bytes on a node that may be in nobody's quota before the log is saved early.
@@ -59,18 +62,23 @@ impl Service {
             true => self.cluster.part_to_save(name, part, wanted.after).await,
             false => self.cluster.part_for_backup(name, part).await,
         };
-        found(read)?.ok_or_else(missing)
+        match found(read)? {
+            Fetched::Bytes(bytes) => Ok(bytes),
+            Fetched::Deleted => Err(error(ErrorCode::NotFound, FILE_DELETED)),
+            Fetched::Lost => Err(missing()),
+        }
     }
 }
 
 /// Tells a part that is missing from a failure to look for it.
-pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Option<Bytes>, ErrorBody> {
+pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Fetched, ErrorBody> {
     match read {
         Err(FileError::Submit(why)) => Err(submit_error(&why)),
         Err(FileError::Bucket(why)) => {
             Err(error(ErrorCode::NotAvailable, format!("the file bucket cannot be read: {why}")))
         }
-        read => Ok(read.ok()),
+        Err(FileError::Erased(_)) => Ok(Fetched::Deleted),
+        read => Ok(read.map_or(Fetched::Lost, Fetched::Bytes)),
     }
 }
 
@@ -159,8 +167,11 @@ async fn due_for_log(
         return Ok(None);
     };
     let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
-    let gives_up = stalled >= STALLED.1 || stalled >= STALLED.0 && keeps_too_much(service).await;
-    let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !gives_up) else {
+    let gives_up = |stalled| async move {
+        stalled >= STALLED.1 || stalled >= STALLED.0 && keeps_too_much(service).await
+    };
+    let (backlog, has_given_up) = (Lane::Log.backlog(service, &schedule), gives_up(stalled).await);
+    let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !has_given_up) else {
         return Ok(held.map(|hold| FileCommand::Hold {
             id: LOG_HOLD,
             entries: hold.entries,
@@ -168,10 +179,23 @@ async fn due_for_log(
         }));
     };
     let tip = read::<Record>(service, Record::about()).await?.and_then(|record| record.tip);
-    let ahead = tip.filter(|tip| held.is_none_or(|hold| *hold.entries.start() <= tip.upto.index));
-    let hold = ahead.and_then(|tip| {
+    let uncopied = match backlog {
+        Some(it)
+            if it.error.is_some()
+                && gives_up(Duration::from_millis(
+                    service.cluster.unix_ms().saturating_sub(it.since_ms),
+                ))
+                .await =>
+        {
+            None
+        }
+        backlog => backlog.and_then(|it| it.entries.after),
+    };
+    let hold = tip.and_then(|tip| {
+        let saved = tip.upto.index.min(uncopied.unwrap_or(u64::MAX));
         let age_ms = service.cluster.unix_ms().saturating_sub(Name::parse(&tip.name)?.time_ms);
-        Some(log_hold(tip.upto.index, log_ms, age_ms))
+        held.is_none_or(|hold| *hold.entries.start() <= saved)
+            .then(|| log_hold(saved, log_ms, age_ms))
     });
     Ok(hold.filter(|hold| matches!(hold, FileCommand::Hold { ttl_ms: 1.., .. })))
 }

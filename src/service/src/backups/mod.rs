@@ -1,11 +1,13 @@
 //! Scheduled backups, which the leader makes, one at a time.
 //!
 //! This file decides when to look at the destination, and [`round`] what to save there. [`destination`] tests a new
-//! schedule, and [`health`] reports how it is doing.
+//! schedule, and [`health`] reports how it is doing. Uploaded files follow in [`backlog`], and return through [`recovery`].
 
 pub(crate) mod destination;
 pub(crate) mod health;
 mod round;
+mod backlog;
+pub(crate) mod recovery;
 mod holds;
 mod admin;
 
@@ -14,7 +16,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use futures_util::FutureExt as _;
-use roost_backups::{Outcome, Place, Schedule, about_schedule};
+use roost_backups::{Outcome, Place, Schedule, Tip, about_schedule};
 use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
@@ -40,6 +42,8 @@ pub(crate) fn start(service: &Arc<Service>) {
     // At a shutdown it aborts its upload. Writing or uploading a whole backup is one step.
     let backups = job("backups").on_leader().finishes_step().limit_minutes(12 * 60);
     service.spawn(backups, |it| run(it).boxed());
+    backlog::Lane::ALL.into_iter().for_each(|lane| lane.start(service));
+    recovery::start(service);
 }
 
 async fn run(service: &Arc<Service>) {
@@ -154,7 +158,7 @@ impl Scheduler {
         let begun = async {
             let place = self.place.clone().map_or_else(|| Place::parse(&self.to), Ok)?;
             self.place = Some(place.clone());
-            Round::begin(service, &self.schedule, place).await
+            Round::begin(service, &self.schedule, destination::guarded(service, place)).await
         };
         let full = match begun.await {
             Ok(mut round) => {
@@ -187,18 +191,17 @@ impl Scheduler {
         service: &Service,
         is_part: bool,
         at_ms: u64,
-        saved: anyhow::Result<round::Saved>,
+        saved: anyhow::Result<Tip>,
     ) -> bool {
         let (name, upto, error) = match saved {
-            Ok(saved) => (Some(saved.name), Some(saved.upto), saved.warning),
+            Ok(saved) => (Some(saved.name), Some(saved.upto), None),
             Err(_) if service.is_stopping() => return false,
             Err(why) => (None, None, Some(why)),
         };
         let error = error.map(|why| remote_error(&format!("{why:#}")));
         match (&name, &error) {
             (Some(_), None) if is_part => {}
-            (Some(name), None) => tracing::info!("created the backup {name}"),
-            (Some(name), Some(why)) => tracing::error!("created the backup {name}, but {why}"),
+            (Some(name), _) => tracing::info!("created the backup {name}"),
             (None, why) => {
                 let what = if is_part { "the log backup failed" } else { "the backup failed" };
                 tracing::error!("{what}: {}", why.as_ref().map_or("", String::as_str));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, FutureExt as _, ready};
+use futures_util::future::{BoxFuture, FutureExt as _};
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use roost_api::files::FilePlace;
 use roost_cluster::Cluster;
@@ -22,6 +22,7 @@ use super::slots::Slot;
 use super::{acting, attachment_out, bucket_unavailable, file_error, no_file};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, field};
+use crate::limits::SMALL_TRANSFER_BYTES;
 use crate::{Authenticated, Service};
 
 /// The bytes by which a format is recognized.
@@ -113,6 +114,15 @@ impl Download {
     }
 
     async fn part(&mut self, number: u64, part: Part) -> Result<Bytes, ErrorBody> {
+        if let Some(bytes) = self.slot.buffered(number) {
+            return Ok(bytes);
+        }
+        let bytes = self.fetch(number, part).await?;
+        self.slot.buffer(number, &bytes);
+        Ok(bytes)
+    }
+
+    async fn fetch(&mut self, number: u64, part: Part) -> Result<Bytes, ErrorBody> {
         self.ahead.retain(|other, _| *other >= number);
         if let Some(requested) = self.ahead.remove(&number)
             && let Some((bytes, _)) = requested.await
@@ -134,21 +144,28 @@ impl Download {
         }
     }
 
-    async fn read_beginning(&mut self) -> Result<Bytes, ErrorBody> {
-        let Some(&first) = self.parts.first() else { return Ok(Bytes::new()) };
+    /// Sets [`Self::beginning`], unless that would take a request to the bucket which is not allowed. Returns whether it has.
+    #[doc(hidden)]
+    pub async fn read_beginning(&mut self, may_ask_bucket: bool) -> Result<bool, ErrorBody> {
+        let Some(&first) = self.parts.first() else { return Ok(true) };
         if !self.is_moved {
-            return self
-                .cluster
-                .read_file_start(self.id, first, BEGINNING_BYTES)
-                .await
-                .map_err(|why| file_error(&why));
+            let read = self.cluster.read_file_start(self.id, first, BEGINNING_BYTES).await;
+            self.beginning = read.map_err(|why| file_error(&why))?;
+        } else if let Some(known) = self.slot.beginning(self.id) {
+            self.beginning = known;
+        } else if may_ask_bucket {
+            let bytes = self.part(0, first).await?;
+            self.beginning =
+                Bytes::copy_from_slice(&bytes[..BEGINNING_BYTES.min(first.len) as usize]);
+            self.slot.remember_beginning(self.id, self.beginning.clone());
+        } else {
+            return Ok(false);
         }
-        let bytes = self.part(0, first).await?;
-        let beginning = Bytes::copy_from_slice(&bytes[..BEGINNING_BYTES.min(first.len) as usize]);
-        self.ahead.extend(
-            self.slot.spare_buffer().map(|buffer| (0, ready(Some((bytes, buffer))).boxed())),
-        );
-        Ok(beginning)
+        Ok(true)
+    }
+
+    pub(super) async fn with_beginning(mut self) -> Result<Self, ErrorBody> {
+        self.read_beginning(true).await.map(|_| self)
     }
 
     /// A range of its bytes, which lies within the file.
@@ -168,8 +185,10 @@ impl Download {
                 let within = |offset: u64| {
                     (offset - number * download.part_bytes).min(part.len.into()) as usize
                 };
-                let bytes = download.slot.buffered(read.slice(within(start)..within(end)));
-
+                // A copy, so that a reader who pauses does not hold the whole part.
+                let bytes = Bytes::copy_from_slice(
+                    &read[within(start)..within(end.min(start + SMALL_TRANSFER_BYTES as u64))],
+                );
                 let rest = start + bytes.len() as u64..end;
                 Ok(Some((bytes, (download, rest))))
             });
@@ -180,6 +199,17 @@ impl Download {
 impl Service {
     /// A file, if the caller sees it at that place now.
     pub async fn download_file(
+        &self,
+        by: &Authenticated,
+        id: &str,
+        place: &FilePlace,
+    ) -> Result<Download, ErrorBody> {
+        self.find_download(by, id, place).await?.with_beginning().await
+    }
+
+    /// [`Self::download_file`] without the file's beginning.
+    #[doc(hidden)]
+    pub async fn find_download(
         &self,
         by: &Authenticated,
         id: &str,
@@ -206,7 +236,7 @@ impl Service {
         Ok(download.read(0..size).try_collect::<Vec<_>>().await?.concat())
     }
 
-    /// Finds a file, after a read barrier, and reads its first bytes.
+    /// Finds a file, after a read barrier.
     pub(super) async fn open(&self, reading: Reading, slot: Slot) -> Result<Download, ErrorBody> {
         let now_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
@@ -217,7 +247,7 @@ impl Service {
             Ok((parts.len() == record.parts() as usize).then_some((record.upload, parts, is_moved)))
         });
         let (upload, parts, is_moved) = found.await?.ok_or_else(no_file)?;
-        let mut download = Download {
+        Ok(Download {
             file: attachment_out(&upload.file),
             beginning: Bytes::new(),
             cluster: self.cluster.clone(),
@@ -228,8 +258,6 @@ impl Service {
             is_moved,
             ahead: BTreeMap::new(),
             deadline: Some(self.deadline()),
-        };
-        download.beginning = download.read_beginning().await?;
-        Ok(download)
+        })
     }
 }

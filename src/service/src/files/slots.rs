@@ -2,18 +2,26 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_storage::model::UserId;
+use roost_storage::model::{FileId, UserId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
 use crate::limits::{MAX_TRANSFERS, MAX_TRANSFERS_PER_USER, SMALL_TRANSFER_BYTES};
 
 /// Parts that a node reads for downloads at a time.
 const READS: usize = 32;
-/// Whole parts that wait in memory for their readers.
+/// Whole parts that wait in memory for their readers, and those that are read ahead.
 const BUFFERED_PARTS: usize = 64;
+const PARTS_AHEAD: usize = 32;
+/// A reader that takes nothing for so long may lose its buffer.
+const IDLE: Duration = Duration::from_secs(1);
+/// The moved files whose first bytes are remembered, so that a seek does not read them again.
+const BEGINNINGS: usize = 4_096;
 
 /// The queues of a node or of a user.
 #[derive(Debug)]
@@ -37,7 +45,11 @@ struct Shared {
     node: Turns,
     /// Backends count as no user.
     users: Mutex<HashMap<Option<UserId>, Transfers>>,
-    buffers: Arc<Semaphore>,
+    ahead: Arc<Semaphore>,
+    /// By transfer: the part's number, its bytes, and when they were last used.
+    buffers: Mutex<HashMap<u64, (u64, Bytes, Instant)>>,
+    beginnings: Mutex<HashMap<FileId, Bytes>>,
+    next_id: AtomicU64,
 }
 
 /// The transfers that run or wait. Clones share them.
@@ -50,12 +62,14 @@ pub(super) struct Slot {
     shared: Arc<Shared>,
     user: Option<UserId>,
     own: Arc<Turns>,
+    id: u64,
 }
 
 impl Default for Slots {
     fn default() -> Self {
-        let (node, buffers) = (Turns::new(MAX_TRANSFERS, READS), Semaphore::new(BUFFERED_PARTS));
-        Self(Arc::new(Shared { node, users: Mutex::default(), buffers: buffers.into() }))
+        let (node, ahead) = (Turns::new(MAX_TRANSFERS, READS), Semaphore::new(PARTS_AHEAD).into());
+        let (users, buffers, beginnings, next_id) = Default::default();
+        Self(Arc::new(Shared { node, users, ahead, buffers, beginnings, next_id }))
     }
 }
 
@@ -73,7 +87,12 @@ impl Slots {
         let mut users = self.0.users.lock();
         let (count, own) = users.entry(user.cloned()).or_insert_with(|| (0, turns().into()));
         *count += 1;
-        Slot { shared: self.0.clone(), user: user.cloned(), own: own.clone() }
+        Slot {
+            shared: self.0.clone(),
+            user: user.cloned(),
+            own: own.clone(),
+            id: self.0.next_id.fetch_add(1, Ordering::Relaxed),
+        }
     }
 }
 
@@ -91,39 +110,66 @@ impl Slot {
         (self.own.reads[queue].acquire().await, self.shared.node.reads[queue].acquire().await)
     }
 
-    /// A buffer for a part that is read ahead, while half of them are free.
+    /// A buffer for a part that is read ahead, if one is free.
     pub(super) fn spare_buffer(&self) -> Option<OwnedSemaphorePermit> {
-        let buffers = &self.shared.buffers;
-        (buffers.available_permits() > BUFFERED_PARTS / 2)
-            .then(|| buffers.clone().try_acquire_owned().ok())?
+        self.shared.ahead.clone().try_acquire_owned().ok()
     }
 
-    /// What may wait for a reader: all of these bytes while the node has buffers, and otherwise a copy of the first ones.
-    pub(super) fn buffered(&self, bytes: Bytes) -> Bytes {
-        struct Counted {
-            bytes: Bytes,
-            _buffer: OwnedSemaphorePermit,
+    /// Keeps a part for this transfer, if a buffer is free or idle.
+    pub(super) fn buffer(&self, number: u64, bytes: &Bytes) {
+        let mut buffers = self.shared.buffers.lock();
+        if buffers.len() >= BUFFERED_PARTS && !buffers.contains_key(&self.id) {
+            let oldest = buffers.iter().map(|(id, (.., used))| (*used, *id)).min();
+            let Some((_, idle)) = oldest.filter(|(used, _)| used.elapsed() >= IDLE) else { return };
+            buffers.remove(&idle);
         }
+        buffers.insert(self.id, (number, bytes.clone(), Instant::now()));
+    }
 
-        impl AsRef<[u8]> for Counted {
-            fn as_ref(&self) -> &[u8] {
-                &self.bytes
-            }
-        }
+    pub(super) fn buffered(&self, number: u64) -> Option<Bytes> {
+        let mut buffers = self.shared.buffers.lock();
+        let (_, bytes, used) = buffers.get_mut(&self.id).filter(|(known, ..)| *known == number)?;
+        *used = Instant::now();
+        Some(bytes.clone())
+    }
 
-        match self.shared.buffers.clone().try_acquire_owned() {
-            Ok(buffer) => Bytes::from_owner(Counted { bytes, _buffer: buffer }),
-            Err(_) => Bytes::copy_from_slice(&bytes[..bytes.len().min(SMALL_TRANSFER_BYTES)]),
+    pub(super) fn beginning(&self, file: FileId) -> Option<Bytes> {
+        self.shared.beginnings.lock().get(&file).cloned()
+    }
+
+    pub(super) fn remember_beginning(&self, file: FileId, bytes: Bytes) {
+        let mut known = self.shared.beginnings.lock();
+        if known.len() >= BEGINNINGS {
+            known.clear();
         }
+        known.insert(file, bytes);
     }
 }
 
 impl Drop for Slot {
     fn drop(&mut self) {
+        self.shared.buffers.lock().remove(&self.id);
         let mut users = self.shared.users.lock();
         match users.get_mut(&self.user) {
             Some((count @ 2.., _)) => *count -= 1,
             _ => drop(users.remove(&self.user)),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_takes_the_buffer_of_a_paused_one_but_not_of_an_active_one() {
+        let (slots, part) = (Slots::default(), Bytes::from("part"));
+        let all: Vec<_> = (0..=BUFFERED_PARTS).map(|_| slots.take(None)).collect();
+        all.iter().for_each(|slot| slot.buffer(0, &part));
+        assert_eq!(all[BUFFERED_PARTS].buffered(0), None);
+        tokio::time::sleep(IDLE).await;
+        assert!(all[1..BUFFERED_PARTS].iter().all(|slot| slot.buffered(0).is_some()));
+        all[BUFFERED_PARTS].buffer(0, &part);
+        assert_eq!((all[0].buffered(0), all[BUFFERED_PARTS].buffered(0)), (None, Some(part)));
     }
 }

@@ -1,8 +1,11 @@
 //! The setting that moves files to a bucket, its status, and the check of the bucket.
 
-use roost_api::file_store::{FileStore, FileStoreChange, FileStoreCheck, FileStoreCheckQuery};
-use roost_backups::{bucket_url, new_destination};
-use roost_cluster::FileError;
+use roost_api::file_store::{
+    FileStore, FileStoreChange, FileStoreCheck, FileStoreCheckQuery, FileStoreRepair,
+    FileStoreRepaired,
+};
+use roost_backups::{bucket_url, check_distinct, new_destination};
+use roost_cluster::{FileError, share_after};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
 use roost_storage::files::bucket::{BucketCommand, BucketState, Destination, ObjectName, Stage};
@@ -10,7 +13,7 @@ use roost_storage::version;
 
 use super::file_error;
 use crate::errors::{bad_request, error};
-use crate::{Admin, Service};
+use crate::{Admin, Service, backups};
 
 /// The value of `to` without a bucket.
 const DISK: &str = "disk";
@@ -24,6 +27,18 @@ fn encrypts(state: &BucketState) -> bool {
     state.destination.as_ref().is_some_and(|it| it.key.is_some())
 }
 
+fn has_objects(state: &BucketState) -> bool {
+    state.check_empty(true).is_err()
+}
+
+fn cursor(after: Option<&str>) -> Result<Option<ObjectName>, ErrorBody> {
+    after
+        .map(|name| {
+            ObjectName::parse(name).ok_or_else(|| bad_request("`after` is not a page's `next`"))
+        })
+        .transpose()
+}
+
 fn url(state: &BucketState) -> &str {
     state.destination.as_ref().filter(|_| state.is_on).map_or(DISK, |it| &it.url)
 }
@@ -32,6 +47,7 @@ fn url(state: &BucketState) -> &str {
 fn destination(
     state: &BucketState,
     change: &FileStoreChange,
+    previous: Option<Destination>,
 ) -> Result<Option<Destination>, ErrorBody> {
     let (to, encrypt) =
         (change.to.as_deref().unwrap_or(url(state)), change.encrypt.unwrap_or(encrypts(state)));
@@ -44,6 +60,14 @@ fn destination(
     let to = bucket_url(to).map_err(|why| bad_request(format!("`to`: {why}")))?;
     if state.destination.as_ref().is_some_and(|it| it.url == to) && encrypt == encrypts(state) {
         return Ok(state.destination.clone());
+    }
+    if let Some(current) = state.destination.as_ref().filter(|_| has_objects(state)) {
+        check_distinct(&to, &current.url).map_err(|why| bad_request(why.to_string()))?;
+        // With the same folder and key, objects that the operator has copied count.
+        let same = (encrypt == encrypts(state))
+            .then(|| Destination::new(to.clone(), current.folder, current.key));
+        let back = previous.filter(|it| it.url == to && it.key.is_some() == encrypt);
+        return Ok(Some(back.or(same).unwrap_or_else(|| new_destination(to, encrypt))));
     }
     state.check_empty(change.abandon).map_err(bad_request)?;
     Ok(Some(new_destination(to, encrypt)))
@@ -64,6 +88,13 @@ impl Service {
         (out.disk_bytes, out.deleting_files) = (self.cluster.file_status().bytes, state.deleting);
         (out.bucket_files, out.bucket_bytes) = (state.in_bucket().files, state.in_bucket().bytes);
         (out.waiting_files, out.waiting_bytes) = (state.waiting().files, state.waiting().bytes);
+        if let Some(relocation) = self.reads.view(|view| view.relocation()).await? {
+            out.previous_folder = Some(relocation.from.to_string());
+            if state.is_on {
+                out.waiting_files += share_after(relocation.copied, out.bucket_files);
+                out.waiting_bytes += share_after(relocation.copied, out.bucket_bytes);
+            }
+        }
         if state.is_in_use() {
             out.errors = self.cluster.bucket_problems().await;
         }
@@ -78,7 +109,14 @@ impl Service {
     ) -> Result<FileStore, ErrorBody> {
         let state = self.bucket().await?;
         self.require_version(version::FILE_BUCKETS)?;
-        let to = destination(&state, &change)?;
+        let previous = self.reads.view(|view| view.relocation()).await?.map(|it| it.from);
+        let (to, mut version) = (destination(&state, &change, previous)?, state.version);
+        let another = to.clone().filter(|_| to != state.destination);
+        if let Some(at) = &another {
+            backups::destination::admit_bucket(self, at)
+                .await
+                .map_err(|why| bad_request(why.to_string()))?;
+        }
         match &to {
             Some(at) if change.to.is_some() || to != state.destination => {
                 let probed = self.cluster.probe_bucket(at).await;
@@ -91,9 +129,15 @@ impl Service {
             }
             _ => {}
         }
+        if let Some(to) = another.filter(|_| has_objects(&state)) {
+            self.require_version(version::RELOCATIONS)?;
+            self.commit(Command::Bucket(BucketCommand::Relocate { version, to: to.into() }))
+                .await?;
+            version += 1;
+        }
         let (to, after_ms) = (to.map(Box::new), change.after_ms.unwrap_or(after_ms(&state)));
         self.commit(Command::Bucket(BucketCommand::Set {
-            version: state.version,
+            version,
             to,
             after_ms,
             abandons: change.abandon,
@@ -109,10 +153,7 @@ impl Service {
         _: &Admin,
         query: FileStoreCheckQuery,
     ) -> Result<FileStoreCheck, ErrorBody> {
-        let parse = |name| {
-            ObjectName::parse(name).ok_or_else(|| bad_request("`after` is not a page's `next`"))
-        };
-        let after = query.after.as_deref().map(parse).transpose()?;
+        let after = cursor(query.after.as_deref())?;
         self.refreshed(false).await?;
         let page = self.cluster.check_bucket(after, query.read).await.map_err(|why| match why {
             FileError::Bucket(why) => {
@@ -124,6 +165,25 @@ impl Service {
         [out.lost, out.orphans] =
             [page.lost, page.orphans].map(|names| names.iter().map(ToString::to_string).collect());
         (out.intact, out.next) = (page.intact, page.next.map(|name| name.to_string()));
+        Ok(out)
+    }
+
+    /// Puts a page of lost objects back from backups.
+    pub async fn repair_file_store(
+        &self,
+        _: &Admin,
+        request: FileStoreRepair,
+    ) -> Result<FileStoreRepaired, ErrorBody> {
+        let after = cursor(request.after.as_deref())?;
+        self.refreshed(false).await?;
+        let from = Box::pin(backups::recovery::open(self, request.backups)).await;
+        let from = from.map_err(|why| bad_request(format!("node {}: {why:#}", self.node_id())))?;
+        let page = self.cluster.restore_objects(&from, after, request.read).await;
+        let page = page.map_err(|why| error(ErrorCode::NotAvailable, why.to_string()))?;
+        let mut out = FileStoreRepaired::default();
+        [out.repaired, out.lost] = [page.copied, page.missing]
+            .map(|names| names.iter().map(ToString::to_string).collect());
+        out.next = page.next.map(|name| name.to_string());
         Ok(out)
     }
 }

@@ -108,6 +108,12 @@ impl Service {
 
     /// The file of a signed URL, if its reader still sees it.
     pub async fn download_signed(&self, id: &str, grant: &str) -> Result<Download, ErrorBody> {
+        self.find_signed_download(id, grant).await?.with_beginning().await
+    }
+
+    /// [`Self::download_signed`] without the file's beginning.
+    #[doc(hidden)]
+    pub async fn find_signed_download(&self, id: &str, grant: &str) -> Result<Download, ErrorBody> {
         let forbidden = |why: &str| error(ErrorCode::Forbidden, why);
         let invalid = || forbidden("this URL's signature is invalid");
         self.check_fit()?;

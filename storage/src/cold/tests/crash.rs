@@ -10,14 +10,91 @@ use super::*;
 /// One step of the crash script. An `Ok` is an acknowledgement.
 type Step = fn(&SimDisk, &Cold, &[u8]) -> Result<(), Fault>;
 
-const SCRIPT: [Step; 6] = [
+const SCRIPT: [Step; 7] = [
     |_, cold, _| cold.checkpoint_of(b"1", changes(1)),
     |_, cold, _| cold.checkpoint_of(b"2", changes(2)),
     |_, cold, _| cold.export().map(drop),
     |disk, cold, snapshot| receive(disk, cold, snapshot).and_then(|at| cold.import(&at)).map(drop),
     |_, cold, _| cold.checkpoint_of(b"4", changes(4)),
     |_, cold, _| cold.export().map(drop),
+    |_, cold, snapshot| cold.install_spool(spooled(cold, snapshot)?),
 ];
+
+/// Continues the tier's spool to the snapshot's end, in several pieces.
+fn spooled(cold: &Cold, snapshot: &[u8]) -> Result<Spool, Fault> {
+    let mut spool = cold.open_spool(Some(100_000))?;
+    let (_, received) = spool.position().unwrap_or_default();
+    snapshot[received as usize..].chunks(70_000).try_for_each(|bytes| spool.append(1, bytes))?;
+    spool.sync().map(|()| spool)
+}
+
+#[test]
+fn a_spool_resumes_after_any_crash_and_keeps_its_finished_pieces() {
+    let (snapshot, expected) = foreign_snapshot();
+    for n in 1.. {
+        let node = Node::new();
+        let cold = node.open().unwrap();
+        node.disk.stop_at(node.disk.operations() + n);
+        let is_whole = spooled(&cold, &snapshot).is_ok();
+        let pieces =
+            node.crash(CrashPolicy::KeepAll, n).disk.list(Path::new(DIR)).unwrap().len() as u64;
+        for policy in policies(n) {
+            let cold = node.crash(policy, n).open().unwrap();
+            let (_, kept) = cold.open_spool(None).unwrap().position().unwrap_or_default();
+            assert!(
+                kept >= pieces.saturating_sub(1) * 140_000,
+                "{policy:?}: {kept} of {pieces} pieces"
+            );
+            cold.install_spool(spooled(&cold, &snapshot).unwrap()).unwrap();
+            assert!(state(&cold) == expected, "{policy:?}");
+        }
+        if is_whole {
+            return assert!(pieces > 2);
+        }
+    }
+}
+
+#[test]
+fn a_stream_gives_the_same_bytes_at_any_offset() {
+    let cold = Node::on(MemoryEngine::whole()).open().unwrap();
+    cold.checkpoint_of(b"1", (0..40).map(|n| put(&format!("k{n}"), vec![n; 50_000])).collect())
+        .unwrap();
+    let (mut stream, _) = cold.stream().unwrap();
+    let whole = cold.read(&mut stream, usize::MAX).unwrap();
+    cold.checkpoint_of(b"2", changes(2)).unwrap();
+    for offset in [0, 3, 700_000, 1_900_000, 1_300_001, whole.len(), whole.len() - 1, 300_000, 0] {
+        cold.seek(&mut stream, offset as u64).unwrap();
+        assert!(
+            cold.read(&mut stream, 9_000).unwrap()
+                == whole[offset..whole.len().min(offset + 9_000)]
+        );
+    }
+}
+
+#[test]
+fn a_spool_and_its_marker_keep_their_bytes() {
+    let node = Node::new();
+    let cold = node.open().unwrap();
+    let read = |name: &str| {
+        let file = node.disk.open(&Path::new(DIR).join(name), OpenMode::Existing).unwrap();
+        let mut bytes = vec![0; file.len().unwrap() as usize];
+        file.read_at(0, &mut bytes).map(|()| bytes).unwrap()
+    };
+    let record = |payload: &[u8]| {
+        let len = (payload.len() as u32).to_le_bytes();
+        [&len, &crc32c::crc32c(&[&len, payload].concat()).to_le_bytes(), payload].concat()
+    };
+    let mut spool = cold.open_spool(Some(9)).unwrap();
+    spool.append(2, b"hi").unwrap();
+    assert_eq!(read("incoming-0000000000000002-0000000000000000"), record(b"\x02\0\0\0\x20hi"));
+    cold.checkpoint_of(b"m", Vec::new()).unwrap();
+    spool.append(3, &cold.read(&mut cold.stream().unwrap().0, 1_000).unwrap()).unwrap();
+    spool.commit(SHARD).unwrap();
+    assert_eq!(
+        read("install.snap"),
+        [&b"ROOSTINS"[..], &record(b"\x05\0\0\0\x50\x01\0\x09\x01m")].concat()
+    );
+}
 
 /// Plays the script until it ends or fails; returns how many steps were acknowledged.
 fn play(node: &Node, snapshot: &[u8]) -> usize {

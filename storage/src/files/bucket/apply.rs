@@ -3,9 +3,9 @@
 use super::keys;
 use super::model::{
     BucketCommand, BucketState, Deletion, Destination, IndexPass, MAX_BUCKET_URL_BYTES, Move,
-    MoveStep, Placement, Stage,
+    MoveStep, Placement, Relocation, Stage,
 };
-use super::query::{at_stage, placement, state};
+use super::query::{at_stage, placement, relocation, state};
 use crate::catalogue::Kind;
 use crate::command::{Effect, Rejection, Reply};
 use crate::files::due::entry_index;
@@ -30,8 +30,18 @@ impl BucketCommand {
         }
     }
 
+    pub(crate) fn version(&self) -> u32 {
+        match self {
+            Self::Relocate { .. } | Self::Relocated { .. } => version::RELOCATIONS,
+            _ => version::FILE_BUCKETS,
+        }
+    }
+
     pub(crate) fn apply(self, tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
-        if let Self::Set { to: Some(to), .. } | Self::Restore(Some(to)) = &self {
+        if let Self::Set { to: Some(to), .. }
+        | Self::Restore(Some(to))
+        | Self::Relocate { to, .. } = &self
+        {
             check_size("bytes of `to`", to.url.len(), MAX_BUCKET_URL_BYTES)?;
         }
         match self {
@@ -45,6 +55,19 @@ impl BucketCommand {
             Self::Deleted(moves) => {
                 check_size("files in one command", moves.len(), FILES_PER_STEP)?;
                 moves.into_iter().try_for_each(|(entry, of)| deleted(tx, entry, of))?;
+            }
+            Self::Relocate { version, .. } | Self::Relocated { version, .. }
+                if version != state(tx)?.version =>
+            {
+                return Err(Rejection::Changed.into());
+            }
+            Self::Relocate { to, .. } => relocate(tx, *to)?,
+            Self::Relocated { upto, .. } => {
+                let rest = relocation(tx)?.filter(|_| upto.is_some());
+                put_relocation(
+                    tx,
+                    rest.map(|it| Relocation { copied: it.copied.max(upto), ..it }).as_ref(),
+                )?;
             }
             Self::Index => index_older(tx)?,
             Self::Restore(to) => restore(tx, to.map(|to| *to))?,
@@ -73,6 +96,7 @@ fn set(
     let is_another = to.is_some() && to != old.destination;
     if is_another {
         old.check_empty(abandons).map_err(Rejection::BadRequest)?;
+        put_relocation(tx, None)?;
     }
     if is_another || abandons {
         forget_deletions(tx)?;
@@ -81,6 +105,30 @@ fn set(
         (state.version, state.is_on, state.after_ms) = (version + 1, to.is_some(), after_ms);
         state.destination = to.or(old.destination);
     })?)
+}
+
+fn relocate(tx: &mut Tx<'_>, to: Destination) -> Result<(), Refusal> {
+    let Some(from) = state(tx)?.destination.filter(|from| *from != to) else {
+        return Err(Rejection::BadRequest("the files are in no other bucket".to_owned()).into());
+    };
+    if relocation(tx)?.is_some_and(|it| it.from != to) {
+        let why = "the files are still being copied from the previous bucket; wait, or change back to that one";
+        return Err(Rejection::BadRequest(why.to_owned()).into());
+    }
+    // They would finish in the old destination, perhaps after the copy has passed them.
+    for old in at_stage(tx, Stage::Copying, None, usize::MAX)? {
+        put_on_disk(tx, old)?;
+    }
+    put_relocation(tx, Some(&Relocation { from, copied: None }))?;
+    Ok(change(tx, |state| (state.version, state.destination) = (state.version + 1, Some(to)))?)
+}
+
+fn put_relocation(tx: &mut Tx<'_>, new: Option<&Relocation>) -> Result<(), Fault> {
+    if relocation(tx)?.as_ref() == new {
+        Ok(())
+    } else {
+        put_value(tx, root(Kind::BucketRelocation), new)
+    }
 }
 
 fn forget_deletions(tx: &mut Tx<'_>) -> Result<(), Fault> {
@@ -160,6 +208,7 @@ fn restore(tx: &mut Tx<'_>, to: Option<Destination>) -> Result<(), Fault> {
         }
     }
     forget_deletions(tx)?;
+    put_relocation(tx, None)?;
     change(tx, |state| (state.is_on, state.destination) = (state.is_on && to.is_some(), to))
 }
 

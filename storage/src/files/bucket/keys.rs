@@ -21,7 +21,7 @@ pub(super) fn deletion(entry: u64, (file, number): Move) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::model::{BucketState, Deletion, IndexPass};
+    use super::super::model::{BucketState, Deletion, Destination, IndexPass, Relocation};
     use super::*;
     use crate::codec::encode;
     use crate::files::model::{FileId, FileUsage};
@@ -39,6 +39,11 @@ mod tests {
             encode(&Deletion { entry: 2, of: (file, 3), parts: 4 }),
             [&[1, 2], id, &[3, 4]].concat()
         );
+        let relocation = Relocation {
+            from: Destination::new("a".to_owned(), 2, None),
+            copied: placement.objects().next(),
+        };
+        assert_eq!(encode(&relocation), [&[1, 1, b'a', 2, 0, 1], id, &[1, 0]].concat());
         let state = BucketState {
             version: 2,
             destination: None,

@@ -16,5 +16,5 @@ pub(super) mod check;
 
 pub use self::model::{
     BucketCommand, BucketState, Deletion, Destination, MAX_BUCKET_URL_BYTES, Move, MoveStep,
-    ObjectName, Placement, Stage,
+    ObjectName, Placement, Relocation, Stage,
 };

@@ -242,4 +242,17 @@ pub enum BucketCommand {
     /// Ends a restored cluster's use of the old destination. The restore has put the moved files into this one, or on disk.
     /// It reads every placement, so only a restore, which runs offline, issues it.
     Restore(Option<Box<Destination>>),
+    /// Changes the destination, if the setting still has this version, and begins a [`Relocation`]. During one, it can only turn back.
+    Relocate { version: u64, to: Box<Destination> },
+    /// Internal: the destination of this version has all objects up to this one, or without one, all.
+    Relocated { version: u64, upto: Option<ObjectName> },
+}
+
+/// A change of the destination whose objects are still being copied. Readers fall back on the previous one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Relocation {
+    pub from: Destination,
+    /// Up to which object the new destination is verified.
+    pub copied: Option<ObjectName>,
 }

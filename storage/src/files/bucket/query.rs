@@ -1,7 +1,7 @@
 //! Reads of the bucket's records.
 
 use super::keys;
-use super::model::{BucketState, Deletion, Destination, Move, Placement, Stage};
+use super::model::{BucketState, Deletion, Destination, Move, Placement, Relocation, Stage};
 use crate::Fault;
 use crate::catalogue::Kind;
 use crate::files::keys::{of_file, root};
@@ -13,6 +13,10 @@ use crate::store::metadata::Metadata as _;
 
 pub(super) fn state(store: &impl Lookup) -> Result<BucketState, Fault> {
     store.decoded_or_default("the bucket's state", &root(Kind::FileBucket))
+}
+
+pub(super) fn relocation(store: &impl Lookup) -> Result<Option<Relocation>, Fault> {
+    store.file_metadata(&root(Kind::BucketRelocation))
 }
 
 pub(super) fn placement(store: &impl Lookup, id: FileId) -> Result<Option<Placement>, Fault> {
@@ -37,6 +41,14 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn bucket(&self) -> Result<BucketState, Fault> {
         state(self)
+    }
+
+    /// The unfinished change of the destination.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn relocation(&self) -> Result<Option<Relocation>, Fault> {
+        relocation(self)
     }
 
     /// Where a file is, if it may move.

@@ -101,6 +101,14 @@ pub(super) fn bucket(vectors: &mut Vectors) {
         ("Step", BucketCommand::Step { step: Finish, moves: vec![(ID, 2)] }),
         ("Deleted", BucketCommand::Deleted(vec![(300, (ID, 2))])),
         ("Restore", BucketCommand::Restore(None)),
+        (
+            "Relocate",
+            BucketCommand::Relocate {
+                version: 2,
+                to: Destination::new("a".to_owned(), 3, None).into(),
+            },
+        ),
+        ("Relocated", BucketCommand::Relocated { version: 2, upto: None }),
     ] {
         vectors.add(&format!("BucketCommand::{name}"), &command);
     }

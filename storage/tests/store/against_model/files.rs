@@ -62,6 +62,7 @@ fn bucket(view: &View<'_>, model: &Model) -> Result<(), Fault> {
         (known.setting, &known.destination),
         "bucket"
     );
+    assert_eq!(view.relocation()?.map(|it| (it.from, it.copied)), known.relocation, "relocation");
     for stage in Stage::ALL {
         let there = known.placed.iter().filter(|(_, it)| it.stage == stage);
         let mut due = Vec::from_iter(there.map(|(id, it)| (it.sent_ms, *id, it.moves, it.size)));

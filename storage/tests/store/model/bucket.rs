@@ -21,12 +21,14 @@ pub(crate) struct Placed {
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
     is_known: bool,
+    knows_relocations: bool,
     /// The passes of the migration that are left. Each takes one step with the few files of these tests.
     passes: u8,
     seen: BTreeSet<(ConversationId, usize)>,
     /// The version, whether it is on, and the age.
     pub(crate) setting: (u64, bool, u64),
     pub(crate) destination: Option<Destination>,
+    pub(crate) relocation: Option<(Destination, Option<ObjectName>)>,
     pub(crate) placed: BTreeMap<FileId, Placed>,
     pub(crate) deletions: BTreeSet<(u64, Move)>,
 }
@@ -62,6 +64,7 @@ impl Model {
     pub(super) fn raise_for_files(&mut self, to: u32) {
         self.lifecycle.is_known |= to >= version::FILE_LIFECYCLE;
         let bucket = &mut self.lifecycle.bucket;
+        bucket.knows_relocations |= to >= version::RELOCATIONS;
         if to >= version::FILE_BUCKETS && !bucket.is_known {
             (bucket.is_known, bucket.passes) =
                 (true, if self.uploads.all.is_empty() { 0 } else { 3 });
@@ -90,7 +93,14 @@ impl Model {
         let bucket = &mut self.lifecycle.bucket;
         match command {
             _ if !bucket.is_known => return Err(not_yet()),
-            BucketCommand::Set { to: Some(to), .. } | BucketCommand::Restore(Some(to))
+            BucketCommand::Relocate { .. } | BucketCommand::Relocated { .. }
+                if !bucket.knows_relocations =>
+            {
+                return Err(not_yet());
+            }
+            BucketCommand::Set { to: Some(to), .. }
+            | BucketCommand::Relocate { to, .. }
+            | BucketCommand::Restore(Some(to))
                 if to.url.len() > MAX_BUCKET_URL_BYTES =>
             {
                 return Err(too_large());
@@ -101,7 +111,11 @@ impl Model {
             BucketCommand::Deleted(moves) if moves.len() > FILES_PER_STEP => {
                 return Err(too_large());
             }
-            BucketCommand::Set { version, .. } if version != bucket.setting.0 => {
+            BucketCommand::Set { version, .. }
+            | BucketCommand::Relocate { version, .. }
+            | BucketCommand::Relocated { version, .. }
+                if version != bucket.setting.0 =>
+            {
                 return Err(Rejection::Changed);
             }
             BucketCommand::Set { version, to, after_ms, abandons } => {
@@ -113,6 +127,7 @@ impl Model {
                         return Err(bad());
                     }
                     (bucket.destination, bucket.deletions) = (Some(*to), BTreeSet::new());
+                    bucket.relocation = None;
                 }
                 bucket.deletions.retain(|_| !abandons);
                 bucket.setting = (version + 1, is_on, after_ms);
@@ -150,7 +165,25 @@ impl Model {
                     it.stage = Stage::Disk;
                 }
                 bucket.setting.1 &= to.is_some();
+                bucket.relocation = None;
                 (bucket.destination, bucket.deletions) = (to.map(|to| *to), BTreeSet::new());
+            }
+            BucketCommand::Relocate { to, .. } => {
+                let is_free = bucket.relocation.as_ref().is_none_or(|(from, _)| *from == *to);
+                let from =
+                    bucket.destination.take_if(|from| *from != *to && is_free).ok_or_else(bad)?;
+                (bucket.destination, bucket.relocation) = (Some(*to), Some((from, None)));
+                bucket.setting.0 += 1;
+                for (id, it) in
+                    bucket.placed.iter_mut().filter(|(_, it)| it.stage == Stage::Copying)
+                {
+                    it.stage = Stage::Disk;
+                    bucket.deletions.insert((0, (*id, it.moves)));
+                }
+            }
+            BucketCommand::Relocated { upto: None, .. } => bucket.relocation = None,
+            BucketCommand::Relocated { upto, .. } => {
+                bucket.relocation.iter_mut().for_each(|(_, copied)| *copied = upto.max(*copied))
             }
             other => panic!("the model lacks {other:?}"),
         }

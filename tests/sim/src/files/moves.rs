@@ -1,4 +1,4 @@
-//! An operator turns the [bucket](crate::bucket) on and off, checks it, and reads files at any node.
+//! An operator turns the [bucket](crate::bucket) on and off, changes it, checks it, and reads files at any node.
 //!
 //! At all times a sent file is on a majority of the voters, or whole in the bucket. In the end each is where the setting says,
 //! and the bucket has nothing else.
@@ -21,6 +21,10 @@ use crate::world::World;
 
 const SOUND: &str = "the reference store meets no fault";
 
+fn folder(number: u64) -> Destination {
+    Destination::new("s3://files".to_owned(), number, None)
+}
+
 /// Goes on until the faults end.
 pub(crate) async fn operate(backend: Backend, bucket: SimBucket, mut random: Random, trace: Trace) {
     backend.ready().await;
@@ -28,11 +32,17 @@ pub(crate) async fn operate(backend: Backend, bucket: SimBucket, mut random: Ran
     while !backend.stopping() {
         let state = backend.store.view(|view| view.bucket()).expect(SOUND);
         if state.version == 0 || random.percent(if state.in_bucket().files > 0 { 20 } else { 10 }) {
-            let to =
-                (!state.is_on).then(|| Destination::new("s3://files".to_owned(), 1, None).into());
+            let to = (!state.is_on).then(|| state.destination.unwrap_or(folder(1)).into());
             let set =
                 BucketCommand::Set { version: state.version, to, after_ms: 0, abandons: false };
             drop(backend.submit(Command::Bucket(set)).await);
+        } else if state.in_bucket().files > 0 && random.percent(20) {
+            let to = folder(random.within(1, 3)).into();
+            drop(
+                backend
+                    .submit(Command::Bucket(BucketCommand::Relocate { version: state.version, to }))
+                    .await,
+            );
         }
         bucket.0.lock().is_down = random.percent(15);
         sleep(Duration::from_millis(random.within(200, 1_500))).await;
@@ -70,6 +80,8 @@ impl World {
     /// Checks that every sent file has its copies.
     pub(super) fn check_copies(&self) -> anyhow::Result<()> {
         let (store, contents) = (&self.reference.store, self.surroundings.bucket.0.lock());
+        let (current, relocation) =
+            store.view(|view| Ok((view.bucket()?.destination, view.relocation()?)))?;
         let mut voters = self.members();
         voters.retain(|id| !self.roster.replicas.contains(id));
         // Otherwise copies were destroyed, or it is unclear who votes.
@@ -79,8 +91,15 @@ impl World {
                 placement.objects().zip(store.view(|view| view.parts(placement.file))?)
             {
                 if placement.stage.is_in_bucket() {
+                    let previous =
+                        relocation.iter().filter(|it| it.copied < Some(object)).map(|it| &it.from);
+                    let is_found = current
+                        .iter()
+                        .chain(previous)
+                        .any(|at| contents.folders.contains(&(object, at.folder)));
                     ensure!(
-                        contents.objects.get(&object).is_some_and(|it| part.matches(it)),
+                        is_found
+                            && contents.objects.get(&object).is_some_and(|it| part.matches(it)),
                         "the bucket lacks {object}"
                     );
                 } else if is_steady
@@ -109,7 +128,8 @@ impl World {
         let state = store.view(|view| view.bucket())?;
         let busy = state.waiting().files
             + state.total(&[Stage::Copying, Stage::Returning]).files
-            + state.deleting;
+            + state.deleting
+            + u64::from(store.view(|view| view.relocation())?.is_some());
         ensure!(busy == 0, "files do not move: {state:?}");
         for name in contents.objects.keys().filter(|name| !contents.excused.contains(&name.of)) {
             ensure!(store.view(|view| view.has_objects(name.of))?, "the bucket keeps {name}");

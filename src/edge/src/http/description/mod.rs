@@ -214,7 +214,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
             "nodes" => ("The node's ID", Seq::schema()),
             "files" | "uploads" => ("The file's ID", String::schema()),
             "parts" => ("The part's name", String::schema()),
-            "holds" => ("A random 32-bit number", u32::schema()),
+            "holds" | "transfers" => ("A random 32-bit number", u32::schema()),
             "push" => ("The sender's name", String::schema()),
             "wechat" => ("The bridge's name", String::schema()),
             "followers" => ("The follower's OpenID", String::schema()),

@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{Request, State};
-use axum::http::header::{CONTENT_LENGTH, CONTENT_RANGE, IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE};
+use axum::http::header::{
+    CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, IF_MATCH, IF_NONE_MATCH,
+    IF_RANGE, RANGE,
+};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -56,7 +59,7 @@ async fn download(
     request: Request,
 ) -> Result<Response, ApiError> {
     let head = request.into_parts().0;
-    respond(&head, context.download_file(&by, &id, &place).await?).await
+    respond(&head, context.find_download(&by, &id, &place).await?).await
 }
 
 async fn download_signed(
@@ -66,12 +69,11 @@ async fn download_signed(
     request: Request,
 ) -> Result<Response, ApiError> {
     let head = request.into_parts().0;
-    respond(&head, context.download_signed(&id, &signed.grant).await?).await
+    respond(&head, context.find_signed_download(&id, &signed.grant).await?).await
 }
 
-async fn respond(request: &Parts, download: Download) -> Result<Response, ApiError> {
+async fn respond(request: &Parts, mut download: Download) -> Result<Response, ApiError> {
     let (size, tag) = (download.file.size, headers::entity_tag(&download.file));
-    let mut head = headers::of(&download.file, &download.beginning);
     let text = |name| request.headers.get(name).and_then(|value| value.to_str().ok());
     if text(IF_MATCH)
         .is_some_and(|tags| !tags.split(',').any(|it| ["*", &tag].contains(&it.trim())))
@@ -81,8 +83,16 @@ async fn respond(request: &Parts, download: Download) -> Result<Response, ApiErr
     }
     let is_known = |known: &str| known == "*" || known.trim_start_matches("W/") == tag;
     if text(IF_NONE_MATCH).is_some_and(|known| known.split(',').map(str::trim).any(is_known)) {
+        // These would replace what the browser has stored.
+        let mut head = headers::of(&download.file, None);
+        head.remove(CONTENT_TYPE);
+        head.remove(CONTENT_DISPOSITION);
         return Ok((StatusCode::NOT_MODIFIED, head).into_response());
     }
+    let is_read = download
+        .read_beginning(request.method != Method::HEAD && headers::may_be_inline(&download.file))
+        .await?;
+    let mut head = headers::of(&download.file, is_read.then_some(&download.beginning));
     let range = text(RANGE).filter(|_| {
         request.method == Method::GET && text(IF_RANGE).is_none_or(|known| known == tag)
     });

@@ -20,6 +20,16 @@ pub(super) fn entity_tag(file: &Attachment) -> String {
 
 /// The type under which a browser may show a file: a picture, audio or video whose first bytes are of the declared format.
 fn inline_type(declared: &str, bytes: &[u8]) -> Option<String> {
+    sniff(declared, bytes).and_then(|(kind, matches)| matches.then_some(kind))
+}
+
+/// Whether its first bytes matter.
+pub(super) fn may_be_inline(file: &Attachment) -> bool {
+    sniff(&file.content_type, &[]).is_some()
+}
+
+/// The declared type if it is such a format, and whether the bytes match it.
+fn sniff(declared: &str, bytes: &[u8]) -> Option<(String, bool)> {
     let kind = declared.split(';').next()?.trim().to_ascii_lowercase();
     let at =
         |offset: usize, text: &[u8]| bytes.get(offset..).is_some_and(|rest| rest.starts_with(text));
@@ -37,9 +47,9 @@ fn inline_type(declared: &str, bytes: &[u8]) -> Option<String> {
         "audio/flac" => at(0, b"fLaC"),
         "audio/ogg" | "video/ogg" => at(0, b"OggS"),
         "audio/webm" | "video/webm" => at(0, b"\x1a\x45\xdf\xa3"),
-        _ => false,
+        _ => return None,
     };
-    matches.then_some(kind)
+    Some((kind, matches))
 }
 
 /// `Content-Disposition`, with a name that is neither a path nor hidden, and does not change how it is shown.
@@ -51,9 +61,12 @@ fn disposition(kind: &str, name: &str) -> String {
     format!("{kind}; filename=\"{plain}\"; filename*=UTF-8''{}", utf8_percent_encode(name, ENCODED))
 }
 
-/// The headers of a file that begins with these bytes.
-pub(super) fn of(file: &Attachment, beginning: &[u8]) -> HeaderMap {
-    let inline = inline_type(&file.content_type, beginning);
+/// The headers of a file that begins with these bytes. Without them, the declared type counts, which is safe only without a body.
+pub(super) fn of(file: &Attachment, beginning: Option<&[u8]>) -> HeaderMap {
+    let inline = match beginning {
+        Some(bytes) => inline_type(&file.content_type, bytes),
+        None => sniff(&file.content_type, &[]).map(|(kind, _)| kind),
+    };
     let all = [
         (
             CONTENT_DISPOSITION,

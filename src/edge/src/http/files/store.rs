@@ -1,9 +1,9 @@
 //! The bucket that files move to.
 
-use roost_api::file_store::{FILE_STORE_CHECK_PATH, FILE_STORE_PATH};
+use roost_api::file_store::{FILE_STORE_CHECK_PATH, FILE_STORE_PATH, FILE_STORE_REPAIR_PATH};
 
 use crate::http::bind::bind;
-use crate::http::route::{Route, get, put};
+use crate::http::route::{Route, get, post, put};
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -17,5 +17,8 @@ pub(super) fn routes() -> Vec<Route> {
         get(FILE_STORE_CHECK_PATH, "checkFileStore", bind!(check_file_store(&by, query)))
             .summary("Compare a page of the bucket with the cluster's state")
             .ok(200, "What differs"),
+        post(FILE_STORE_REPAIR_PATH, "repairFileStore", bind!(repair_file_store(&by, body)))
+            .summary("Put a page of the bucket's lost objects back from backups")
+            .ok(200, "What was repaired"),
     ]
 }

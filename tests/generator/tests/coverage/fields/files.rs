@@ -56,6 +56,8 @@ impl Seen {
                 moves.iter().for_each(|(entry, _)| self.number("entry", *entry));
             },
             BucketCommand::Restore(to) => variant!(self, "restored to", to, None, Some(to) => self.destination(to)),
+            BucketCommand::Relocate { to, .. } => self.destination(to),
+            BucketCommand::Relocated { upto, .. } => self.flag("is finished", upto.is_none()),
             _ => assert_eq!(*command, BucketCommand::Index),
         );
     }

@@ -1,0 +1,281 @@
+//! The leader's side of a follower's transfer.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::error::{NetworkError, StreamingError, Unreachable};
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse};
+use roost_storage::model::LogPosition;
+use roost_storage::store::Thresholds;
+use tokio::time::Instant;
+
+use super::offer::{self, Offer, Position, Query};
+use super::outgoing::{Recipient, Transfer};
+use super::{SnapshotSource, membership_of};
+use crate::host;
+use crate::log_store::decode_entry;
+use crate::network::{Peer, TransportError};
+use crate::pacing::Pacing;
+use crate::timing::Timing;
+use crate::types::{LogId, TypeConfig, Vote, log_id, position};
+use crate::wire::{MAX_APPEND_ENTRIES, Reply, Request, SNAPSHOT_CHUNK_BYTES};
+
+/// How long one part may take.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long one request to install waits, besides a second for each MiB. It is then repeated.
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// How long a leader waits before it asks again for the outcome of an installation.
+const ASK_AGAIN_PAUSE: Duration = Duration::from_millis(200);
+
+/// How long a leader waits before it begins again where there was no room, or the file was refused.
+const REFUSED_PAUSE: Duration = Duration::from_secs(2);
+
+/// The time between the beginnings of two transfers grows by this with each that fails, up to [`REFUSED_PAUSE`].
+const BACKOFF_STEP: Duration = Duration::from_millis(100);
+
+type Sent<T> = Result<T, StreamingError<TypeConfig>>;
+
+impl SnapshotSource {
+    /// Brings a follower up to `wanted`. After a failure openraft tries again at once and says nothing, so this warns of the first
+    /// one in a row, and takes longer with each.
+    pub(crate) async fn send_or_back_off(
+        &self,
+        peer: &mut Peer,
+        vote: Vote,
+        wanted: Option<LogId>,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let (target, began) = (peer.target(), Instant::now());
+        let sent = self.send(peer, vote, wanted).await;
+        let before = self.failures.lock().remove(&target).unwrap_or(0);
+        if let Err(error) = &sent {
+            self.failures.lock().insert(target, before.saturating_add(1));
+            match before {
+                0 => tracing::warn!(target, %error, "failed to send a snapshot; retrying"),
+                _ => tracing::debug!(target, %error, "failed to send a snapshot again"),
+            }
+            tokio::time::sleep_until(began + (BACKOFF_STEP * before).min(REFUSED_PAUSE)).await;
+        }
+        sent
+    }
+
+    /// openraft takes a success to mean that the follower has `wanted`. A resumed snapshot may be older, so the log follows it.
+    async fn send(
+        &self,
+        peer: &mut Peer,
+        vote: Vote,
+        wanted: Option<LogId>,
+    ) -> Sent<SnapshotResponse<TypeConfig>> {
+        let mut pacing = Pacing::new(peer.timing());
+        let Position { mut applied, received } = self.ask_position(peer, &mut pacing).await?;
+        // Held to the end, which keeps the log after it.
+        let mut held = self.outgoing.find(Recipient::Node(peer.target()));
+        if !log_continues(peer, applied).await.map_err(local)? {
+            let (transfer, offset) = match held.take().zip(received) {
+                Some((it, (id, offset)))
+                    if it.id == id && it.is_open() && it.next_index() >= peer.log_start() =>
+                {
+                    (it, offset)
+                }
+                _ => (self.begin(peer, vote, &mut pacing).await?, 0),
+            };
+            let len = self.send_parts(peer, &mut pacing, &transfer, offset).await?;
+            let response = install(peer, vote, &transfer, len).await?;
+            applied = held.insert(transfer).state.applied;
+            if response.vote != vote || applied.map(log_id) >= wanted {
+                held.inspect(|it| it.finish());
+                return Ok(response);
+            }
+        }
+        held.as_ref().inspect(|it| it.finish());
+        send_log(peer, vote, applied.map(log_id).min(wanted), wanted).await
+    }
+
+    async fn ask_position(&self, peer: &Peer, pacing: &mut Pacing) -> Sent<Position> {
+        let is_dispensable = self.dispensable.lock().contains(&peer.target());
+        let offer =
+            Offer { store_bytes: self.store.tier_stats().cold_bytes, leads: true, is_dispensable };
+        let (query, began) = (offer::encode(&Query::Position(offer)), Instant::now());
+        let reply =
+            peer.call_encoded(vec![query.into()], began + peer.timing().scale(CHUNK_TIMEOUT)).await;
+        pacing.took(0, began.elapsed());
+        let position: Option<Result<Position, String>> =
+            offer::decode(&reply.map_err(|error| not_sent(&error))?);
+        position
+            .transpose()
+            .map(Option::unwrap_or_default)
+            .map_err(|why| refused(Reply::Failed(why)))
+    }
+
+    async fn begin(&self, peer: &Peer, vote: Vote, pacing: &mut Pacing) -> Sent<Arc<Transfer>> {
+        // Unique: a term has one leader, and a leader that restarts needs a new term to lead.
+        let count = self.count.fetch_add(1, Ordering::Relaxed) & u64::from(u32::MAX);
+        let (to, id) = (Recipient::Node(peer.target()), vote.leader_id.term << 32 | count);
+        self.outgoing.close(to);
+        // Nothing is opened for a follower that has no disk space.
+        send_part(peer, pacing, id, 0, Bytes::new()).await?;
+        let opened = self.outgoing.open(to, id).await;
+        if let (Err(error), None) = (&opened, self.store.fault()) {
+            tracing::warn!(%error, "this node cannot provide a snapshot now");
+            tokio::time::sleep(REFUSED_PAUSE).await;
+        }
+        opened.map_err(local)
+    }
+
+    /// Returns the snapshot's length.
+    async fn send_parts(
+        &self,
+        peer: &Peer,
+        pacing: &mut Pacing,
+        transfer: &Arc<Transfer>,
+        mut offset: u64,
+    ) -> Sent<u64> {
+        let resumed_at = offset;
+        loop {
+            let limit = match self.store.thresholds() == Thresholds::SHIPPED {
+                // A link that broke once may break again, and the part in flight is lost each time.
+                true if resumed_at > 0 => ((offset - resumed_at) / 4).max(32 * 1024),
+                true => u64::MAX,
+                // The small states of tests get several parts too.
+                false => transfer.progress().total / 4 + 512,
+            };
+            let part = transfer
+                .read(offset, limit.min(pacing.bytes() as u64) as usize)
+                .await
+                .map_err(local)?;
+            if part.is_empty() {
+                return Ok(offset);
+            }
+            let next = offset + part.len() as u64;
+            send_part(peer, pacing, transfer.id, offset, part).await?;
+            self.failures.lock().entry(peer.target()).and_modify(|count| *count = 1);
+            offset = next;
+        }
+    }
+}
+
+/// Whether this node's log has everything after a follower's state, as after an installation whose reply was lost.
+async fn log_continues(peer: &Peer, applied: Option<LogPosition>) -> io::Result<bool> {
+    let Some(applied) = applied.filter(|it| it.index + 1 >= peer.log_start()) else {
+        return Ok(false);
+    };
+    let log = peer.log().clone();
+    let read = host::blocking(move || log.read(applied.index, applied.index + 1, 0)).await?;
+    Ok(read.first().map(|entry| entry.position).or(peer.log().state().purged) == Some(applied))
+}
+
+/// A follower that installs answers nothing else, so its connection may be dropped. The request is repeated while it is reachable.
+async fn install(
+    peer: &Peer,
+    vote: Vote,
+    transfer: &Transfer,
+    len: u64,
+) -> Sent<SnapshotResponse<TypeConfig>> {
+    let (last, membership) =
+        (transfer.state.applied, membership_of(&transfer.state).map_err(local)?);
+    let request = Request::SnapshotInstall { transfer: transfer.id, len, vote, last, membership };
+    loop {
+        match peer
+            .call(&request, Instant::now() + INSTALL_TIMEOUT + Duration::from_secs(len >> 20))
+            .await
+        {
+            Ok(Reply::SnapshotInstall(response)) => return Ok(response),
+            // All of it was sent in vain, and would be again.
+            Ok(other) => return Err(refused_for_now(other).await),
+            Err(error @ TransportError::Unreachable(_)) => return Err(not_sent(&error)),
+            Err(error) => {
+                tracing::debug!(target = peer.target(), %error, "no reply to a snapshot install");
+            }
+        }
+        tokio::time::sleep(ASK_AGAIN_PAUSE).await;
+    }
+}
+
+/// Appends the committed entries from after `reached` up to `wanted`. Without any, the follower still confirms that it has them.
+async fn send_log(
+    peer: &mut Peer,
+    vote: Vote,
+    mut reached: Option<LogId>,
+    wanted: Option<LogId>,
+) -> Sent<SnapshotResponse<TypeConfig>> {
+    let after = |id: Option<LogId>| id.map_or(0, |id| position(&id).index + 1);
+    loop {
+        let (log, start) = (peer.log().clone(), after(reached));
+        let end = after(wanted).min(start + MAX_APPEND_ENTRIES);
+        let read = host::blocking(move || log.read(start, end, SNAPSHOT_CHUNK_BYTES))
+            .await
+            .map_err(local)?;
+        if start < end && read.first().is_none_or(|first| first.position.index != start) {
+            return Err(local(io::Error::other("the log after the snapshot was purged")));
+        }
+        let entries =
+            read.iter().map(decode_entry).collect::<Result<Vec<_>, _>>().map_err(local)?;
+        let last = entries.last().map(|entry| entry.log_id).or(reached);
+        let append =
+            AppendEntriesRequest { vote, prev_log_id: reached, entries, leader_commit: last };
+        reached =
+            match peer.append_paced(append).await.map_err(|why| local(io::Error::other(why)))? {
+                AppendEntriesResponse::Success if last == wanted => {
+                    return Ok(SnapshotResponse::new(vote));
+                }
+                AppendEntriesResponse::Success => last,
+                AppendEntriesResponse::PartialSuccess(reached) => reached,
+                AppendEntriesResponse::HigherVote(vote) => return Ok(SnapshotResponse::new(vote)),
+                AppendEntriesResponse::Conflict => {
+                    return Err(local(io::Error::other("its log does not reach its state yet")));
+                }
+            };
+    }
+}
+
+fn local(error: impl Into<io::Error>) -> StreamingError<TypeConfig> {
+    StreamingError::Unreachable(Unreachable::new(&error.into()))
+}
+
+/// Has a follower take one part; the first one begins the transfer.
+async fn send_part(
+    peer: &Peer,
+    pacing: &mut Pacing,
+    transfer: u64,
+    offset: u64,
+    bytes: Bytes,
+) -> Result<(), StreamingError<TypeConfig>> {
+    let (began, len) = (Instant::now(), bytes.len());
+    let deadline = began + peer.timing().scale(CHUNK_TIMEOUT) + Timing::transfer(len);
+    let request = Request::SnapshotChunk { transfer, offset, bytes };
+    match peer.call(&request, deadline).await.map_err(|error| not_sent(&error))? {
+        Reply::SnapshotChunk => {
+            pacing.took(len, began.elapsed());
+            Ok(())
+        }
+        Reply::NoRoom => Err(refused_for_now(Reply::NoRoom).await),
+        other => Err(refused(other)),
+    }
+}
+
+fn not_sent(error: &TransportError) -> StreamingError<TypeConfig> {
+    match error {
+        TransportError::Unreachable(_) => StreamingError::Unreachable(Unreachable::new(error)),
+        TransportError::Timeout | TransportError::Lost(_) => {
+            StreamingError::Network(NetworkError::new(error))
+        }
+    }
+}
+
+/// [`refused`], once there was time for a change.
+async fn refused_for_now(reply: Reply) -> StreamingError<TypeConfig> {
+    tokio::time::sleep(REFUSED_PAUSE).await;
+    refused(reply)
+}
+
+fn refused(reply: Reply) -> StreamingError<TypeConfig> {
+    let reason = match reply {
+        Reply::Failed(reason) => reason,
+        Reply::NoRoom => "it has too little disk space for the snapshot".to_owned(),
+        _ => "unexpected reply to a snapshot".to_owned(),
+    };
+    StreamingError::Unreachable(Unreachable::new(&TransportError::Unreachable(reason)))
+}

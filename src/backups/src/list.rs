@@ -1,0 +1,222 @@
+//! The lists of the parts that a backup needs. Pruning spares what any of them names.
+//!
+//! ```text
+//! BACKUP.pending   written before the backup: the folder's name, `full` or `after INDEX`, then `PART CHECKSUM [required]` lines
+//! BACKUP.files     written once the parts are there: the folder's name, then one part to a line
+//! ```
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use roost_cluster::{entry_payload, host};
+use roost_storage::codec;
+use roost_storage::command::Command;
+use roost_storage::files::SnapshotFile;
+use roost_storage::log::read_part;
+use roost_storage::model::Part;
+use roost_storage::parts::PartName;
+use roost_storage::store::Payload;
+
+use crate::files::write;
+use crate::{Key, Name, Place, Scratch, Source};
+
+pub(crate) const COMPLETE: &str = ".files";
+pub(crate) const PENDING: &str = ".pending";
+const FOLDER: &str = "files-";
+const MAX_LINE_BYTES: u64 = 256;
+
+/// The folder of a cluster's parts under one key.
+pub(crate) fn folder_name(cluster: &str, key: Option<&Key>) -> String {
+    format!(
+        "{FOLDER}{cluster}{}",
+        key.map(|key| format!("-{}", key.fingerprint())).unwrap_or_default()
+    )
+}
+
+pub(crate) fn is_sealed(folder: &str) -> bool {
+    folder.matches('-').count() > 1
+}
+
+/// A version of a part. There are several if attempts overlapped, and at most one is saved.
+#[derive(Clone, Copy)]
+pub(crate) struct Named {
+    pub(crate) name: PartName,
+    /// A complete list has no checksums.
+    pub(crate) part: Part,
+    /// Whether the backup itself shows that it is needed.
+    pub(crate) is_required: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct List {
+    pub(crate) folder: String,
+    /// For a log part: the entry that it follows.
+    pub(crate) after: Option<u64>,
+    /// The versions of a part are adjacent.
+    pub(crate) parts: Vec<Named>,
+}
+
+impl List {
+    pub(crate) fn of_state(backup: &Name, key: Option<&Key>, files: Vec<SnapshotFile>) -> Self {
+        let parts = files.into_iter().flat_map(|file| {
+            file.parts.into_iter().map(move |(name, part)| Named {
+                name,
+                part,
+                is_required: file.is_complete,
+            })
+        });
+        Self { folder: folder_name(backup.cluster(), key), after: None, parts: parts.collect() }
+    }
+
+    /// The parts that a log part tries to commit. It blocks.
+    pub(crate) fn of_log(backup: &Name, key: Option<&Key>, file: &Source) -> anyhow::Result<Self> {
+        let mut found = BTreeMap::<_, Vec<_>>::new();
+        let ends = read_part(file.reader()?, |entry| {
+            let Some(Payload::Batch(bytes)) = entry_payload(&entry) else { return Ok(true) };
+            for command in codec::decode_batch(bytes)?.commands {
+                let Command::AddParts { id, first, parts, .. } = command else { continue };
+                for (number, part) in (first..).zip(parts) {
+                    found.entry((id, number)).or_default().push(Named {
+                        name: PartName::new(id, number, &part),
+                        part,
+                        is_required: false,
+                    });
+                }
+            }
+            Ok(true)
+        })?;
+        let longest = |mut versions: Vec<Named>| {
+            // Only the version that fills a part or ends its file is needed, and no command has a longer one.
+            versions.sort_by_key(|it| Reverse(it.name.len));
+            versions.truncate(versions.partition_point(|it| it.name.len == versions[0].name.len));
+            versions
+        };
+        Ok(Self {
+            folder: folder_name(backup.cluster(), key),
+            after: Some(ends.after.index),
+            parts: found.into_values().flat_map(longest).collect(),
+        })
+    }
+
+    /// Writes the pending list, unless it is empty; returns whether it has.
+    pub(crate) async fn put_pending(
+        &self,
+        place: &Place,
+        backup: &Name,
+        scratch: &Scratch,
+    ) -> anyhow::Result<bool> {
+        if !self.parts.is_empty() {
+            put(place, &format!("{}{PENDING}", backup.text), self.pending_text(), scratch).await?;
+        }
+        Ok(!self.parts.is_empty())
+    }
+
+    fn pending_text(&self) -> String {
+        let mut text = format!(
+            "{}\n{}\n",
+            self.folder,
+            self.after.map_or("full".to_owned(), |index| format!("after {index}"))
+        );
+        text.extend(self.parts.iter().map(|it| {
+            format!(
+                "{} {:x}{}\n",
+                it.name,
+                it.part.checksum,
+                if it.is_required { " required" } else { "" }
+            )
+        }));
+        text
+    }
+
+    pub(crate) async fn put_complete(
+        &self,
+        place: &Place,
+        backup: &Name,
+        scratch: &Scratch,
+    ) -> anyhow::Result<()> {
+        let mut text = format!("{}\n", self.folder);
+        text.extend(self.parts.iter().map(|it| format!("{}\n", it.name)));
+        put(place, &format!("{}{COMPLETE}", backup.text), text, scratch).await
+    }
+
+    /// Reads either kind. A pending list may be replaced at any time.
+    pub(crate) async fn read(place: &Place, list: &str, near: &Path) -> anyhow::Result<Self> {
+        let mut download = None;
+        let path = place.fetch(list, &mut download, near).await?;
+        let read = host::apart(move || Self::parse(std::fs::File::open(path)?)).await?;
+        read.with_context(|| format!("cannot read {}", place.address(list)))
+    }
+
+    /// [`Self::read`] for who needs no checksums, and so can take the list that has replaced a pending one.
+    pub(crate) async fn read_either(
+        place: &Place,
+        list: &str,
+        near: &Path,
+    ) -> anyhow::Result<Self> {
+        match (Self::read(place, list, near).await, list.strip_suffix(PENDING)) {
+            (Err(why), Some(backup)) => {
+                Self::read(place, &format!("{backup}{COMPLETE}"), near).await.or(Err(why))
+            }
+            (read, _) => read,
+        }
+    }
+
+    fn parse(file: impl std::io::Read) -> anyhow::Result<Self> {
+        let (mut file, mut line) = (BufReader::new(file), String::new());
+        let mut next = |line: &mut String| {
+            line.clear();
+            file.by_ref().take(MAX_LINE_BYTES).read_line(line).map(|bytes| bytes > 0)
+        };
+        next(&mut line)?;
+        let mut list = Self { folder: line.trim().to_owned(), ..Self::default() };
+        let is_plain = list.folder.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+        ensure!(
+            list.folder.starts_with(FOLDER) && is_plain,
+            "its first line names no folder of parts"
+        );
+        while next(&mut line)? {
+            let mut words = line.split_whitespace();
+            match (words.next().unwrap_or_default(), words.next().unwrap_or("0")) {
+                ("full", _) => {}
+                ("after", index) => list.after = Some(index.parse()?),
+                (name, checksum) => {
+                    let name = PartName::parse(name).context("a line names no part")?;
+                    let part = Part {
+                        attempt: name.attempt,
+                        len: name.len,
+                        checksum: u128::from_str_radix(checksum, 16)?,
+                    };
+                    list.parts.push(Named { name, part, is_required: words.next().is_some() });
+                }
+            }
+        }
+        Ok(list)
+    }
+}
+
+async fn put(place: &Place, name: &str, text: String, scratch: &Scratch) -> anyhow::Result<()> {
+    let draft = scratch.file("list");
+    write(&draft, text.into(), None).await?;
+    place.put(&draft, name, std::future::pending()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use roost_storage::model::FileId;
+
+    use super::*;
+
+    #[test]
+    fn a_pending_list_keeps_its_text() {
+        let name = PartName::new(FileId([7; 16]), 1, &Part { attempt: 2, len: 3, checksum: 0 });
+        for text in [
+            format!("files-a\nfull\n{name} ff required\n"),
+            format!("files-a-b\nafter 9\n{name} 1\n"),
+        ] {
+            assert_eq!(List::parse(text.as_bytes()).unwrap().pending_text(), text);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! Saves a full backup as its bytes arrive. Nothing but the destination needs space for it.
+
+use std::io::{self, Read, Write};
+
+use anyhow::Context as _;
+use bytes::{Buf as _, Bytes};
+use futures_util::future::{FutureExt as _, try_join};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use roost_cluster::host;
+use roost_storage::files::{SnapshotFile, files_of_snapshot};
+use roost_storage::limits::MAX_FRAME_BYTES;
+use roost_storage::store::Lineage;
+use tokio::sync::mpsc;
+
+use crate::list::List;
+use crate::place::{Content, move_into};
+use crate::sealed::{Sealer, create};
+use crate::{Key, Name, Place, SHARD, Scratch, Source, Stop, check_backup};
+
+/// A state whose beginning has arrived, which is enough to name it.
+#[doc(hidden)]
+pub struct NewBackup<'a> {
+    pub lineage: Lineage,
+    content: Content<'a>,
+}
+
+/// What was saved.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct SavedState {
+    pub bytes: u64,
+    /// Whether files have to [follow](crate::Completion).
+    pub has_files: bool,
+}
+
+impl<'a> NewBackup<'a> {
+    pub async fn begin(mut content: Content<'a>) -> anyhow::Result<Self> {
+        let mut start = Vec::new();
+        loop {
+            let more = content.try_next().await?;
+            start.extend_from_slice(more.as_deref().unwrap_or_default());
+            match Lineage::of_snapshot_start(&start, SHARD) {
+                Ok(lineage) => {
+                    return Ok(Self {
+                        lineage,
+                        content: stream::iter([Ok(start.into())]).chain(content).boxed(),
+                    });
+                }
+                Err(why) if more.is_none() || start.len() > 2 * MAX_FRAME_BYTES => {
+                    return Err(why).context(UNUSABLE);
+                }
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// The backup appears under its name once every checksum is verified, and the list of its files is there.
+    pub async fn save(
+        self,
+        place: &Place,
+        name: &Name,
+        [key, files_key]: [Option<&Key>; 2],
+        scratch: &Scratch,
+        stop: Stop<'_>,
+    ) -> anyhow::Result<SavedState> {
+        let ((sealed, mut output), mut saved) = (mpsc::channel(4), SavedState::default());
+        let SavedState { bytes, has_files } = &mut saved;
+        let produce = async {
+            let files = verify_and_seal(self.content, key.cloned(), sealed).await?;
+            *has_files =
+                List::of_state(name, files_key, files).put_pending(place, name, scratch).await?;
+            Ok(Bytes::new())
+        };
+        let output =
+            stream::poll_fn(move |context| output.poll_recv(context)).map(move |piece: Bytes| {
+                *bytes += piece.len() as u64;
+                Ok(piece)
+            });
+        let content = stream::select(output, produce.boxed().into_stream()).boxed();
+        match place.folder() {
+            None => place.upload(content, &name.text, stop).await?,
+            Some(folder) => tokio::select! {
+                written = write_file((place, folder), content, name, key) => written?,
+                why = stop => return Err(why),
+            },
+        }
+        Ok(saved)
+    }
+}
+
+const UNUSABLE: &str = "the new file can't be restored";
+
+async fn verify_and_seal(
+    mut content: Content<'_>,
+    key: Option<Key>,
+    to: mpsc::Sender<Bytes>,
+) -> anyhow::Result<Vec<SnapshotFile>> {
+    let (input, from) = mpsc::channel(2);
+    let feed = async move {
+        // If the reader has ended, its error says why.
+        while let Some(piece) = content.try_next().await?
+            && input.send(piece).await.is_ok()
+        {}
+        Ok(())
+    };
+    let read = move || {
+        let mut tee = Tee {
+            from,
+            piece: Bytes::new(),
+            to: Sealer::new(ChannelWriter(to), key.as_ref(), rand::random())?,
+        };
+        let files = files_of_snapshot(&mut tee, SHARD).context(UNUSABLE)?;
+        tee.to.finish()?;
+        anyhow::Ok(files)
+    };
+    Ok(try_join(feed, async { host::apart(read).await? }).await?.1)
+}
+
+async fn write_file(
+    (place, folder): (&Place, &std::path::Path),
+    mut content: Content<'_>,
+    name: &Name,
+    key: Option<&Key>,
+) -> anyhow::Result<()> {
+    let scratch = Scratch::new(folder)?;
+    let (draft, failed) =
+        (scratch.file("draft"), || format!("{} can't be written", folder.display()));
+    let mut file = create(&draft)?;
+    while let Some(piece) = content.try_next().await? {
+        place.check_space(piece.len() as u64, false)?;
+        file = host::blocking(move || file.write_all(&piece).map(|()| file))
+            .await
+            .with_context(failed)?;
+    }
+    host::blocking(move || file.sync_all()).await.with_context(failed)?;
+    let written = Source::new("the new file", &draft, || key.cloned().context("no key"))?;
+    host::apart(move || check_backup(&written)).await??;
+    let (folder, name) = (folder.to_owned(), name.text.clone());
+    host::apart(move || move_into(&folder, &draft, &name)).await?
+}
+
+/// Passes on what is read from it.
+struct Tee {
+    from: mpsc::Receiver<Bytes>,
+    piece: Bytes,
+    to: Sealer<ChannelWriter>,
+}
+
+impl Read for Tee {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.piece.is_empty()
+            && let Some(piece) = self.from.blocking_recv()
+        {
+            self.to.write_all(&piece)?;
+            self.piece = piece;
+        }
+        (&mut self.piece).reader().read(buffer)
+    }
+}
+
+/// Passes what a thread writes to an async reader.
+#[doc(hidden)]
+pub struct ChannelWriter(pub mpsc::Sender<Bytes>);
+
+impl Write for ChannelWriter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sent = self.0.blocking_send(Bytes::copy_from_slice(bytes));
+        sent.map(|()| bytes.len()).map_err(|_| io::ErrorKind::BrokenPipe.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,236 @@
+//! Replaces the store by a peer's state while the replica does not run: for a repair, or since a snapshot does not fit beside it.
+//!
+//! The log and the vote always stay. The old store stays until the new state is verified, unless its space is needed and the
+//! leader confirms that a majority has the state without this node. The download resumes after a restart.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, anyhow};
+use futures_util::FutureExt as _;
+use roost_cluster::jobs::{self, Job};
+use roost_cluster::snapshot::Offer;
+use roost_cluster::{Cluster, ClusterOptions, host, leaders_offer, recovery, spool_state};
+use roost_config::NodeConfig;
+use roost_config::disk::{DiskLimits, allocated_bytes, remove_folder};
+use roost_storage::fs::Disk;
+use roost_storage::log::Log;
+use roost_storage::store::Spool;
+use roost_storage::{background, engine, parts};
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
+
+use super::repair_history::Incident;
+use super::{SHARD, quarantine, replace, shard_folder};
+
+/// Asks the next start to replace the store. Once the store is given up, it has [`GIVEN_UP`] and the engine's name.
+pub(crate) const MARKER: &str = "replacing";
+const GIVEN_UP: &str = "without a store: ";
+/// The spool. It becomes the store's directory.
+pub(crate) const FOLDER: &str = "shards/0/transfer";
+pub(crate) const REASON: &str = "the leader's snapshot does not fit beside this node's store";
+/// How long peers are asked in vain, while the node still has a store to fall back on.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// A disk with less is full.
+const MIN_FREE: u64 = 2 * 1024 * 1024;
+
+fn folder(config: &NodeConfig, name: &str) -> PathBuf {
+    config.data.join(shard_folder()).join(name)
+}
+
+/// Whether the offered state would fill the disk beside the store, and fits in its place. Some of it may have been spooled.
+fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
+    let [own, state, spool] =
+        ["engine", "state", "transfer"].map(|name| allocated_bytes(&folder(config, name)));
+    let limits = DiskLimits::from(config);
+    let (space, disk) = (limits.room(), DiskLimits { max_disk: None, ..limits }.room());
+    // `max_disk` counts the files, which the measurement takes for another program's.
+    let most = config
+        .max_disk
+        .map_or(disk.most, |max| (max - max / 10).saturating_sub(files_bytes).min(disk.most));
+    let total = (space.used + offer.store_bytes).saturating_sub(state + spool);
+    total > most - most / 20 && own > offer.store_bytes / 16 && total.saturating_sub(own) < most
+}
+
+/// Asks for a restart when a snapshot begins to arrive that needs the store's space.
+pub(crate) fn start(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>) -> Arc<Notify> {
+    let restart = Arc::new(Notify::new());
+    let job = Job::every("snapshot_space", PAUSE).and_on(cluster.incoming().1);
+    let context = (cluster.clone(), Arc::new(config.clone()), disk.clone(), restart.clone());
+    cluster.jobs().spawn(job, context, |(cluster, config, disk, restart)| {
+        async {
+            while jobs::tick().await {
+                let offer = cluster
+                    .incoming()
+                    .0
+                    .filter(|it| it.is_dispensable && !cluster.store().is_being_replaced());
+                let Some(offer) = offer else { continue };
+                let (config, disk, files) =
+                    (config.clone(), disk.clone(), cluster.file_status().bytes);
+                let mark = move || {
+                    needs_space(&config, offer, files)
+                        .then(|| replace(&*disk, MARKER, ""))
+                        .transpose()
+                };
+                if jobs::report(host::blocking(mark).await).flatten().is_some() {
+                    tracing::warn!("{REASON}: restarting to replace it");
+                    return restart.notify_one();
+                }
+            }
+        }
+        .boxed()
+    });
+    restart
+}
+
+/// One replacement.
+pub(crate) struct Replacement<'a> {
+    pub(crate) config: &'a NodeConfig,
+    pub(crate) disk: &'a Arc<dyn Disk>,
+    pub(crate) options: &'a ClusterOptions,
+    pub(crate) peers: &'a BTreeMap<u64, String>,
+    /// What is wrong with the old store, which then goes into quarantine.
+    pub(crate) incident: Option<&'a Incident>,
+}
+
+/// The engine of the store that a data directory has given up, if it has.
+pub(crate) fn given_up(data: &Path) -> Option<engine::EngineKind> {
+    roost_config::read_start(&data.join(MARKER)).ok()?.strip_prefix(GIVEN_UP)?.trim().parse().ok()
+}
+
+impl Replacement<'_> {
+    /// Leaves a store that installs the peer's state when it is opened.
+    pub(crate) async fn run(&self, log: Arc<Log>) -> anyhow::Result<()> {
+        let (config, disk) = (self.config, self.disk.clone());
+        self.discard_spool_if_full()?;
+        quarantine::release(&config.into(), allocated_bytes(&folder(config, "engine")));
+        if given_up(&config.data).is_some() {
+            self.give_up_store()?;
+        }
+        let (mut until, mut told, mut lacked_bytes) = (None, String::new(), 0);
+        let spool = loop {
+            let (began, least) =
+                (Instant::now(), log.state().purged.map_or(0, |purged| purged.index));
+            let why = match self.download(least, &mut lacked_bytes).await {
+                Ok(elected) => match self.verify(&log, elected).await? {
+                    Ok(spool) => break spool,
+                    Err(why) => why,
+                },
+                Err(why) => why,
+            };
+            let is_over = began > *until.get_or_insert_with(|| Instant::now() + RETRY_TIMEOUT);
+            if is_over && given_up(&config.data).is_none() {
+                return Err(why);
+            }
+            if std::mem::replace(&mut told, format!("{why:#}")) != told {
+                tracing::info!("no neighbour helps yet: {told}");
+            }
+            sleep(PAUSE).await;
+        };
+        self.give_up_store()?;
+        spool.commit(SHARD)?;
+        std::fs::rename(config.data.join(FOLDER), folder(config, "state"))?;
+        Ok(disk.sync_dir(&shard_folder())?)
+    }
+
+    fn open_spool(&self) -> anyhow::Result<Spool> {
+        self.disk.create_dir_all(FOLDER.as_ref())?;
+        Ok(Spool::open(self.disk.clone(), FOLDER.as_ref())?)
+    }
+
+    /// After a download that filled the disk, the next one waits until `lacked_bytes` are free.
+    async fn download(
+        &self,
+        least: u64,
+        lacked_bytes: &mut u64,
+    ) -> anyhow::Result<Option<(u64, u64)>> {
+        if given_up(&self.config.data).is_none() {
+            // Measured first, so that the leader's word is the last thing before the deletion.
+            let files = allocated_bytes(&self.config.data.join(parts::FOLDER));
+            self.make_space(files).await?;
+        }
+        if self.free_bytes() >= *lacked_bytes {
+            let spooled = spool_state(self.options, self.peers, least, self.open_spool()?).await;
+            if !self.discard_spool_if_full()? {
+                *lacked_bytes = 0;
+                return spooled.map_err(|why| anyhow!(why));
+            }
+            *lacked_bytes = self.free_bytes() + MIN_FREE;
+        }
+        Err(anyhow!("not enough disk space for a peer's state"))
+    }
+
+    fn free_bytes(&self) -> u64 {
+        let space = DiskLimits { max_disk: None, min_free: Some(0), ..self.config.into() }.room();
+        space.most.saturating_sub(space.used)
+    }
+
+    /// Giving up the store needs some space too.
+    fn discard_spool_if_full(&self) -> anyhow::Result<bool> {
+        let is_full = self.free_bytes() < MIN_FREE;
+        if is_full {
+            remove_folder(&self.config.data.join(FOLDER))?;
+        }
+        Ok(is_full)
+    }
+
+    /// Gives up the store if that is needed and safe; returns whether it has.
+    pub(crate) async fn make_space(&self, files_bytes: u64) -> anyhow::Result<bool> {
+        let offer = leaders_offer(self.options, self.peers).await.map(|(_, offer)| offer);
+        if !offer.is_some_and(|it| it.is_dispensable && needs_space(self.config, it, files_bytes)) {
+            return Ok(false);
+        }
+        tracing::warn!(
+            "deleting this node's store to make space for a peer's: a majority has the state without it"
+        );
+        self.give_up_store()?;
+        quarantine::release(&self.config.into(), u64::MAX);
+        Ok(true)
+    }
+
+    /// The outer error is final: the peer has another history, or the log cannot be written.
+    async fn verify(
+        &self,
+        log: &Arc<Log>,
+        elected: Option<(u64, u64)>,
+    ) -> anyhow::Result<anyhow::Result<Spool>> {
+        let (mut spool, log, id) = (self.open_spool()?, log.clone(), self.config.node_id);
+        host::apart(move || match background::run(|| spool.verify(SHARD))? {
+            Ok(state) => {
+                recovery::take_over(
+                    id,
+                    &log,
+                    state.applied.context("the peer has no state yet")?,
+                    elected,
+                )?;
+                Ok(Ok(spool))
+            }
+            Err(why) => Ok(spool.discard().map(|()| Err(why.into()))?),
+        })
+        .await?
+    }
+
+    /// Leaves an empty engine of the same kind. It may be repeated.
+    fn give_up_store(&self) -> anyhow::Result<()> {
+        let (data, engine) = (&self.config.data, folder(self.config, "engine"));
+        let known = given_up(data);
+        let kind = self
+            .config
+            .engine
+            .or(known)
+            .or_else(|| engine::whose_files(&engine))
+            .unwrap_or_default();
+        replace(&**self.disk, MARKER, &format!("{GIVEN_UP}{kind}"))?;
+        if let Some(incident) = self.incident.filter(|_| known.is_none()) {
+            quarantine::set_aside(data, &["engine", "state"], incident)?;
+        }
+        remove_folder(&engine).and_then(|()| remove_folder(&folder(self.config, "state")))?;
+        roost_search::remove(&data.join(roost_search::FOLDER))?;
+        engine::open(kind, &engine)?.flush()?;
+        Ok(self.disk.sync_dir(&shard_folder())?)
+    }
+}

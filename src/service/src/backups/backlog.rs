@@ -1,0 +1,296 @@
+//! Copies the uploaded files of backups that are already saved, and then prunes.
+//!
+//! The destination's lists say what is left to do. A record in the replicated state wakes the leader's job, and tells every node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail};
+use futures_util::FutureExt as _;
+use roost_api::backups::BackupHold;
+use roost_backups::{
+    Completion, DRAFT, Name, Outcome, Place, Record, Schedule, Scratch, about_schedule, name_files,
+    prune_files,
+};
+use roost_cluster::jobs::{self, Job};
+use roost_config::quote::remote_error;
+use roost_protocol::ErrorBody;
+use roost_storage::model::SettingId;
+use roost_storage::note::About;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::{AGAIN_AFTER, LOOK_EVERY, Service, destination, holds, refused, round};
+use crate::settings::change::change;
+use crate::settings::{keep, read, stored};
+
+/// How long a round waits for its files, so that a small backup is complete when it is reported.
+const SETTLE: Duration = Duration::from_secs(3);
+
+/// Each has its own job, so that new files do not wait for a first copy of all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lane {
+    Full,
+    Log,
+}
+
+/// What a lane has yet to do.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Backlog {
+    pub(super) to: String,
+    /// The newest file that it concerns.
+    pub(super) name: String,
+    /// Otherwise only pruning is left.
+    pub(super) lacks_files: bool,
+    /// The log entries whose files it needs, and for a full backup the ID of their hold.
+    pub(super) entries: BackupHold,
+    pub(super) hold: u32,
+    pub(super) since_ms: u64,
+    pub(super) error: Option<String>,
+}
+
+impl Backlog {
+    /// What is missing or has failed, in words.
+    pub(super) fn problem(&self) -> Option<String> {
+        let lack = || {
+            format!("{} has its messages, but its uploaded files are still being copied", self.name)
+        };
+        self.error.clone().or_else(|| self.lacks_files.then(lack))
+    }
+}
+
+impl Lane {
+    pub(super) const ALL: [Self; 2] = [Self::Full, Self::Log];
+
+    fn name(self) -> &'static str {
+        if self == Self::Full { "backup_files" } else { "backup_log_files" }
+    }
+
+    fn about(self) -> About {
+        About::Setting(SettingId::new(self.name().replace('_', "-")).expect("a short name"))
+    }
+
+    /// Its backlog at a schedule's destination. A restored cluster does not take over the old one's.
+    pub(super) fn backlog(self, service: &Service, schedule: &Schedule) -> Option<Backlog> {
+        let (backlog, record): (Backlog, Record) =
+            (stored(service, &self.about()).ok()??, stored(service, &Record::about()).ok()??);
+        let is_own = Name::parse(&backlog.name)?.cluster() == record.cluster?;
+        Some(backlog).filter(|it| is_own && schedule.to.as_ref() == Some(&it.to))
+    }
+
+    /// Adds a backup, and gives the job a moment to complete it.
+    pub(super) async fn add(
+        self,
+        service: &Service,
+        schedule: &Schedule,
+        mut new: Backlog,
+    ) -> anyhow::Result<()> {
+        let old = self.backlog(service, schedule).filter(|it| it.lacks_files && new.lacks_files);
+        let until = Instant::now() + if old.is_none() { SETTLE } else { Duration::ZERO };
+        if let Some(old) = old {
+            (new.entries.after, new.since_ms, new.error) =
+                (old.entries.after, old.since_ms, old.error);
+        }
+        self.edit(service, |it| *it = Some(new.clone())).await?;
+        while Instant::now() < until
+            && self.backlog(service, schedule).is_some_and(|it| it.error.is_none())
+        {
+            sleep(SETTLE / 100).await;
+        }
+        Ok(())
+    }
+
+    async fn edit(
+        self,
+        service: &Service,
+        edit: impl Fn(&mut Option<Backlog>),
+    ) -> anyhow::Result<()> {
+        let edited = change(service, self.about(), |backlog| {
+            edit(backlog);
+            Ok::<_, ErrorBody>(())
+        });
+        edited.await.map_err(refused)
+    }
+
+    pub(super) fn start(self, service: &Arc<Service>) {
+        let job = Job::every(self.name(), LOOK_EVERY)
+            .and_on(service.hub.settings_changed())
+            .on_leader()
+            .limit_minutes(12 * 60);
+        service.jobs.spawn(job, (self, service.clone()), |(lane, it)| lane.run(it).boxed());
+    }
+
+    async fn run(self, service: &Service) {
+        let active = || {
+            stored::<Schedule>(service, &about_schedule())
+                .ok()
+                .flatten()
+                .filter(|it| it.paused.is_none())
+        };
+        let (mut tried, mut retry_at, mut pause) = (None, Instant::now(), LOOK_EVERY);
+        while jobs::tick().await {
+            let Some((backlog, schedule)) =
+                active().and_then(|it| Some((self.backlog(service, &it)?, it)))
+            else {
+                continue;
+            };
+            let task = Some((backlog.name.clone(), schedule.clone()));
+            if tried == task && Instant::now() < retry_at {
+                continue;
+            }
+            let is_outdated = async {
+                while jobs::is_wanted() && active().as_ref() == Some(&schedule) {
+                    sleep(Duration::from_secs(1)).await;
+                }
+            };
+            let done = tokio::select! {
+                done = Box::pin(self.work(service, &schedule, &backlog)) => done,
+                () = is_outdated => continue,
+                () = self.renew_hold(service, &schedule) => continue,
+            };
+            let error = done.err().map(|why| remote_error(&format!("{why:#}")));
+            error
+                .iter()
+                .filter(|_| error != backlog.error)
+                .for_each(|why| tracing::error!("{why}"));
+            (tried, retry_at) = (task, Instant::now() + pause);
+            pause = if error.is_some() { AGAIN_AFTER.min(pause + pause / 4) } else { LOOK_EVERY };
+            let record = self.edit(service, |now| match now {
+                Some(now) if error.is_some() => now.error.clone_from(&error),
+                // More was saved meanwhile.
+                Some(now) if now.name != backlog.name => {
+                    now.entries.after = now.entries.after.and(backlog.entries.upto);
+                    (now.since_ms, now.error) = (service.cluster.unix_ms(), None);
+                }
+                _ => *now = None,
+            });
+            jobs::report(record.await);
+        }
+    }
+
+    /// Keeps the files of the newest full backup. The [log's hold](holds::follow_log) is the scheduler's.
+    async fn renew_hold(self, service: &Service, schedule: &Schedule) {
+        loop {
+            sleep(holds::RENEW_EVERY).await;
+            self.hold(service, schedule).await;
+        }
+    }
+
+    async fn hold(self, service: &Service, schedule: &Schedule) {
+        if let Some(it) =
+            self.backlog(service, schedule).filter(|it| self == Self::Full && it.lacks_files)
+        {
+            // Without it, the copy finds that a file is missing.
+            let _ = holds::set_running(service, it.hold, Some(it.entries)).await;
+        }
+    }
+
+    async fn work(
+        self,
+        service: &Service,
+        schedule: &Schedule,
+        backlog: &Backlog,
+    ) -> anyhow::Result<()> {
+        let (place, newest) = (
+            destination::place(service, &backlog.to)?,
+            Name::parse(&backlog.name).context("an invalid name")?,
+        );
+        // It is in the previous leader's own directory, and this one starts a new chain.
+        if !place.catalog().await?.files().contains(&newest) {
+            return Ok(());
+        }
+        if backlog.lacks_files {
+            self.hold(service, schedule).await;
+            let is_whole = self.copy(service, schedule, &place, &newest).await?;
+            if self == Self::Log {
+                return Ok(());
+            }
+            self.edit(service, |now| {
+                now.iter_mut().for_each(|it| it.lacks_files &= it.name != backlog.name);
+            })
+            .await?;
+            holds::set_running(service, backlog.hold, None).await.map_err(refused)?;
+            if !is_whole {
+                // Another full backup is due then, and no complete one gives way to this one.
+                return keep::<Outcome>(service, Outcome::about(), None).await.map_err(refused);
+            }
+        }
+        prune(service, schedule, &place, &newest).await.context("older backups were not removed")
+    }
+
+    /// Returns whether none of the newest backup's files was deleted before its turn.
+    async fn copy(
+        self,
+        service: &Service,
+        schedule: &Schedule,
+        place: &Place,
+        newest: &Name,
+    ) -> anyhow::Result<bool> {
+        let lacks = || format!("{} has its messages, but lacks files", newest.text);
+        destination::check_files(service, schedule).await.with_context(lacks)?;
+        let record: Record =
+            read(service, Record::about()).await.map_err(refused)?.unwrap_or_default();
+        let key = schedule.encrypt.then(|| destination::key(service, &record)).transpose()?;
+        let scratch = &Scratch::new(&destination::drafts(service)?)?;
+        let fetch = &|name, part, after| {
+            service
+                .cluster
+                .part_to_save(name, part, after)
+                .map(|read| holds::found(read).map_err(refused))
+                .boxed()
+        };
+        let completion = Completion { place, key: key.as_ref(), scratch, fetch, rereads: false };
+        let mut done = completion
+            .run(&|it| it.cluster() == newest.cluster() && it.is_part == (self == Self::Log))
+            .await?;
+        done.retain(|(_, gaps)| !gaps.deleted.is_empty());
+        for (name, gaps) in &done {
+            tracing::warn!(
+                "{} lacks files that were deleted before they were copied: {}",
+                name.text,
+                name_files(&gaps.deleted)
+            );
+        }
+        Ok(done.iter().all(|(name, _)| name != newest))
+    }
+}
+
+/// Removes the cluster's oldest chains, by the schedule and the files as they are now. Only complete backups count as kept.
+async fn prune(
+    service: &Service,
+    schedule: &Schedule,
+    place: &Place,
+    new: &Name,
+) -> anyhow::Result<()> {
+    let (catalog, cluster) = (round::list(service, place).await?, new.cluster());
+    if !catalog.files().contains(new) {
+        bail!("the destination does not list {}", new.text);
+    }
+    let now = read::<Schedule>(service, about_schedule()).await.map_err(refused)?;
+    let Some(now) = now.filter(|now| now.to == schedule.to && now.paused.is_none()) else {
+        return Ok(());
+    };
+    let incomplete = catalog
+        .incomplete()
+        .iter()
+        .filter(|it| !it.is_part && it.cluster() == cluster && it.time_ms >= new.time_ms)
+        .count();
+    let lineage = service.cluster.store().lineage();
+    let expired = catalog.expired(
+        cluster,
+        |mark| lineage.gave(mark),
+        usize::try_from(now.keep)? + incomplete,
+    );
+    // A node was killed while it copied these.
+    let drafts = catalog.others().iter().filter(|name| {
+        let draft = name.strip_suffix(DRAFT).and_then(Name::parse);
+        draft.is_some_and(|it| it.cluster() == cluster && it.time_ms < new.time_ms)
+    });
+    let names: Vec<&str> =
+        expired.iter().map(|file| &file.text).chain(drafts).map(String::as_str).collect();
+    for name in &names {
+        place.remove(name).await?;
+    }
+    prune_files(place, (cluster, new.time_ms), &names, &destination::drafts(service)?).await
+}

@@ -1,0 +1,147 @@
+//! Brings files back from backups: all of them after a restore, and lost ones from the schedule's destination.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use futures_util::FutureExt as _;
+use roost_api::Warning;
+use roost_backups::{
+    FileReader, FileSource, KEY_FILE, Key, Name, Place, Record, Schedule, about_schedule,
+    name_files,
+};
+use roost_cluster::jobs::{self, Job};
+use roost_cluster::share_after;
+use roost_config::quote::remote_error;
+use tokio::time::Instant;
+
+use super::{LOOK_EVERY, Service, destination, refused};
+use crate::settings::stored;
+
+/// After a failure, at most.
+const MAX_PAUSE: Duration = Duration::from_secs(5 * 60);
+
+pub(super) fn start(service: &Arc<Service>) {
+    // Before the first download. The job reports an error.
+    drop(restoring(service));
+    let job = Job::every("file_recovery", LOOK_EVERY).and_on(service.hub.settings_changed());
+    service.spawn(job.limit_minutes(60), |it| run(it).boxed());
+}
+
+/// The backups that this node was restored from, while it needs them.
+fn restoring(service: &Service) -> anyhow::Result<Option<Arc<FileReader>>> {
+    let Some(source) = service.options.data.as_deref().map_or(Ok(None), FileSource::read)? else {
+        return Ok(None);
+    };
+    let reader = Arc::new(source.open(service.cluster.store(), &destination::drafts(service)?)?);
+    service.cluster.use_backups(Some(reader.clone()));
+    Ok(Some(reader))
+}
+
+async fn run(service: &Service) {
+    let mut pause = Duration::from_secs(1);
+    while let Err(why) = Box::pin(finish_restore(service)).await {
+        let action = "Keep the backups and this node's access to them; it retries. `roost file remove` gives up a file that they lack";
+        let message = format!("cannot restore all files: {}", remote_error(&format!("{why:#}")));
+        tracing::warn!("{message}");
+        *service.restoring.lock() = Some(Warning::new("files_restoring", message, action, true));
+        jobs::tick_after(pause).await;
+        pause = MAX_PAUSE.min(pause + pause / 2);
+    }
+    *service.restoring.lock() = None;
+    service.cluster.use_backups(None);
+    let mut used = None;
+    loop {
+        let source = scheduled(service);
+        if source != used {
+            // The schedule reports a destination that cannot be opened.
+            let open = |it: &FileSource| {
+                it.open(service.cluster.store(), &destination::drafts(service).ok()?).ok()
+            };
+            service.cluster.use_backups(source.as_ref().and_then(open).map(|it| Arc::new(it) as _));
+            used = source;
+        }
+        jobs::tick().await;
+    }
+}
+
+async fn finish_restore(service: &Service) -> anyhow::Result<()> {
+    let (Some(reader), Some(data)) = (restoring(service)?, &service.options.data) else {
+        return Ok(());
+    };
+    let (cluster, mut after, mut missing) = (&service.cluster, None, BTreeSet::new());
+    let progress = |what: String| {
+        let (message, action) = (
+            format!("restoring files from the backups: {what}"),
+            "Keep the backups and this node until that is done",
+        );
+        let mut shown = service.restoring.lock();
+        if shown.as_ref().is_none_or(|it| !it.unhealthy) {
+            *shown = Some(Warning::new("files_restoring", message, action, false));
+        }
+    };
+    let cause = || {
+        reader
+            .files
+            .cause()
+            .map(|why| format!("; last error: {}", remote_error(&why)))
+            .unwrap_or_default()
+    };
+    loop {
+        progress(format!("about {} % of those for the bucket are left", share_after(after, 100)));
+        service.refreshed(false).await.map_err(refused)?;
+        let page = cluster.restore_objects(&*reader, after, false).await?;
+        missing.extend(page.missing.iter().map(|name| name.of.0));
+        service.restoring.lock().take_if(|_| !page.copied.is_empty());
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    let (mut fetched, mut since) = (0, Instant::now());
+    loop {
+        let status = cluster.file_status();
+        if std::mem::replace(&mut fetched, status.fetched) != fetched {
+            (since, *service.restoring.lock()) = (Instant::now(), None);
+        }
+        progress(format!("{} MiB are on this node's disk", status.bytes >> 20));
+        if jobs::idle(cluster.await_parts(Instant::now() + LOOK_EVERY / 2)).await {
+            break;
+        }
+        ensure!(
+            since.elapsed() < 6 * LOOK_EVERY,
+            "no part has reached this node's disk for a minute{}",
+            cause()
+        );
+    }
+    ensure!(missing.is_empty(), "the backups lack {}{}", name_files(&missing), cause());
+    if let parts @ 1.. = cluster.file_status().unavailable {
+        bail!("the backups lack {parts} parts, whose files the log names{}", cause());
+    }
+    std::fs::remove_file(data.join(FileSource::FILE))?;
+    tracing::info!("all files are restored");
+    Ok(())
+}
+
+fn key(service: &Service) -> anyhow::Result<Key> {
+    Key::read(&destination::keys_folder(service)?.join(KEY_FILE))
+}
+
+fn scheduled(service: &Service) -> Option<FileSource> {
+    let to = stored::<Schedule>(service, &about_schedule()).ok()??.to?;
+    let cluster = stored::<Record>(service, &Record::about()).ok()??.cluster?;
+    Some(FileSource::of_clusters(&to, [cluster.as_str()], key(service).ok().as_ref()))
+}
+
+/// The parts of all clusters at an address, by default the schedule's: this one may have been restored from any.
+pub(crate) async fn open(service: &Service, address: Option<String>) -> anyhow::Result<FileReader> {
+    let address = address.or_else(|| stored::<Schedule>(service, &about_schedule()).ok()??.to);
+    let address = address.context("no backups are scheduled; name a directory or a bucket")?;
+    let catalog = Place::parse(&address)?.catalog().await?;
+    let newest = catalog.files().last().with_context(|| format!("{address} has no backups"))?;
+    let key = if newest.is_sealed { Some(key(service)?) } else { key(service).ok() };
+    let clusters = BTreeSet::from_iter(catalog.files().iter().map(Name::cluster));
+    FileSource::of_clusters(&address, clusters, key.as_ref())
+        .open(service.cluster.store(), &destination::drafts(service)?)
+}

@@ -1,0 +1,236 @@
+//! An incoming snapshot on disk. It survives a restart, and is freed piece by piece as it is [installed](super::install).
+//!
+//! ```text
+//! piece    incoming-TRANSFER-OFFSET, both as 16 hexadecimal digits: record | record | …
+//! record   length (u32) | crc32c of length and payload (u32) | payload: the bytes' length (u32), and their LZ4 block
+//! ```
+//!
+//! Compression keeps it at about the size of the store that it becomes. Only the last piece may be torn.
+
+use std::collections::VecDeque;
+use std::io::{self, Cursor, Read};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::INCOMING_PREFIX;
+use super::file::{FRAME_HEAD_BYTES, frame_checksum};
+use crate::Fault;
+use crate::fs::{Disk, DiskFile, OpenMode};
+
+const MIN_PIECE_BYTES: u64 = 4 * 1024 * 1024;
+/// A piece of a large snapshot has this share of it, which bounds the number of files.
+const PIECES: u64 = 128;
+const MAX_RECORD_BYTES: usize = 1024 * 1024;
+
+/// What has arrived of one transfer. After an error it must be discarded or opened again.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Spool {
+    pub(super) disk: Arc<dyn Disk>,
+    pub(super) dir: PathBuf,
+    pub(super) min_piece_bytes: u64,
+    /// Each piece's transfer and offset, in order.
+    pieces: VecDeque<(u64, u64)>,
+    last: Option<Piece>,
+    received: u64,
+}
+
+impl Spool {
+    /// Continues what a directory has.
+    ///
+    /// # Errors
+    /// A fault of the disk.
+    pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, Fault> {
+        let mut spool = Self::list(disk, dir)?;
+        match spool.pieces.back().copied() {
+            Some((transfer, offset)) if spool.pieces[0] == (transfer, 0) => {
+                let mut last = spool.open_piece((transfer, offset)).map_err(failed)?;
+                spool.received = offset;
+                while let Some(bytes) = last.next().map_err(failed)? {
+                    spool.received += bytes.len() as u64;
+                }
+                last.file.set_len(last.at).map_err(failed)?;
+                spool.last = Some(last);
+            }
+            _ => spool.discard()?,
+        }
+        Ok(spool)
+    }
+
+    pub(super) fn list(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, Fault> {
+        let mut pieces: Vec<_> =
+            disk.list(dir).map_err(failed)?.iter().filter_map(|it| parse(it)).collect();
+        pieces.sort_unstable();
+        Ok(Self {
+            disk,
+            dir: dir.to_owned(),
+            min_piece_bytes: MIN_PIECE_BYTES,
+            pieces: pieces.into(),
+            last: None,
+            received: 0,
+        })
+    }
+
+    /// The transfer that it holds, and how many bytes of it.
+    pub fn position(&self) -> Option<(u64, u64)> {
+        self.pieces.back().map(|(transfer, _)| (*transfer, self.received))
+    }
+
+    /// Adds the next bytes of its transfer, or the first ones of another, which replaces it.
+    ///
+    /// # Errors
+    /// A fault of the disk.
+    pub fn append(&mut self, transfer: u64, bytes: &[u8]) -> Result<(), Fault> {
+        if self.position().is_some_and(|(known, _)| known != transfer) {
+            self.discard()?;
+        }
+        for bytes in bytes.chunks(MAX_RECORD_BYTES) {
+            if self
+                .pieces
+                .back()
+                .is_some_and(|(_, start)| self.received - start >= self.piece_bytes())
+            {
+                self.sync()?;
+                self.last = None;
+            }
+            let last = match &mut self.last {
+                Some(last) => last,
+                None => {
+                    let piece = (transfer, self.received);
+                    let file =
+                        self.disk.open(&self.path(piece), OpenMode::Truncate).map_err(failed)?;
+                    self.pieces.push_back(piece);
+                    self.last.insert(Piece { file, at: 0 })
+                }
+            };
+            last.write(bytes).map_err(failed)?;
+            self.received += bytes.len() as u64;
+        }
+        Ok(())
+    }
+
+    /// Removes all of it.
+    ///
+    /// # Errors
+    /// A fault of the disk.
+    pub fn discard(&mut self) -> Result<(), Fault> {
+        (self.last, self.received) = (None, 0);
+        self.remove_first(self.pieces.len())
+    }
+
+    pub(super) fn piece_bytes(&self) -> u64 {
+        self.min_piece_bytes.max(self.received / PIECES)
+    }
+
+    pub(super) fn sync(&self) -> Result<(), Fault> {
+        let Some((last, piece)) = self.last.as_ref().zip(self.pieces.back()) else { return Ok(()) };
+        let synced = last.file.sync().and_then(|()| self.disk.sync_dir(&self.dir));
+        synced.map_err(|error| Fault::io(format!("sync {}", self.path(*piece).display()), error))
+    }
+
+    /// Removes the pieces that end by this offset.
+    pub(super) fn release(&mut self, offset: u64) -> Result<(), Fault> {
+        self.remove_first(
+            self.pieces.partition_point(|(_, start)| *start <= offset).saturating_sub(1),
+        )
+    }
+
+    fn remove_first(&mut self, count: usize) -> Result<(), Fault> {
+        for _ in 0..count {
+            self.disk.remove(&self.path(self.pieces[0])).map_err(failed)?;
+            self.pieces.pop_front();
+        }
+        Ok(())
+    }
+
+    /// Its bytes from an offset on. They end early at a missing piece or a corrupt record.
+    pub(super) fn read_from(&self, offset: u64) -> Result<Box<dyn Read + '_>, Fault> {
+        let start = self
+            .pieces
+            .iter()
+            .map(|(_, start)| *start)
+            .rfind(|start| *start <= offset)
+            .unwrap_or(0);
+        let mut bytes = Bytes { spool: self, piece: None, record: Cursor::default(), next: start };
+        io::copy(&mut (&mut bytes).take(offset - start), &mut io::sink()).map_err(failed)?;
+        Ok(Box::new(bytes))
+    }
+
+    fn path(&self, (transfer, offset): (u64, u64)) -> PathBuf {
+        self.dir.join(format!("{INCOMING_PREFIX}{transfer:016x}-{offset:016x}"))
+    }
+
+    fn open_piece(&self, piece: (u64, u64)) -> io::Result<Piece> {
+        Ok(Piece { file: self.disk.open(&self.path(piece), OpenMode::Existing)?, at: 0 })
+    }
+}
+
+/// The transfer and offset in a piece's name.
+pub(super) fn parse(name: &str) -> Option<(u64, u64)> {
+    let (transfer, offset) = name.strip_prefix(INCOMING_PREFIX)?.split_once('-')?;
+    u64::from_str_radix(transfer, 16).ok().zip(u64::from_str_radix(offset, 16).ok())
+}
+
+pub(super) fn failed(error: io::Error) -> Fault {
+    Fault::io("read or write a snapshot", error)
+}
+
+/// A file of records.
+#[derive(Debug)]
+pub(super) struct Piece {
+    pub(super) file: Arc<dyn DiskFile>,
+    pub(super) at: u64,
+}
+
+impl Piece {
+    pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let payload = lz4_flex::block::compress_prepend_size(bytes);
+        let len = (payload.len() as u32).to_le_bytes();
+        let record = [&len[..], &frame_checksum(len, &payload).to_le_bytes(), &payload].concat();
+        self.file.write_at(self.at, &record)?;
+        self.at += record.len() as u64;
+        Ok(())
+    }
+
+    /// `None` at the end, and at a record that is not intact.
+    pub(super) fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
+        let start = self.at + FRAME_HEAD_BYTES as u64;
+        let Some(left) = self.file.len()?.checked_sub(start) else { return Ok(None) };
+        let mut head = [[0; 4]; 2];
+        self.file.read_at(self.at, head.as_flattened_mut())?;
+        let [len, checksum] = head.map(u32::from_le_bytes);
+        if u64::from(len) > left.min(2 * MAX_RECORD_BYTES as u64) {
+            return Ok(None);
+        }
+        let mut payload = vec![0; len as usize];
+        self.file.read_at(start, &mut payload)?;
+        if frame_checksum(head[0], &payload) != checksum {
+            return Ok(None);
+        }
+        Ok(lz4_flex::block::decompress_size_prepended(&payload)
+            .ok()
+            .inspect(|_| self.at = start + u64::from(len)))
+    }
+}
+
+struct Bytes<'a> {
+    spool: &'a Spool,
+    piece: Option<Piece>,
+    record: Cursor<Vec<u8>>,
+    /// The offset after that record.
+    next: u64,
+}
+
+impl Read for Bytes<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.record.position() == self.record.get_ref().len() as u64 {
+            if let Some(piece) = self.spool.pieces.iter().find(|(_, start)| *start == self.next) {
+                self.piece = Some(self.spool.open_piece(*piece)?);
+            }
+            let record = self.piece.as_mut().map_or(Ok(None), Piece::next)?.unwrap_or_default();
+            self.next += record.len() as u64;
+            self.record = Cursor::new(record);
+        }
+        self.record.read(buffer)
+    }
+}

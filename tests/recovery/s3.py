@@ -1,0 +1,143 @@
+"""An S3 service in memory, for the faults that a real one does not make on request."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from launcher import HOST, free_port
+
+Response = tuple[int, bytes]
+PAGE = 20
+
+
+@dataclass
+class Request:
+    """`key` begins with the bucket, and a listing has the method LIST."""
+
+    method: str
+    key: str
+    query: dict[str, str]
+    headers: dict[str, str]
+    body: bytes
+
+
+def error(status: int, code: str, message: str = "") -> Response:
+    """A refusal."""
+    return status, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
+
+
+class Service(ThreadingHTTPServer):
+    """Its last page always has an empty token, as some services' has."""
+
+    request_queue_size = 256
+
+    def __init__(self) -> None:
+        super().__init__((HOST, free_port()), Handler)
+        self.objects: dict[str, bytes] = {}
+        self.archived: set[str] = set()
+        self.requests: list[Request] = []
+        #: Sees each request first, and may respond to it.
+        self.fault: Callable[[Request], Response | None] = lambda _: None
+        self._parts: dict[str, dict[int, bytes]] = {}
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *_: object) -> None:
+        """Killed nodes drop their connections."""
+
+    def variables(self, prefix: str = "") -> dict[str, str]:
+        """What a client needs to reach it."""
+        values = {
+            "ENDPOINT": f"http://{HOST}:{self.server_port}",
+            "ALLOW_HTTP": "true",
+            "ACCESS_KEY_ID": f"{prefix}key",
+            "SECRET_ACCESS_KEY": "secret",
+        }
+        return {f"{prefix}AWS_{name}": value for name, value in values.items()}
+
+    def keys(self, prefix: str) -> list[str]:
+        """The objects below a prefix."""
+        return sorted(key for key in list(self.objects) if key.startswith(prefix))
+
+    def count(self, method: str, prefix: str) -> int:
+        """The requests so far, without the probes for one byte."""
+        return sum(
+            it.method == method
+            and it.key.startswith(prefix)
+            and it.headers.get("range") != "bytes=0-0"
+            for it in self.requests
+        )
+
+    def respond(self, request: Request) -> Response:
+        """The response without a fault."""
+        key = request.key
+        if request.method == "LIST":
+            return 200, self._list(key, request.query).encode()
+        if "partNumber" in request.query:
+            self._parts.setdefault(key, {})[int(request.query["partNumber"])] = request.body
+        elif request.method == "PUT":
+            self.objects[key] = request.body
+            self.archived.discard(key)
+        elif request.method == "DELETE":
+            self.objects.pop(key, None)
+        elif "uploadId" in request.query:
+            self.objects[key] = b"".join(part for _, part in sorted(self._parts.pop(key).items()))
+        elif key in self.archived:
+            return error(403, "InvalidObjectState", "in the archive")
+        elif "uploads" not in request.query:
+            return (200, self.objects[key]) if key in self.objects else error(404, "NoSuchKey")
+        return 200, b"<Result><UploadId>1</UploadId><ETag>1</ETag></Result>"
+
+    def _list(self, bucket: str, query: dict[str, str]) -> str:
+        prefix = f"{bucket}/{query.get('prefix', '')}"
+        after = query.get("continuation-token") or f"{bucket}/{query.get('start-after', '')}"
+        keys = [
+            key
+            for key in self.keys(prefix)
+            if key > after and not ("delimiter" in query and "/" in key[len(prefix) :])
+        ]
+        items = "".join(
+            f"<Contents><Key>{key.partition('/')[2]}</Key>"
+            f"<Size>{len(self.objects.get(key, b''))}</Size>"
+            f"<StorageClass>{'GLACIER' if key in self.archived else 'STANDARD'}</StorageClass>"
+            "<LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
+            for key in keys[:PAGE]
+        )
+        token = keys[PAGE - 1] if len(keys) > PAGE else ""
+        return f"<Result>{items}<NextContinuationToken>{token}</NextContinuationToken></Result>"
+
+
+class Handler(BaseHTTPRequestHandler):
+    """One connection."""
+
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+    server: Service
+
+    def log_message(self, *_: object) -> None:
+        """Logs nothing."""
+
+    def do_GET(self) -> None:
+        """Serves any method."""
+        url, headers = urlsplit(self.path), {k.lower(): v for k, v in self.headers.items()}
+        query = dict(parse_qsl(url.query, keep_blank_values=True))
+        method = "LIST" if "list-type" in query else self.command
+        body = self.rfile.read(int(headers.get("content-length", 0)))
+        request = Request(method, unquote(url.path).strip("/"), query, headers, body)
+        self.server.requests.append(request)
+        status, body = self.server.fault(request) or self.server.respond(request)
+        is_range = status == 200 and "range" in headers
+        self.send_response(206 if is_range else status)
+        if is_range:
+            first, last = headers["range"].removeprefix("bytes=").split("-")
+            end = int(last or len(body) - 1)
+            self.send_header("Content-Range", f"bytes {first}-{end}/{len(body)}")
+            body = body[int(first) : end + 1]
+        self.send_header("ETag", '"1"')
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(b"" if method == "HEAD" else body)
+
+    do_PUT = do_POST = do_HEAD = do_DELETE = do_GET  # noqa: N815

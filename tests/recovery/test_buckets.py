@@ -1,0 +1,334 @@
+"""Messages are saved and restored first, whatever happens to files and buckets."""
+
+from __future__ import annotations
+
+import hashlib
+import http.client
+import json
+import os
+import shutil
+import threading
+import time
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import datetime, timezone
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+from launcher import default_binary, execute, until
+from search.wire import Json
+from size.disks import MIB, mounted
+from size.ledger import Ledger
+from size.nodes import Connection, Node
+
+from recovery.s3 import Request, Response, Service, error
+
+PNG = b"\x89PNG\r\n\x1a\n"
+
+
+class Site(Node):
+    """A single node, and the files that it was sent."""
+
+    def __init__(self, data: Path) -> None:
+        super().__init__(default_binary(), data)
+        self.files: dict[str, bytes] = {}
+
+    def serve(self) -> Site:
+        """Starts it."""
+        self.start()
+        self.wait()
+        until("it is described", (self.data / "node.toml").exists)
+        self.admin_token = self.token("--admin")
+        self.api = Connection(self)
+        return self
+
+    def fails(self, *arguments: str | Path) -> str:
+        """What a command prints that must fail."""
+        done = execute(self.data.parent, self.binary, *arguments, "--data", self.data)
+        assert done.returncode != 0, done
+        return done.stdout + done.stderr
+
+    def say(self, **fields: object) -> Json:
+        """Sends a message."""
+        return self.api.act("ann", "send", to="bob", client_id=str(time.time_ns()), **fields)
+
+    def request(
+        self, method: str, path: str, body: bytes | None, headers: dict[str, str]
+    ) -> tuple[int, bytes]:
+        """One request with its own headers."""
+        with closing(http.client.HTTPConnection(self.address)) as connection:
+            connection.request(
+                method, path, body, headers | {"Authorization": f"Bearer {self.admin_token}"}
+            )
+            response = connection.getresponse()
+            return response.status, response.read()
+
+    def share(self, size: int = 2_000) -> Json:
+        """Sends a picture."""
+        content = PNG + os.urandom(size)
+        _, text = self.request("POST", "/v1/files?user=ann", content, {"Content-Type": "image/png"})
+        self.files[file := json.loads(text)["file"]["id"]] = content
+        return self.say(files=[file])
+
+    def store(self) -> Json:
+        """Where its files are."""
+        return self.api.call("GET", "/v1/file-store")
+
+    def move(self, count: int, *settings: str, size: int = 2_000) -> None:
+        """Sends pictures, and waits until they are only in the bucket."""
+        self.run("files", "store", "to=s3://chat/files", "after=0s", *settings)
+        for _ in range(count):
+            self.share(size)
+        until("they move", lambda: not self.store()["waiting_files"] + self.store()["disk_bytes"])
+
+    def has(self, files: dict[str, bytes]) -> bool:
+        """Whether it serves all of these."""
+        return all(
+            self.api.once("GET", f"/v1/files/{file}") == (200, it) for file, it in files.items()
+        )
+
+    def await_backups(self, state: str) -> None:
+        """Waits for a state of the schedule."""
+        until(state, lambda: self.status()["backups"]["state"] == state)
+
+    def await_log(self) -> None:
+        """Waits until all is saved that is written by now."""
+        applied = self.status()["applied"]
+
+        def saved() -> int:
+            last = self.api.call("GET", "/v1/backups")["last_log"]
+            return int(last["upto"]["index"]) if last and last["upto"] else 0
+
+        until("the log is saved", lambda: saved() >= applied)
+
+
+@pytest.fixture(autouse=True)
+def s3() -> Iterator[Service]:
+    """The only service that nodes and commands reach."""
+    others = {name: value for name, value in os.environ.items() if "AWS_" not in name}
+    with Service() as it, patch.dict(os.environ, others | it.variables() | {"NO_PROXY": "*"}, True):
+        yield it
+        it.shutdown()
+
+
+@pytest.fixture
+def old(tmp_path: Path) -> Iterator[Site]:
+    """A running node."""
+    yield (site := Site(tmp_path / "old").serve())
+    site.kill()
+
+
+@pytest.fixture
+def new(tmp_path: Path) -> Iterator[Site]:
+    """A node without data."""
+    yield (site := Site(tmp_path / "new"))
+    site.kill()
+
+
+def test_the_log_is_saved_while_files_hang_or_fail(s3: Service, old: Site, new: Site) -> None:
+    old.move(3)
+    released = threading.Event()
+
+    def hang(request: Request) -> Response | None:
+        if request.key.startswith("chat") and not released.is_set():
+            released.wait(15)
+            return error(503, "SlowDown", "the service is busy")
+        return None
+
+    s3.fault = hang
+    old.run("backup", "schedule", "to=s3://saved/roost", "log=10s")
+    until("the state is saved", lambda: old.status()["backups"]["reason"])
+    old.say(body="text")
+    old.await_log()
+    assert "has its messages, but" in old.fails("status")
+    assert json.loads(old.run("backup", "list", "--json"))[0]["lacks_files"]
+    assert next(iter(old.files)) in old.fails("backup", "verify", "s3://saved/roost")
+    assert "3 uploaded files are missing" in new.fails("restore", "s3://saved/roost", "--check")
+    assert "has 4 messages" in new.fails("restore", "s3://saved/roost")
+    old.kill()
+    released.set()
+    old.serve().await_backups("ok")
+    new.run("restore", "s3://saved/roost")
+    assert new.serve().has(old.files)
+
+
+def test_a_failed_copy_says_why_and_resumes(s3: Service, old: Site, tmp_path: Path) -> None:
+    old.move(30)
+    last = s3.keys("chat/")[-1]
+    s3.fault = lambda it: error(403, "AccessDenied", "no kms:Decrypt") if it.key == last else None
+    assert "no kms:Decrypt" in old.fails("backup", tmp_path / "saved")
+    s3.fault, s3.requests = lambda _: None, []
+    old.run("backup", tmp_path / "saved", "--since-last")
+    assert s3.count("GET", "chat/") <= 16
+    assert "with 30 files" in old.run("backup", "verify", tmp_path / "saved")
+
+
+def test_a_recalled_file_leaves_no_gap_and_a_gap_is_refused(
+    old: Site, new: Site, tmp_path: Path
+) -> None:
+    def moment() -> str:
+        time.sleep(2)
+        now = datetime.now(timezone.utc).strftime("%FT%TZ")
+        time.sleep(1)
+        return now
+
+    old.run("backup", saved := tmp_path / "saved")
+    sent = old.share()
+    old.api.act("ann", "recall", client_id="r", conversation=sent["conversation"], seq=sent["seq"])
+    until("it is deleted", lambda: not old.store()["disk_bytes"])
+    old.say(body="before")
+    covered = moment()
+    assert ".log" in old.run("backup", saved, "--since-last")
+    old.say(body="in no log")
+    gap = moment()
+    old.run("backup", saved)
+    assert "no saved log reaches" in new.fails("restore", saved, "--until", gap)
+    assert "has 2 messages" in new.run("restore", saved, "--until", covered)
+
+
+def test_a_restore_serves_first_and_then_needs_no_backup(s3: Service, old: Site, new: Site) -> None:
+    old.move(25)
+    old.run("files", "store", "after=7d")
+    old.share()
+    old.run("backup", "s3://saved/roost")
+    old.kill()
+    s3.objects = {key: s3.objects[key] for key in s3.keys("saved/")}
+    new.run("restore", "s3://saved/roost", "--files-later", "--files-to=s3://chat/files")
+    assert s3.count("GET", "saved/roost/files-") == 0
+    s3.fault = lambda it: error(403, "AccessDenied", "read-only") if it.method == "PUT" else None
+    new.serve().say(body="at once")
+    assert new.has(old.files)
+    until("it says so", lambda: "cannot restore all files" in json.dumps(new.status()))
+    new.kill()
+    s3.fault = lambda _: None
+    new.serve()
+    until("it is done", lambda: not (new.data / "restoring.json").exists())
+    s3.objects = {key: s3.objects[key] for key in s3.keys("chat/")}
+    assert new.has(old.files)
+
+
+def test_an_archived_part_is_named_and_saved_again(s3: Service, old: Site, new: Site) -> None:
+    old.move(5)
+    old.run("backup", "s3://saved/roost")
+    s3.archived = {s3.keys("saved/roost/files-")[0], s3.keys("chat/")[0]}
+    assert "in the archive" in old.fails("files", "check")
+    restore = ("restore", "s3://saved/roost", "--files-to=s3://other/files")
+    assert "archived" in new.fails(*restore)
+    s3.archived.remove(s3.keys("chat/")[0])
+    old.run("backup", "s3://saved/roost")
+    assert not s3.archived
+    new.run(*restore)
+    assert s3.count("PUT", "other/files/objects") == 5
+    assert new.serve().has(old.files)
+
+
+def test_a_restore_fails_without_its_lists(s3: Service, old: Site, new: Site) -> None:
+    old.share()
+    name = old.run("backup", "s3://saved/roost").split()[0]
+    s3.fault = lambda it: error(403, "AccessDenied", "no listing") if it.method == "LIST" else None
+    assert "no listing" in new.fails("restore", name, "--files-later")
+
+
+def test_encrypted_files_stay_encrypted_and_come_back(s3: Service, old: Site) -> None:
+    old.move(3, "encrypt=yes")
+    assert "--encrypt" in old.fails("backup", "s3://saved/roost")
+    assert "encrypt=yes" in old.run("backup", "schedule", "to=s3://saved/roost")
+    old.await_backups("ok")
+    assert "plaintext" in old.fails("backup", "schedule", "encrypt=no")
+    assert not any(PNG in it for it in list(s3.objects.values()))
+    del s3.objects[lost := s3.keys("chat/")[0]]
+    assert old.has(old.files)
+    until("it is repaired", lambda: lost in s3.objects)
+    other = s3.keys("chat/")[1]
+    s3.objects[other] = bytes(len(s3.objects[other]))
+    assert "1 repaired" in old.run("files", "repair", "--read")
+    old.run("files", "check", "--read")
+
+
+def test_files_move_to_another_provider(s3: Service, new: Site) -> None:
+    with Service() as far:
+        new.env = far.variables("FAR_")
+        new.serve().move(25)
+        del s3.objects[lost := s3.keys("chat/")[0]]
+        new.run("files", "store", "to=s3://far@chat/files", "encrypt=yes")
+        until("it waits", lambda: "in neither bucket" in str(new.store()["errors"]))
+        assert "still being copied" in new.fails("files", "store", "to=s3://third")
+        del new.files[file := lost.rpartition("/")[2][:32]]
+        new.api.call("DELETE", f"/v1/files/{file}")
+        until("it ends", lambda: "previous_folder" not in new.store())
+        s3.objects.clear()
+        assert new.has(new.files)
+        assert not any(PNG in it for it in list(far.objects.values()))
+        assert all("FAR_key" in it.headers["authorization"] for it in far.requests)
+        far.shutdown()
+
+
+def test_a_wrong_endpoint_is_reported_and_gets_nothing(s3: Service, old: Site) -> None:
+    old.move(2)
+    old.stop()
+    kept, s3.objects = s3.objects, {}
+    old.serve().share()
+    until("it refuses", lambda: "moving files: s3://chat" in str(old.store()["errors"]))
+    assert not s3.objects
+    s3.objects = kept
+    until("it recovers", lambda: len(s3.objects) == 3 and not old.store()["errors"])
+
+
+def test_one_buckets_host_serves_no_other_and_a_profile_is_reported(s3: Service, new: Site) -> None:
+    endpoint = f"{s3.variables()['AWS_ENDPOINT']}/chat"
+    new.env = {
+        "AWS_ENDPOINT": endpoint,
+        "AWS_VIRTUAL_HOSTED_STYLE_REQUEST": "true",
+        "AWS_PROFILE": "a",
+    }
+    new.serve().move(1)
+    assert "own host" in new.fails("backup", "schedule", "to=s3://offsite/roost")
+    assert "AWS_PROFILE is ignored" in new.output()
+
+
+def test_only_a_body_reads_the_bucket(s3: Service, old: Site) -> None:
+    old.move(1, size=3 * MIB)
+    (file,), s3.requests = old.files, []
+    assert old.request("GET", f"/v1/files/{file}", None, {"If-None-Match": f'"{file}"'})[0] == 304
+    assert old.request("HEAD", f"/v1/files/{file}", None, {})[0] == 200
+    assert s3.count("GET", "chat/") == 0
+    for _ in range(3):
+        assert old.request("GET", f"/v1/files/{file}", None, {"Range": "bytes=-1"})[0] == 206
+    assert s3.count("GET", "chat/") == 1 + 3
+
+
+def test_object_lock_and_an_error_with_status_200(s3: Service, old: Site) -> None:
+    (ledger := Ledger()).create(old.api)
+    while ledger.live_bytes() < 6 * MIB:
+        ledger.send_to_all(old.api)
+    failures = [error(200, "InternalError")]
+
+    def fault(request: Request) -> Response | None:
+        digest = b64encode(hashlib.md5(request.body, usedforsecurity=False).digest()).decode()
+        if request.method == "PUT" and request.headers.get("content-md5") != digest:
+            return error(400, "InvalidRequest", "Content-MD5 is required")
+        is_end = request.method == "POST" and "uploadId" in request.query
+        return failures.pop() if is_end and failures else None
+
+    s3.fault = fault
+    old.run("backup", "s3://locked/roost")
+    old.run("backup", "verify", "s3://locked/roost")
+    assert not failures
+
+
+def test_a_backup_leaves_the_space_for_sends(tmp_path: Path) -> None:
+    with mounted(disk := tmp_path / "disk", 130 * MIB):
+        site = Site(disk / "data").serve()
+        site.run("backup", "schedule", f"to={disk}/saved", "log=10s")
+        site.await_backups("ok")
+        for _ in range(5):
+            site.move(1, size=12 * MIB)
+        site.await_backups("failing")
+        assert "shares the node's disk" in site.fails("status")
+        assert shutil.disk_usage(disk).free > 40 * MIB
+        site.say(body="text")
+        site.await_log()
+        assert "shares the node's disk" in site.fails("backup", "schedule", f"to={disk}/other")
+        site.kill()

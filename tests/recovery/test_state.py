@@ -1,0 +1,145 @@
+"""Catching up, repairs and backups cost what was lost, resume, and need no second copy."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from launcher import default_binary, execute, until
+from size.disks import MIB, allocated, resize
+from size.ledger import Ledger, create_group, send
+from size.links import Link, damage
+from size.nodes import Cluster, Node
+
+#: Enough for several pieces.
+STORE = 24 * MIB
+GIVES_UP = "deleting this node's store"
+
+
+class Rig:
+    """Three voters behind links, of which the first leads."""
+
+    def __init__(self, folder: Path) -> None:
+        self.links: list[Link] = []
+        self.cluster = Cluster(
+            default_binary(), folder, 3, "--peer-latency=200ms", relay=self._relay
+        )
+        self.leader, self.other, self.away = self.cluster.nodes
+        self.ledger, self.group = Ledger(), ""
+
+    def _relay(self, target: str) -> str:
+        self.links.append(Link(target))
+        return self.links[-1].address
+
+    def start(self, size: int, *settings: str) -> None:
+        """Starts the nodes, and fills their stores."""
+        for node in self.cluster.nodes:
+            node.settings += [*settings, *(["--avoid-leading"] if node != self.leader else [])]
+        self.cluster.start_upgraded()
+        until("it leads", lambda: self.leader.status()["role"] == "leader")
+        self.group = create_group(self.leader.api, ["ann"])
+        self.ledger.create(self.leader.api)
+        while self.ledger.live_bytes() < size:
+            self.ledger.send_to_all(self.leader.api)
+
+    def leave_behind(self) -> None:
+        """Stops a node, and has the others purge what it lacks."""
+        self.away.wait()
+        last = self.away.status()["applied"]
+        self.away.stop()
+        for _ in range(5):
+            send(self.leader.api, self.group, "ann", "missed")
+        self.leader.api.call("POST", "/v1/erasure")
+        until("a purge", lambda: (self.leader.status()["purged"] or 0) > last + 3, 180)
+
+    def restart_halfway(self, link: Link) -> None:
+        """Starts the node, breaks its link five times, and kills it once."""
+        link.rate = 8 * MIB
+        link.break_often(STORE, 5)
+        self.away.start()
+        until("half has arrived", lambda: link.bytes > STORE / 2)
+        self.away.kill()
+        assert "sending its state to node 3" in status(self.leader)
+        self.cluster.start()
+        assert link.breaks == 5
+        assert link.bytes < 1.35 * STORE
+
+
+def status(node: Node) -> str:
+    """What `roost status` prints."""
+    done = execute(node.data.parent, node.binary, "status", "--data", node.data)
+    return done.stdout + done.stderr
+
+
+@pytest.fixture
+def rig(tmp_path: Path) -> Iterator[Rig]:
+    """In the end, all nodes have all messages."""
+    rig = Rig(tmp_path)
+    with rig.cluster.running(1_024 * MIB):
+        yield rig
+        rig.cluster.assert_equal_states()
+        rig.ledger.verify(rig.away.api)
+
+
+def test_catching_up_a_repair_and_a_backup_resume(rig: Rig, tmp_path: Path) -> None:
+    rig.start(STORE)
+    rig.leave_behind()
+    rig.restart_halfway(rig.links[2])
+    damage(rig.away)
+    rig.restart_halfway(rig.links[0])
+    assert GIVES_UP not in rig.away.log.read_text()
+
+    (link := Link(rig.leader.address)).break_often(STORE, 5)
+    rig.leader.run("backup", tmp_path / "backup", "--addr", link.address)
+    assert link.breaks == 5
+    assert link.bytes < 1.35 * STORE
+    rig.leader.run("backup", "verify", tmp_path / "backup")
+
+
+def test_a_nearly_full_voter_catches_up_and_stops_no_send(rig: Rig) -> None:
+    rig.start(5 * STORE)
+    rig.leave_behind()
+    resize(rig.away.data, 0.85)
+    rig.away.start()
+    with ThreadPoolExecutor(1) as pool:
+        ready = pool.submit(rig.away.wait)
+        while not ready.done():
+            body = b'{"sender": "ann", "body": "hi", "client_id": "%d"}' % time.time_ns()
+            code, text = rig.leader.api.once(
+                "POST", f"/v1/conversations/{rig.group}/messages", body
+            )
+            assert code < 300, text
+            time.sleep(0.1)
+        ready.result()
+    assert GIVES_UP in rig.away.output()
+    assert rig.away.status()["node"] == 3
+
+
+def test_a_voter_keeps_its_store_while_the_majority_needs_it(rig: Rig) -> None:
+    rig.start(2 * STORE)
+    damage(rig.away)
+    rig.other.stop()
+    resize(rig.away.data, 0.8)
+    before = allocated(rig.away.engine)
+    rig.away.start()
+    until("its disk is full", lambda: "not enough disk space" in rig.away.output())
+    assert allocated(rig.away.engine) >= before - MIB
+    rig.cluster.start()
+    assert GIVES_UP in rig.away.output()
+
+
+@pytest.mark.nightly
+def test_an_absence_costs_what_was_missed(rig: Rig) -> None:
+    rig.start(STORE)
+    rig.away.wait()
+    rig.away.stop()
+    for _ in range(21_000):
+        send(rig.leader.api, rig.group, "ann", "hi")
+    until("a checkpoint", lambda: (rig.leader.status()["checkpoint"] or 0) > 20_000, 180)
+    rig.leader.stop()
+    rig.links[2].bytes = 0
+    rig.cluster.start()
+    assert rig.links[2].bytes < STORE / 3

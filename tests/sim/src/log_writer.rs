@@ -1,0 +1,31 @@
+//! Stands in for the log's writer thread, with the delays of the simulated disk.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use roost_storage::log::LogDriver;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use crate::random::Random;
+
+/// Writes the log: what gathered while the last sync ran shares the next one.
+pub(crate) async fn sync_log(
+    mut driver: LogDriver,
+    wake: Arc<Notify>,
+    (lasting_ms, sync_ms): (u64, Arc<AtomicU64>),
+    mut random: Random,
+) {
+    loop {
+        wake.notified().await;
+        while sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG {
+            sleep(Duration::from_millis(20)).await;
+        }
+        let most = sync_ms.load(Ordering::Relaxed);
+        if lasting_ms + most > 0 {
+            sleep(Duration::from_millis(lasting_ms + random.within(0, most))).await;
+        }
+        driver.write_waiting();
+    }
+}
