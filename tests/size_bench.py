@@ -25,7 +25,7 @@ from size.links import Newcomer, damage
 from size.nodes import Cluster, Connection, Node
 from size.usage import cpu_s, drop_page_cache, read_bytes, resident_mib, settle, written
 
-PHASES = ["store", "restart", "writes", "delete", "recover", "pace"]
+PHASES = ["store", "restart", "writes", "delete", "recover", "restore", "pace"]
 MB = 1e6
 #: The most messages of one import.
 IMPORT_MESSAGES = 1_000_000
@@ -33,6 +33,7 @@ IMPORT_MESSAGES = 1_000_000
 PER_USER, PER_GROUP = 50, 250
 SENDS_PER_MINUTE = 300
 CONNECTIONS = 16
+FILE_BYTES = 2_000_000
 
 
 class Line(NamedTuple):
@@ -282,6 +283,27 @@ class Bench:
         away.wait()
         show("absence, growth of the store", (last - first) / MB, "MB")
         show("absence, transferred", away.link.bytes / MB, "MB")
+
+    def restore(self) -> None:
+        """From a restore to the first send: without files, and with ten times the store in them."""
+        with self.node() as node:
+            backups = [self.cluster.folder / name for name in ("without files", "with files")]
+            node.run("backup", backups[0])
+            for _ in range(10 * allocated(node.engine) // FILE_BYTES):
+                (group, user), content = self.random_group(node), self.rng.randbytes(FILE_BYTES)
+                file = node.api.call("POST", f"/v1/files?name=photo&user={user}", content)["file"]
+                fields = {"sender": user, "client_id": file["id"], "files": [file["id"]]}
+                node.api.call("POST", f"/v1/conversations/{group}/messages", fields)
+            node.run("backup", backups[1])
+            sender = self.random_group(node)
+            for backup in 2 * backups:
+                node.kill()
+                shutil.rmtree(node.data)
+                began = time.monotonic()
+                node.run("restore", backup, "--files-later", "--keys", self.cluster.keys)
+                node.start()
+                send(node.api, *sender, "restored")
+                show(f"restore to the first send, {backup.name}", time.monotonic() - began, "s")
 
     def pace(self) -> None:
         """The trace's start, with a group for each day, and checkpoints by the trace's clock."""

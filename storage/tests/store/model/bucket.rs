@@ -183,7 +183,7 @@ impl Model {
             }
             BucketCommand::Relocated { upto: None, .. } => bucket.relocation = None,
             BucketCommand::Relocated { upto, .. } => {
-                bucket.relocation.iter_mut().for_each(|(_, copied)| *copied = upto.max(*copied))
+                bucket.relocation.iter_mut().for_each(|(_, copied)| *copied = upto.max(*copied));
             }
             other => panic!("the model lacks {other:?}"),
         }
