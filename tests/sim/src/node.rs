@@ -206,10 +206,13 @@ impl Node {
         self.sync_ms.store(sync_ms, Ordering::Relaxed);
     }
 
+    fn is_hung(&self) -> bool {
+        self.sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG
+    }
+
     /// Whether it starts now. A start may sync, and takes one turn, so it waits for a hung disk.
     pub(crate) fn is_due(&self, now_ms: u64) -> bool {
-        let is_hung = self.sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG;
-        self.running.is_none() && self.start_at.is_some_and(|at| at <= now_ms) && !is_hung
+        self.running.is_none() && self.start_at.is_some_and(|at| at <= now_ms) && !self.is_hung()
     }
 
     /// Starts it.
@@ -337,6 +340,7 @@ impl Node {
 
     /// Gives it its turn.
     pub(crate) fn turn(&mut self, now_ms: u64, tick_ms: u64) {
+        let is_hung = self.is_hung();
         let Some(running) = &mut self.running else { return };
         if self.paused_until.is_some_and(|until| now_ms < until) {
             self.missed_ms += tick_ms;
@@ -344,7 +348,8 @@ impl Node {
         }
         self.paused_until = None;
         host::simulate(self.clock.unix_ms(now_ms));
-        if let Some(stopping) = &mut running.stopping {
+        // A clean stop waits for its pending syncs.
+        if let Some(stopping) = running.stopping.as_mut().filter(|_| !is_hung) {
             stopping.took_ms += tick_ms;
         }
         let missed = Duration::from_millis(std::mem::take(&mut self.missed_ms));
