@@ -18,12 +18,11 @@ const MOVED_PER_SECOND: u32 = 8 * 1024 * 1024;
 /// How long that lasts after a message.
 const QUIET: Duration = Duration::from_millis(250);
 
-/// The bytes after which a part is synced meanwhile, and so the most that a sync of the log waits behind.
-const SLICE_BYTES: usize = 64 * 1024;
+/// The least that a part counts for when it is copied to a bucket.
+const MIN_MOVED_BYTES: u64 = 64 * 1024;
 
 pub(crate) struct Pace {
     places: Arc<Semaphore>,
-    disk: Semaphore,
     last_message: Mutex<Option<Instant>>,
     /// When the next part may begin.
     next: Mutex<Option<Instant>>,
@@ -34,7 +33,6 @@ impl Default for Pace {
     fn default() -> Self {
         Self {
             places: Arc::new(Semaphore::new(PARTS_AT_ONCE)),
-            disk: Semaphore::new(1),
             last_message: None.into(),
             next: None.into(),
             next_move: None.into(),
@@ -57,13 +55,6 @@ impl Pace {
         self.last_message.lock().is_some_and(|at| at.elapsed() < QUIET)
     }
 
-    /// Waits until so many bytes may be written to this node's disk; returns the length of their slices, and their turn.
-    pub(super) async fn disk_turn(&self, len: usize) -> (usize, impl Send) {
-        match len > SLICE_BYTES && self.has_messages() {
-            true => (SLICE_BYTES, self.disk.acquire().await.ok()),
-            false => (usize::MAX, None),
-        }
-    }
 
     /// Waits until a part of this length may be stored. It has its place until the result is dropped.
     pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
@@ -72,9 +63,9 @@ impl Pace {
         place
     }
 
-    /// Waits until a part of this length may be copied to the bucket. A short one counts as a slice.
+    /// Waits until a part of this length may be copied to the bucket.
     pub(super) async fn move_turn(&self, len: u32) {
-        let len = u64::from(len).max(SLICE_BYTES as u64);
+        let len = u64::from(len).max(MIN_MOVED_BYTES);
         self.space_out(&self.next_move, Duration::from_secs(len) / MOVED_PER_SECOND).await;
     }
 
@@ -106,7 +97,6 @@ mod tests {
                 drop(pace.turn(BYTES_PER_SECOND / 32).await);
             }
             assert_eq!(began.elapsed().as_secs(), seconds);
-            assert_eq!(pace.disk_turn(1 << 20).await.0 == SLICE_BYTES, !effects.is_empty());
         }
     }
 }

@@ -126,15 +126,10 @@ impl Transfer {
             return Err("the disk is full".to_owned());
         }
         let files = self.files.clone();
-        let (slice, _turn) = self
-            .files
-            .pace
-            .disk_turn(bytes.len().saturating_sub(shorter.map_or(0, |it| it.len as usize)))
-            .await;
         let written = host::blocking(move || {
             match shorter.map(|it| PartName::new(name.file, name.number, &it)) {
                 Some(shorter) => files.parts.extend(shorter, name, &bytes)?,
-                None => files.parts.write_in_slices(name, &bytes, slice)?,
+                None => files.parts.write(name, &bytes)?,
             }
             // Its file may have been deleted meanwhile.
             files.ledger.written(name);
