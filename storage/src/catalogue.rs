@@ -110,6 +110,8 @@ pub mod version {
     pub const ERASURE: u32 = EXPIRY_INDEX;
     /// Files can move from one bucket to another.
     pub const RELOCATIONS: u32 = EXPIRY_INDEX;
+    /// A command may have two conditions.
+    pub const SECOND_CONDITIONS: u32 = EXPIRY_INDEX;
 
     /// The newest version that this build supports.
     pub const NEWEST: u32 = EXPIRY_INDEX;

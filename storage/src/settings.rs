@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::command::{Condition, Rejection};
+use crate::command::{Command, Condition, Rejection, Reply};
 use crate::members::MAX_MEMBERS_PER_COMMAND;
 use crate::members::rights::Rights as _;
 use crate::model::SettingId;
@@ -15,8 +15,26 @@ use crate::{Fault, store, version};
 /// Most settings that a cluster's nodes share.
 pub const MAX_SETTINGS: usize = 64;
 
+/// Applies a command if its [one or two](Command::only_if_both) conditions hold.
+pub(crate) fn apply_if(
+    tx: &mut Tx<'_>,
+    first: &Condition,
+    command: Command,
+) -> Result<Reply, Refusal> {
+    check_condition(tx, first)?;
+    let Command::If { condition, then } = command else { return command.apply(tx) };
+    tx.ledger.state.require(version::SECOND_CONDITIONS)?;
+    match check_condition(tx, &condition) {
+        Err(Refusal::Rejected(Rejection::Changed)) => {
+            Err(Rejection::Forbidden("this cluster's policies no longer allow it".to_owned())
+                .into())
+        }
+        checked => checked.and_then(|()| then.into_command().apply(tx)),
+    }
+}
+
 /// Refuses unless the condition holds now, after the earlier commands of the same entry.
-pub(crate) fn check_condition(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
+fn check_condition(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
     let state = &tx.ledger.state;
     let holds = match condition {
         Condition::Settings(version) => state.settings_version == *version,

@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 
 use crate::cluster::Cluster;
 use crate::events::until_taken;
-use crate::support::{JsonClient, TestNode, code, free_address};
+use crate::support::{JsonClient, TestNode, code, eventually, free_address};
 
 /// Each call of a receiver: the last part of its path, and its body.
 pub(crate) type Calls = Arc<Mutex<Vec<(String, Value)>>>;
@@ -87,14 +87,14 @@ async fn a_policy_holds_for_the_next_request_at_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_filter_that_was_set_last_is_asked_and_no_other() {
+async fn the_filter_that_was_set_last_decides_and_is_asked_once() {
     let cluster = Cluster::start(3).await;
     let mut clients = clients(&cluster).await;
     let (url, calls) = receiver().await;
     for round in 0..108 {
         // A first filter, another one, none.
         let (name, node) =
-            ((round % 3 < 2).then(|| round.to_string()), cluster.node(round / 3 % 3));
+            ((round % 3 < 2).then(|| format!("filter-{round}")), cluster.node(round / 3 % 3));
         let wanted = name.as_ref().map(|name| {
             json!({ "url": format!("{url}/{name}"), "timeout_ms": 5_000, "otherwise": "refuse", "back_ends": true })
         });
@@ -105,11 +105,32 @@ async fn the_filter_that_was_set_last_is_asked_and_no_other() {
         let request = Some(json!({ "send": message(round) }));
         cluster.node(round / 9 % 3).administer("POST", "/v1/users/shop/requests", request).await;
         for client in &mut clients {
-            assert_eq!(outcome(&client.answer(2).await), "ok", "round {round}");
+            let sent = &client.answer(2).await["ok"];
+            let page = json!({ "conversation": sent["conversation"], "limit": 1 });
+            let stored = &client.ask(3, "history", page).await["ok"]["messages"][0];
+            assert_eq!(stored["body"], name.clone().unwrap_or_else(|| round.to_string()));
         }
-        let asked: Vec<_> = calls.lock().drain(..).map(|(name, _)| name).collect();
-        assert_eq!(asked, name.map_or_else(Vec::new, |name| vec![name; 4]), "round {round}");
+        // A lagging node may also call the one that was replaced.
+        let asked = calls.lock().drain(..).filter(|(it, _)| Some(it) == name.as_ref()).count();
+        assert_eq!(asked, name.map_or(0, |_| 4), "round {round}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_allowed_send_is_checked_without_the_leader() {
+    let cluster = Cluster::start(2).await;
+    let ((url, calls), place) = (receiver().await, cluster.follower());
+    let mut alice = cluster.node(place).client("alice", "phone").await;
+    assert_eq!(outcome(&alice.ask(2, "send", message(0)).await), "ok");
+    set_policies(cluster.node(place), json!({ "direct": "contacts" })).await;
+    let wanted = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000 });
+    cluster.node(place).administer("PUT", "/v1/filter", Some(wanted)).await;
+    assert_eq!(outcome(&alice.ask(2, "send", message(1)).await), "ok");
+    let paused = cluster.pause(1 - place).await;
+    alice.request(2, "send", message(2)).await;
+    eventually("the filter is asked", async || calls.lock().len() == 2).await;
+    drop(paused);
+    assert_eq!(alice.answer(2).await["ok"]["seq"], 3);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

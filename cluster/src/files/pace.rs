@@ -55,7 +55,6 @@ impl Pace {
         self.last_message.lock().is_some_and(|at| at.elapsed() < QUIET)
     }
 
-
     /// Waits until a part of this length may be stored. It has its place until the result is dropped.
     pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
         let place = self.places.clone().acquire_owned().await.ok();

@@ -70,7 +70,7 @@ pub enum Ground {
     IssuedAt(u64),
 }
 
-/// The command inside a [`Command::If`]. It is never an `If` itself, so decoding cannot recurse without a bound.
+/// The command inside a [`Command::If`]. At most two are nested, so decoding cannot recurse without a bound.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Guarded(Box<Command>);
 
@@ -78,6 +78,14 @@ impl Guarded {
     /// Takes the command out.
     pub fn into_command(self) -> Command {
         *self.0
+    }
+
+    /// The state machine version that this value needs.
+    pub(crate) fn version(&self) -> u32 {
+        match &*self.0 {
+            nested @ Command::If { .. } => nested.rules().max(version::SECOND_CONDITIONS),
+            command => command.rules(),
+        }
     }
 }
 
@@ -90,31 +98,38 @@ impl AsRef<Command> for Guarded {
 impl<'de> Deserialize<'de> for Guarded {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         // Serde passes no state down, and a check afterwards would come too late for the stack.
-        thread_local!(static INSIDE: Cell<bool> = const { Cell::new(false) });
-        if INSIDE.replace(true) {
-            return Err(D::Error::custom("a conditional command inside another"));
+        thread_local!(static DEPTH: Cell<u8> = const { Cell::new(0) });
+        let depth = DEPTH.get();
+        if depth == 2 {
+            return Err(D::Error::custom("a command with more than two conditions"));
         }
+        DEPTH.set(depth + 1);
         let command = Box::deserialize(from);
-        INSIDE.set(false);
+        DEPTH.set(depth);
         command.map(Self)
     }
 }
 
 impl Command {
     /// This command, refused with [`Rejection::Changed`](crate::command::Rejection::Changed) unless the condition holds when it
-    /// is applied. A command has one condition: this one replaces an earlier one.
-    pub fn only_if(self, condition: Condition) -> Self {
-        let then = match self {
-            Self::If { then, .. } => then,
-            command => Guarded(Box::new(command)),
-        };
-        Self::If { condition, then }
+    /// is applied. The condition replaces any earlier ones.
+    pub fn only_if(mut self, condition: Condition) -> Self {
+        while let Self::If { then, .. } = self {
+            self = then.into_command();
+        }
+        Self::If { condition, then: Guarded(Box::new(self)) }
     }
 
-    /// This command without its condition, if it has one.
+    /// The same with a second condition. If only that one fails, the rejection is `Forbidden`, so that the proposer can tell.
+    #[doc(hidden)]
+    pub fn only_if_both(self, first: Condition, second: Condition) -> Self {
+        Self::If { condition: first, then: Guarded(Box::new(self.only_if(second))) }
+    }
+
+    /// This command without its conditions.
     pub fn unguarded(&self) -> &Self {
         match self {
-            Self::If { then, .. } => then.as_ref(),
+            Self::If { then, .. } => then.as_ref().unguarded(),
             command => command,
         }
     }

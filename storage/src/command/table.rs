@@ -237,9 +237,9 @@ commands! { |tx|
     }
     /// Applies a command only if a condition holds; built by [`Command::only_if`].
     If { condition: Condition, then: Guarded } => {
-        version: CONDITIONS, values: condition.version().max(then.as_ref().rules()), reach: then.as_ref().reach(),
+        version: CONDITIONS, values: condition.version().max(then.version()), reach: then.as_ref().reach(),
         adds: then.as_ref().adds(), retry: Like(then.as_ref()),
-        apply: settings::check_condition(tx, &condition).and_then(|()| then.into_command().apply(tx)),
+        apply: settings::apply_if(tx, &condition, then.into_command()),
     }
     /// Internal: [`Command::Release`], as far as retention or the running eviction round allows it when it is applied.
     ReleaseDue { conversation: ConversationId, to: u64 } => {

@@ -100,15 +100,17 @@ fn older_rules_know_neither_conditions_nor_a_settings_version() {
 }
 
 #[test]
-fn conditions_do_not_nest() {
+fn a_command_has_at_most_two_conditions() {
     let plain = set(keys(), None);
     let once = plain.clone().only_if(Condition::Settings(2));
     assert_eq!(plain.clone().only_if(Condition::Settings(1)).only_if(Condition::Settings(2)), once);
     let (once_bytes, plain_bytes) = (encode(&once), encode(&plain));
     let head = &once_bytes[1..=once_bytes.len() - plain_bytes.len()];
     let nested = |depth| [&plain_bytes[..1], &head.repeat(depth), &plain_bytes[1..]].concat();
-    for depth in [2, 100_000] {
+    for depth in [3, 100_000] {
         assert!(decode::<Command>("a command", &nested(depth), MAX_ENTRY_BYTES).is_err());
     }
     assert_eq!(decode::<Command>("a command", &nested(1), MAX_ENTRY_BYTES).unwrap(), once);
+    let twice = once.only_if_both(Condition::Settings(2), Condition::Settings(2));
+    assert_eq!(decode::<Command>("a command", &nested(2), MAX_ENTRY_BYTES).unwrap(), twice);
 }

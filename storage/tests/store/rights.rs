@@ -154,6 +154,24 @@ fn a_command_is_applied_only_while_its_grounds_hold() {
 }
 
 #[test]
+fn the_rejection_tells_which_of_two_conditions_failed() {
+    let mut node = Node::new();
+    let both = |version, grounds| {
+        let second = Condition::Grounds { user: user("bob"), grounds };
+        register("bob", "phone").only_if_both(Condition::Settings(version), second)
+    };
+    let (needed, contact) = (version::SECOND_CONDITIONS, || vec![Ground::Contact(user("carol"))]);
+    node.run(Command::Rules { version: needed - 1 }).unwrap();
+    let current = node.store.settings_version().unwrap();
+    assert_eq!(both(current, Vec::new()).rules(), needed);
+    assert_eq!(node.run(both(current, Vec::new())), Err(Rejection::NotYet(needed)));
+    node.run(Command::Rules { version: needed }).unwrap();
+    assert_eq!(node.run(both(current + 1, contact())), Err(Rejection::Changed));
+    assert!(matches!(node.run(both(current, contact())), Err(Rejection::Forbidden(_))));
+    node.run(both(current, Vec::new())).unwrap();
+}
+
+#[test]
 fn a_deleted_users_command_that_is_still_under_way_does_not_act_as_the_names_next_user() {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::PERMISSIONS }).unwrap();

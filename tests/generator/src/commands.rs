@@ -247,7 +247,11 @@ impl Generator {
                 let kinds = self.options.kinds.iter().map(|kind| (kind.weight(), *kind));
                 let kind = self.rng.weighted(&kinds.collect::<Vec<_>>());
                 let kind = if kind == Kind::If { Kind::Note } else { kind };
-                self.draw_kind(kind, now_ms).only_if(self.condition(now_ms))
+                let (command, first) = (self.draw_kind(kind, now_ms), self.condition(now_ms));
+                match self.rng.chance(15) {
+                    true => command.only_if_both(first, self.condition(now_ms)),
+                    false => command.only_if(first),
+                }
             }
             Kind::Expire => {
                 let (conversation, last, _) = self.message();

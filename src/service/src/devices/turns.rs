@@ -10,6 +10,17 @@ pub struct Turns {
     last: Option<oneshot::Receiver<()>>,
     /// The settings version on which the last one was submitted at once, if it was.
     version: Option<u64>,
+    /// The version on which the last one may still be submitted, and its [`Slot`].
+    slot: Option<(u64, oneshot::Receiver<()>)>,
+}
+
+/// The chance to submit a command on a settings version before its turn. Dropping it has later ones wait for theirs.
+#[derive(Debug)]
+pub(crate) struct Slot {
+    /// Whether it waits for nothing.
+    is_open: bool,
+    before: Option<oneshot::Receiver<()>>,
+    next: oneshot::Sender<()>,
 }
 
 /// A place in the order; who is next comes once it is dropped, which must not be before it has come.
@@ -35,8 +46,35 @@ impl Turns {
     /// The turn after all others, for a command that was submitted on a settings version, or that waits.
     pub(crate) fn next(&mut self, version: Option<u64>) -> Turn {
         let (next, last) = oneshot::channel();
-        self.version = version;
+        (self.version, self.slot) = (version, None);
         Turn { before: self.last.replace(last), _next: next }
+    }
+
+    /// The same for a command that is checked first, and then submitted on this version.
+    pub(crate) fn next_on(&mut self, version: u64) -> (Turn, Slot) {
+        let (is_open, (next, last)) = (self.lets_go(version), oneshot::channel());
+        let before = self.slot.take().filter(|(it, _)| *it == version).map(|(_, before)| before);
+        let turn = self.next(None);
+        self.slot = Some((version, last));
+        (turn, Slot { is_open, before, next })
+    }
+}
+
+impl Slot {
+    /// Waits until each earlier command is done, or submitted on the same version.
+    pub(crate) async fn wait(&mut self, turn: &mut Turn) {
+        let follows = match self.before.take() {
+            Some(before) => before.await.is_ok(),
+            None => self.is_open,
+        };
+        if !follows {
+            turn.came().await;
+        }
+    }
+
+    /// Lets the next command follow.
+    pub(crate) fn submitted(self) {
+        let _ = self.next.send(());
     }
 }
 
@@ -51,6 +89,8 @@ impl Turn {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     #[tokio::test]
@@ -66,6 +106,24 @@ mod tests {
         drop(first);
         waiting.await.unwrap();
         assert!(turns.lets_go(1));
+    }
+
+    #[test]
+    fn a_slot_opens_once_the_command_before_is_submitted_on_the_same_version() {
+        for (version, is_submitted, opens) in [(1, true, true), (1, false, false), (2, true, false)]
+        {
+            let mut turns = Turns::default();
+            let ((_first, before), (mut turn, mut slot)) =
+                (turns.next_on(1), turns.next_on(version));
+            let mut wait = Box::pin(slot.wait(&mut turn));
+            assert!(wait.as_mut().now_or_never().is_none());
+            if is_submitted {
+                before.submitted();
+            } else {
+                drop(before);
+            }
+            assert_eq!(wait.now_or_never().is_some(), opens);
+        }
     }
 
     #[test]

@@ -1,16 +1,19 @@
 //! The one path of a write to the log, for every [`Caller`]: token, rate limit, policies, filter and budget.
 //!
 //! The usual write needs no check by this node's copy of the settings, and is submitted at once on the condition that
-//! the copy is current. Any other, and one that the log refuses as stale, is checked against fresh settings and then
+//! the copy is current. So is a send that the copy's policies and filter allow. Any other write, and one
+//! that the log refuses as stale, is checked against fresh settings and then
 //! submitted once, on the condition that the facts for which a policy allowed it still hold, and that its user's name has
 //! not gone to somebody else. A command keeps its [turn](crate::devices::turns) as long as it may have to be submitted again.
+
+mod check;
 
 use std::sync::Arc;
 
 use roost_api::Deleted;
 use roost_cluster::{Committed, Pending, SubmitError};
+use roost_protocol::ErrorBody;
 use roost_protocol::current::{Request, SendMessage};
-use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Condition, Ground, Rejection, Reply};
 use roost_storage::feed::FullAnswer;
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
@@ -19,21 +22,22 @@ use roost_storage::planted::{self, Bug};
 use roost_storage::version;
 use tokio::time::Instant;
 
+use self::check::Check;
 use super::budget::Ticket;
 use super::caller::{Caller, Checks};
 use super::table::{self, Row};
 use super::write::Encoder;
 use crate::convert::client_id;
 use crate::devices::session::DeviceSession;
-use crate::devices::turns::{Turn, Turns};
-use crate::errors::{error, submit_error, unexpected_reply};
+use crate::devices::turns::{Slot, Turn, Turns};
+use crate::errors::{submit_error, unexpected_reply};
 use crate::filter::{self, Rewrite};
 use crate::hub::notifier::Notifier;
 use crate::messages::send::validate;
 use crate::policies::Policy;
 use crate::policies::rates::{self, Rates};
 use crate::requests::caller::Origin;
-use crate::settings::active::{self, Active};
+use crate::settings::active::Active;
 use crate::signals::shown;
 use crate::{Service, traces};
 
@@ -76,6 +80,8 @@ enum Stage {
     Submitted(Ticket, Pending),
     /// Submitted on the condition that this node's settings are current.
     Conditional(Submission, Ticket, Pending),
+    /// To be checked against this copy of the settings first.
+    Optimistic(Submission, (Arc<Active>, Slot)),
     /// To be checked against fresh settings; with the result of counting it against the rate limits.
     Unchecked(Submission, Result<(), ErrorBody>),
 }
@@ -153,13 +159,20 @@ impl Service {
         }
         let (rates, deadline) = (rates::of(&known.policies), now + self.options.request_timeout);
         let paced = checks.device.map_or(Ok(()), |it| self.pace(it, rates, &row, now));
-        let passes = paced.is_ok()
+        let is_admitted = paced.is_ok()
             && !needs_text
-            && checks.device.is_none_or(|device| device.check(self, known.version).is_ok())
+            && checks.device.is_none_or(|device| device.check(self, known.version).is_ok());
+        let passes = is_admitted
             && restricting(checks, &row, &known).is_none()
             && filter::concerned(&known, checks.filter, row.content).is_none();
         let Some(version) = known.version.filter(|version| passes && turns.lets_go(*version))
         else {
+            let is_optimistic = passes || is_admitted && matches!(request, Request::Send(_));
+            if let Some(version) = known.version.filter(|_| is_optimistic) {
+                let (turn, slot) = turns.next_on(version);
+                let submission = Submission { origin, request, rates, turn, deadline };
+                return Ok(Started(Stage::Optimistic(submission, (known, slot))));
+            }
             let submission =
                 Submission { origin, request, rates, turn: turns.next(None), deadline };
             return Ok(Started(Stage::Unchecked(submission, paced)));
@@ -226,7 +239,7 @@ impl Service {
     /// # Errors
     /// What a check, the budget or the cluster says.
     pub async fn finish(&self, started: Started) -> Result<Committed, Failure> {
-        let (request, paced) = match started.0 {
+        let (request, paced, copy) = match started.0 {
             Stage::Submitted(ticket, pending) => {
                 return outcome(ticket, pending).await.map_err(Failure::Submit);
             }
@@ -236,24 +249,33 @@ impl Service {
                     request.turn.came().await;
                     return result.map_err(Failure::Submit);
                 }
-                (request, Ok(()))
+                (request, Ok(()), None)
             }
-            Stage::Unchecked(request, paced) => (request, paced),
+            Stage::Unchecked(request, paced) => (request, paced, None),
+            Stage::Optimistic(request, copy) => (request, Ok(()), Some(copy)),
         };
         // Boxed, so that the usual command does not carry this future's size.
-        Box::pin(self.check_and_submit(request, paced)).await
+        Box::pin(self.check_and_submit(request, paced, copy)).await
     }
 
-    /// Checks a request against fresh settings, and submits it in its turn.
+    /// Checks a request, against fresh settings unless the `copy` is enough, and submits it in its turn.
     async fn check_and_submit(
         &self,
         submission: Submission,
         paced: Result<(), ErrorBody>,
+        copy: Option<(Arc<Active>, Slot)>,
     ) -> Result<Committed, Failure> {
         let Submission { origin, request, rates, mut turn, deadline } = submission;
         let (row, checks) = (table::row(&request)?, origin.caller.checks());
         let check = Check { service: self, origin: &origin, row: &row, deadline };
-        let passed = check.pass(&mut turn, rates, paced).await;
+        let mut answered = None;
+        if let Some(copy) = copy
+            && let Some(result) = check.try_optimistic(&mut turn, copy, &mut answered).await
+        {
+            turn.came().await;
+            return result;
+        }
+        let passed = check.pass(&mut turn, rates, paced, answered).await;
         turn.came().await;
         let (mut command, mut grounds) = passed?;
         let is_rewritten = matches!(
@@ -377,90 +399,4 @@ fn restricting<'a>(checks: Checks<'_>, row: &Row<'a>, settings: &Active) -> Opti
     row.policy.filter(|it| {
         (checks.device.is_some() || it.governs_backends()) && it.restricts(&settings.policies)
     })
-}
-
-/// The check of one write against fresh settings.
-struct Check<'a> {
-    service: &'a Service,
-    origin: &'a Origin,
-    row: &'a Row<'a>,
-    deadline: Instant,
-}
-
-impl Check<'_> {
-    /// Its command, and the facts that allow it. `paced` is the result of counting it against `counted`.
-    async fn pass(
-        &self,
-        turn: &mut Turn,
-        counted: Rates,
-        paced: Result<(), ErrorBody>,
-    ) -> Result<(Command, Vec<Ground>), ErrorBody> {
-        let Self { service, origin, row, .. } = *self;
-        let (checks, fresh) = (origin.caller.checks(), self.fresh_settings().await?);
-        if let Some(device) = checks.device {
-            device.check(service, fresh.version)?;
-            match rates::of(&fresh.policies) {
-                same if same == counted => paced?,
-                other => service.pace(device, other, row, Instant::now())?,
-            }
-        }
-        let grounds = match (self.authorize(&fresh).await, checks.device) {
-            // An earlier write of this connection that is still under way may allow it.
-            (Err(_), Some(device)) => {
-                turn.came().await;
-                drop(device.submitted.write().await);
-                self.authorize_again().await?
-            }
-            (result, _) => result?,
-        };
-        let rewrite = service.ask_filter(checks, &origin.user, row, &fresh).await?;
-        Ok((service.encode(origin, row, &fresh, rewrite.as_ref())?, grounds))
-    }
-
-    async fn fresh_settings(&self) -> Result<Arc<Active>, ErrorBody> {
-        // The budget counts it by its encoded size while it waits.
-        let command =
-            self.service.encode(self.origin, self.row, &self.service.settings.get(), None)?;
-        active::fresh_for(self.service, &command, self.deadline).await
-    }
-
-    /// The facts for which its policy allows it.
-    async fn authorize(&self, settings: &Active) -> Result<Vec<Ground>, ErrorBody> {
-        let Self { service, origin, row, .. } = *self;
-        let Some(policy) = restricting(origin.caller.checks(), row, settings) else {
-            return Ok(Vec::new());
-        };
-        match policy.authorize(service, &settings.policies, &origin.user).await {
-            // What was done already is answered as before, whatever has changed since.
-            Err(_) if service.is_retry(&origin.user, row).await? => Ok(Vec::new()),
-            result => result,
-        }
-    }
-
-    /// The same by everything that was committed before this call.
-    async fn authorize_again(&self) -> Result<Vec<Ground>, ErrorBody> {
-        self.authorize(&*self.fresh_settings().await?).await
-    }
-
-    /// The outcome of a rewritten write whose client ID is taken. An overlapping attempt may have been stored unchanged, with a
-    /// fingerprint that only the original content matches.
-    async fn repeat_original(&self) -> Result<Committed, Failure> {
-        let Self { service, origin, row, deadline } = *self;
-        let settings = self.fresh_settings().await?;
-        if !service.is_retry(&origin.user, row).await? {
-            return Err(Failure::Submit(Rejection::ClientIdReused.into()));
-        }
-        Ok(service.submit(service.encode(origin, row, &settings, None)?, deadline).await?)
-    }
-
-    /// The response if its grounds no longer held when it was applied. Later writes may have their positions already, so it
-    /// is not submitted again.
-    async fn why_stale(&self) -> ErrorBody {
-        self.authorize_again().await.err().unwrap_or_else(|| {
-            error(
-                ErrorCode::NotAvailable,
-                "contacts or memberships changed at the same time; retry",
-            )
-        })
-    }
 }

@@ -1,6 +1,6 @@
 //! The settings that requests are checked against: this node's copy, with the version that it was read at.
 //!
-//! The copy may be stale, so it alone never decides a request. A command that the copy lets pass unexamined carries
+//! The copy may be stale, so it alone never decides a request. A command that the copy allows carries
 //! the version to the log, which refuses it if the settings have changed since. Every other check uses [`fresh`].
 
 use std::sync::Arc;

@@ -7,6 +7,20 @@ use super::{Model, not_yet, too_large};
 
 impl Model {
     pub(super) fn only_if(&mut self, condition: Condition, command: Command) -> Outcome {
+        if !self.meets(condition)? {
+            return Err(Rejection::Changed);
+        }
+        match command {
+            Command::If { .. } if !self.threads.knows_expiry_index => Err(not_yet()),
+            Command::If { condition, then } => match self.meets(condition)? {
+                true => self.command(then.into_command()),
+                false => Err(Rejection::Forbidden(String::new())),
+            },
+            command => self.command(command),
+        }
+    }
+
+    fn meets(&self, condition: Condition) -> Result<bool, Rejection> {
         let version = self.notes.settings_version.ok_or_else(not_yet)?;
         let holds = match condition {
             Condition::Settings(expected) => expected == version,
@@ -23,6 +37,6 @@ impl Model {
                 grounds.iter().all(|ground| self.holds(&user, ground))
             }
         };
-        if holds { self.command(command) } else { Err(Rejection::Changed) }
+        Ok(holds)
     }
 }

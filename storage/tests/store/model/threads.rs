@@ -26,7 +26,7 @@ pub(super) struct Threads {
     /// Whether version 14 is active.
     pub(super) knows_stops: bool,
     /// Whether version 16 is.
-    knows_expiry_index: bool,
+    pub(super) knows_expiry_index: bool,
     pub(super) stopped: BTreeSet<(ConversationId, u64)>,
     /// What members sent without moving their read positions.
     pub(super) own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,

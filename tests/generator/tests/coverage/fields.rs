@@ -446,7 +446,7 @@ impl Seen {
                     },
                 );
                 self.flag("holds", *outcome != Err(Rejection::Changed));
-                self.command(then.as_ref(), outcome);
+                self.command(then.as_ref().unguarded(), outcome);
             }
             Command::EraseSteps { user, work } => {
                 self.user("user", user);

@@ -1,0 +1,167 @@
+//! Checks a write against policies and the filter: optimistically by this node's copy of the settings, or after a read barrier.
+
+use std::sync::Arc;
+
+use roost_cluster::{Committed, SubmitError};
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::{Command, Condition, Ground, Rejection};
+use roost_storage::version;
+use tokio::time::Instant;
+
+use super::{Failure, outcome, restricting};
+use crate::Service;
+use crate::devices::turns::{Slot, Turn};
+use crate::errors::error;
+use crate::filter::{self, Rewrite};
+use crate::policies::rates::{self, Rates};
+use crate::requests::caller::Origin;
+use crate::requests::table::Row;
+use crate::settings::active::{self, Active};
+
+/// A filter's answer, with the settings that named the filter.
+pub(super) type Answered = Option<(Arc<Active>, Result<Option<Rewrite>, ErrorBody>)>;
+
+/// The check of one write against the settings.
+pub(super) struct Check<'a> {
+    pub(super) service: &'a Service,
+    pub(super) origin: &'a Origin,
+    pub(super) row: &'a Row<'a>,
+    pub(super) deadline: Instant,
+}
+
+impl Check<'_> {
+    /// Submits a write that this node's copy allows, on the condition that the copy is current. `None` means that nothing was
+    /// done, and fresh settings must decide: the copy alone refuses nothing.
+    pub(super) async fn try_optimistic(
+        &self,
+        turn: &mut Turn,
+        (known, mut slot): (Arc<Active>, Slot),
+        answered: &mut Answered,
+    ) -> Option<Result<Committed, Failure>> {
+        let Self { service, origin, row, deadline } = *self;
+        let version =
+            known.version.filter(|it| service.cluster.store().settings_version() == Some(*it))?;
+        let grounds = self.authorize(&known).await.ok()?;
+        if !grounds.is_empty() && service.version() < version::SECOND_CONDITIONS {
+            return None;
+        }
+        let rewrite = match filter::concerned(&known, origin.caller.checks().filter, row.content)
+            .zip(row.content)
+        {
+            Some((filter, content)) if !service.is_retry(&origin.user, row).await.ok()? => {
+                let answer = filter::ask(service, filter, &origin.user, content).await;
+                answered.insert((known.clone(), answer)).1.as_ref().ok()?.as_ref()
+            }
+            _ => None,
+        };
+        let (command, current) =
+            (service.encode(origin, row, &known, rewrite).ok()?, Condition::Settings(version));
+        let command = match grounds.is_empty() {
+            true => command.only_if(current),
+            false => command.only_if_both(
+                current,
+                Condition::Grounds { user: origin.user.clone(), grounds: grounds.clone() },
+            ),
+        };
+        slot.wait(turn).await;
+        let ticket = service.ticket(&origin.user, &command, Instant::now());
+        let started = ticket.map(|ticket| (ticket, service.cluster.submit(command, deadline)));
+        slot.submitted();
+        let result = match started {
+            Ok((ticket, pending)) => outcome(ticket, pending).await,
+            Err(why) => Err(why),
+        };
+        Some(match result {
+            Err(SubmitError::Rejected(Rejection::Changed)) => return None,
+            Err(SubmitError::Rejected(Rejection::ClientIdReused)) if rewrite.is_some() => {
+                self.repeat_original().await
+            }
+            Err(why @ SubmitError::Rejected(Rejection::Forbidden(_))) if !grounds.is_empty() => {
+                Err(match self.authorize_again().await {
+                    Ok(same) if same == grounds => why.into(),
+                    other => other.err().unwrap_or_else(grounds_changed).into(),
+                })
+            }
+            result => result.map_err(Failure::Submit),
+        })
+    }
+
+    /// Its command, and the facts that allow it. `paced` is the result of counting it against `counted`.
+    pub(super) async fn pass(
+        &self,
+        turn: &mut Turn,
+        counted: Rates,
+        paced: Result<(), ErrorBody>,
+        answered: Answered,
+    ) -> Result<(Command, Vec<Ground>), ErrorBody> {
+        let Self { service, origin, row, .. } = *self;
+        let (checks, fresh) = (origin.caller.checks(), self.fresh_settings().await?);
+        if let Some(device) = checks.device {
+            device.check(service, fresh.version)?;
+            match rates::of(&fresh.policies) {
+                same if same == counted => paced?,
+                other => service.pace(device, other, row, Instant::now())?,
+            }
+        }
+        let grounds = match (self.authorize(&fresh).await, checks.device) {
+            // An earlier write of this connection that is still under way may allow it.
+            (Err(_), Some(device)) => {
+                turn.came().await;
+                drop(device.submitted.write().await);
+                self.authorize_again().await?
+            }
+            (result, _) => result?,
+        };
+        let rewrite = match answered.filter(|(known, _)| known.filter == fresh.filter) {
+            Some((_, answer)) if !service.is_retry(&origin.user, row).await? => answer?,
+            _ => service.ask_filter(checks, &origin.user, row, &fresh).await?,
+        };
+        Ok((service.encode(origin, row, &fresh, rewrite.as_ref())?, grounds))
+    }
+
+    async fn fresh_settings(&self) -> Result<Arc<Active>, ErrorBody> {
+        // The budget counts it by its encoded size while it waits.
+        let command =
+            self.service.encode(self.origin, self.row, &self.service.settings.get(), None)?;
+        active::fresh_for(self.service, &command, self.deadline).await
+    }
+
+    /// The facts for which its policy allows it.
+    async fn authorize(&self, settings: &Active) -> Result<Vec<Ground>, ErrorBody> {
+        let Self { service, origin, row, .. } = *self;
+        let Some(policy) = restricting(origin.caller.checks(), row, settings) else {
+            return Ok(Vec::new());
+        };
+        match policy.authorize(service, &settings.policies, &origin.user).await {
+            // What was done already is answered as before, whatever has changed since.
+            Err(_) if service.is_retry(&origin.user, row).await? => Ok(Vec::new()),
+            result => result,
+        }
+    }
+
+    /// The same by everything that was committed before this call.
+    async fn authorize_again(&self) -> Result<Vec<Ground>, ErrorBody> {
+        self.authorize(&*self.fresh_settings().await?).await
+    }
+
+    /// The outcome of a rewritten write whose client ID is taken. An overlapping attempt may have been stored unchanged, with a
+    /// fingerprint that only the original content matches.
+    pub(super) async fn repeat_original(&self) -> Result<Committed, Failure> {
+        let Self { service, origin, row, deadline } = *self;
+        let settings = self.fresh_settings().await?;
+        if !service.is_retry(&origin.user, row).await? {
+            return Err(Failure::Submit(Rejection::ClientIdReused.into()));
+        }
+        Ok(service.submit(service.encode(origin, row, &settings, None)?, deadline).await?)
+    }
+
+    /// The response if its grounds no longer held when it was applied. Later writes may have their positions already, so it
+    /// is not submitted again.
+    pub(super) async fn why_stale(&self) -> ErrorBody {
+        self.authorize_again().await.err().unwrap_or_else(grounds_changed)
+    }
+}
+
+fn grounds_changed() -> ErrorBody {
+    error(ErrorCode::NotAvailable, "contacts or memberships changed at the same time; retry")
+}
