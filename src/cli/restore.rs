@@ -5,7 +5,7 @@ pub(super) mod chosen;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
@@ -73,23 +73,28 @@ impl Restore {
         let keys = config.keys_folder();
         let key = || Ok(self.backup_key.clone().unwrap_or_else(|| keys.join(KEY_FILE)));
         reach_buckets(config.outbound_proxy.clone(), &config.webhook_authorities);
-        let request =
-            serde_json::json!([self.file.trim(), self.until, self.cluster, self.files_to])
-                .to_string();
         let is_unstarted =
             config.data.join(IDENTITY_FILE).exists() && !config.data.join(NODE_FILE).exists();
-        if is_unstarted
-            && !self.node.is_check()
-            && FileSource::read(&config.data)?
-                .is_some_and(|it| it.request.as_ref() == Some(&request))
-        {
+        let unfinished = match is_unstarted && !self.node.is_check() {
+            true => FileSource::read(&config.data)?.and_then(|it| it.request),
+            false => None,
+        };
+        if unfinished.is_none() {
+            check_empty(&config.data)?;
+        }
+        let chosen = Chosen::find(&self.file, self.cluster.as_deref(), self.until).await?;
+        let request = self.request(&chosen);
+        if let Some(unfinished) = unfinished {
+            ensure!(
+                unfinished == request,
+                "{} has an unfinished restore of `{unfinished}`, and this command means `{request}`. Name the first to resume it, or empty the directory",
+                config.data.display()
+            );
             note!("the messages are restored already; resuming with the files");
             self.fetch_files(&config).await?;
             say!("Start the node: roost serve --data {}", config.data.display());
             return Ok(());
         }
-        check_empty(&config.data)?;
-        let chosen = Chosen::find(&self.file, self.cluster.as_deref(), self.until).await?;
         let mut old_keys = None;
         if self.with_keys {
             let catalog = chosen.place.catalog().await?;
@@ -153,6 +158,18 @@ impl Restore {
             "{data} has {messages} messages of {users} users now. Start it: roost serve --data {data}"
         );
         fetched
+    }
+
+    /// Arguments that select the same data, even after the backups have grown.
+    fn request(&self, chosen: &Chosen) -> String {
+        let last = chosen.place.address(chosen.log.last().unwrap_or(&chosen.backup));
+        let last = std::fs::canonicalize(&last).map_or(last, |it| it.display().to_string());
+        let until = self
+            .until
+            .map(|ms| humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)));
+        let until = until.map(|it| format!(" --until {it}"));
+        let files_to = self.files_to.as_ref().map(|it| format!(" --files-to {it}"));
+        [Some(last), until, files_to].into_iter().flatten().collect()
     }
 
     async fn fetch_files(&self, config: &NodeConfig) -> anyhow::Result<()> {

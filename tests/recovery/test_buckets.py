@@ -26,6 +26,7 @@ from size.nodes import Connection, Node
 from recovery.s3 import Request, Response, Service, error
 
 PNG = b"\x89PNG\r\n\x1a\n"
+DENIED = error(403, "AccessDenied", "not now")
 
 
 class Site(Node):
@@ -332,3 +333,50 @@ def test_a_backup_leaves_the_space_for_sends(tmp_path: Path) -> None:
         site.await_log()
         assert "shares the node's disk" in site.fails("backup", "schedule", f"to={disk}/other")
         site.kill()
+
+
+def test_a_second_restore_reads_the_first_clusters_files(s3: Service, old: Site, new: Site) -> None:
+    old.share()
+    old.run("backup", "s3://saved/r")
+    new.run("restore", "s3://saved/r")
+    s3.fault = lambda it: DENIED if it.method == "PUT" and "/files-" in it.key else None
+    new.serve().fails("backup", "s3://saved/r")
+    new.kill()
+    shutil.rmtree(new.data)
+    new.run("restore", "s3://saved/r")
+    assert new.serve().has(old.files)
+
+
+def test_a_repair_fills_the_disk_and_names_a_wrong_key(old: Site, tmp_path: Path) -> None:
+    old.share()
+    old.run("backup", saved := tmp_path / "saved", "--encrypt")
+    next(old.data.glob("files/*/*/*")).unlink()
+    assert not old.has(old.files)
+    right = (key := next(old.data.rglob("backup.key"))).rename(tmp_path / "key")
+    old.fails("backup", tmp_path / "other", "--encrypt")
+    assert "another key" in old.fails("files", "repair", saved)
+    right.rename(key)
+    assert "1 repaired" in old.run("files", "repair", saved)
+    assert old.has(old.files)
+
+
+def test_an_unfinished_restore_is_not_mistaken_or_removed(
+    s3: Service, old: Site, new: Site
+) -> None:
+    old.share()
+    old.run("backup", "s3://saved/r")
+    s3.fault = lambda it: DENIED if it.method == "GET" and "/files-" in it.key else None
+    new.fails("restore", "s3://saved/r", *new.identity)
+    assert "resuming" in new.fails("restore", "s3://saved/r/")
+    old.say(body="later")
+    old.run("backup", "s3://saved/r", "--since-last")
+    first = new.fails("restore", "s3://saved/r", "--files-later").split("`")[1]
+    new.run("restore", first, "--files-later")
+    assert "not now" in new.serve().fails("backup", "s3://saved/other")
+    until(
+        "the refusal",
+        lambda: b"still restoring" in new.api.once("DELETE", "/v1/cluster/nodes/1")[1],
+    )
+    s3.fault = lambda _: None
+    until("it is done", lambda: "files_restoring" not in json.dumps(new.status()))
+    assert new.has(old.files)

@@ -1,9 +1,12 @@
 //! Files in a bucket.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use roost_raft::NodeId;
 use roost_storage::files::bucket::{Destination, ObjectName};
+use roost_storage::parts::PartName;
 
 use super::Cluster;
 use crate::files::bucket::check::{self, BucketCheck};
@@ -39,6 +42,27 @@ impl Cluster {
         reads: bool,
     ) -> BoxFuture<'a, Result<CopiedPage, FileError>> {
         Box::pin(recover::page(&self.inner.mover, Some(from), after, reads))
+    }
+
+    /// The same for the parts that belong on the disks, and that no node has. Says of each whether it is back.
+    ///
+    /// # Errors
+    /// Why the backup or this node's disk cannot be used.
+    #[doc(hidden)]
+    pub fn restore_parts<'a>(
+        &'a self,
+        from: &'a dyn Backups,
+    ) -> BoxFuture<'a, Result<Vec<(PartName, bool)>, String>> {
+        Box::pin(async move {
+            self.await_parts(self.inner.group.deadline(Duration::from_secs(5))).await;
+            self.inner.filler.restore(from).await
+        })
+    }
+
+    /// Whether a peer has stopped answering.
+    #[doc(hidden)]
+    pub fn is_lost(&self, node: NodeId) -> bool {
+        self.inner.transfer.reachability.is_lost(node)
     }
 
     /// Waits until this node has tried to fetch every part that its disk lacks; `false` if the deadline comes first.

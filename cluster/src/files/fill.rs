@@ -24,6 +24,7 @@ use super::error::FileError;
 use super::ledger::Left;
 use super::local::Files;
 use super::transfer::{PARTS_PER_LANE, Transfer};
+use crate::Backups;
 use crate::group::Group;
 
 /// After what failed.
@@ -79,6 +80,9 @@ pub(crate) async fn run(filler: &Filler) {
                 stream::iter(due).for_each_concurrent(FILES_AT_ONCE, compare).await;
             }
             Err(next) => {
+                if next.is_none() {
+                    jobs::report(Ok::<_, String>(()));
+                }
                 let until = next.unwrap_or_else(|| Instant::now() + IDLE);
                 // Either is a reason to look.
                 let _ = jobs::idle(timeout_at(until, ledger.work.notified())).await;
@@ -263,9 +267,32 @@ impl Filler {
                 }
             },
         };
-        self.transfer.keep(name, None, bytes).await.ok()?;
+        let kept = self.transfer.keep(name, None, bytes).await;
+        jobs::report(kept.map_err(|why| format!("cannot store a part of a file: {why}")))?;
         self.files.ledger.fetched();
         Some(true)
+    }
+
+    /// Copies the unavailable parts from a backup; says of each whether that has it. The peers then fetch them from here.
+    pub(crate) async fn restore(
+        &self,
+        from: &dyn Backups,
+    ) -> Result<Vec<(PartName, bool)>, String> {
+        let mut outcomes = Vec::new();
+        for id in self.files.ledger.unavailable() {
+            let wanted = self.wanted(id).await.ok_or("the store cannot be read")?;
+            for (name, part) in Vec::from_iter(named(id, &wanted.parts)) {
+                if wanted.is_needed && self.transfer.read_here(name, part).await.is_none() {
+                    let bytes = from.read(name, part).await?;
+                    outcomes.push((name, bytes.is_some()));
+                    if let Some(bytes) = bytes {
+                        self.transfer.keep(name, None, bytes).await?;
+                    }
+                }
+            }
+            self.files.ledger.doubt(id);
+        }
+        Ok(outcomes)
     }
 
     async fn remove(&self, names: Vec<PartName>) -> Option<()> {
@@ -278,11 +305,8 @@ impl Filler {
                 .iter()
                 .try_for_each(|name| files.parts.remove(*name).map(|()| files.ledger.removed(name)))
         });
-        let removed = removed.await.inspect_err(|why| {
-            tracing::warn!(%why, "cannot remove a part of a file");
-            self.files.ledger.failed();
-        });
-        removed.ok()
+        let removed = removed.await.inspect_err(|_| self.files.ledger.failed());
+        jobs::report(removed.map_err(|why| format!("cannot remove a part of a file: {why}")))
     }
 }
 

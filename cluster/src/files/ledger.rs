@@ -117,6 +117,11 @@ impl Ledger {
         self.change(|state| state.note(id, Due { at: Instant::now() + SETTLE, from: 0 }));
     }
 
+    /// The files of which no node has all parts.
+    pub(super) fn unavailable(&self) -> Vec<FileId> {
+        self.state.lock().unavailable.keys().copied().collect()
+    }
+
     /// Notes that a part was written.
     pub(super) fn written(&self, name: PartName) {
         self.change(|state| {

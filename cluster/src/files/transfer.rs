@@ -373,14 +373,10 @@ impl Transfer {
         self.refresh().await.map_err(|_| FileError::Unavailable(name))?;
         match self.read_moved(name, part).await? {
             Some(bytes) => Ok(bytes),
-            None => self
-                .files
-                .bucket
-                .read_saved(name, part)
-                .await
-                .ok()
-                .flatten()
-                .ok_or(FileError::Unavailable(name)),
+            None => match self.files.bucket.read_saved(name, part).await {
+                Err(why) if self.files.bucket.is_restoring() => Err(why),
+                saved => saved.ok().flatten().ok_or(FileError::Unavailable(name)),
+            },
         }
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
-use openraft::error::{ClientWriteError, RaftError};
+use openraft::error::{ChangeMembershipError, ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{ProposeError, Replica};
@@ -201,6 +201,11 @@ pub(super) async fn written<T>(
         return Err(ProposeError::Unknown.into());
     };
     written.map(drop).map_err(|error| match error {
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(
+            ChangeMembershipError::InProgress(_),
+        )) => {
+            MembershipError::Refused("an earlier membership change is not committed yet".to_owned())
+        }
         RaftError::APIError(ClientWriteError::ChangeMembershipError(why)) => {
             MembershipError::Refused(why.to_string())
         }

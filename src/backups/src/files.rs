@@ -209,7 +209,7 @@ impl Completion<'_> {
         let gaps = self.copy(&list, key).await?;
         ensure!(
             gaps.lost.is_empty(),
-            "they are lost (`roost file remove` gives them up): {}",
+            "no reachable node has them (if they are lost, `roost file remove` gives them up): {}",
             name_files(&gaps.lost)
         );
         list.put_complete(self.place, backup, self.scratch).await?;

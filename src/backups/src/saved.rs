@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use roost_cluster::{Backups, ObjectStore as _, host};
 use roost_storage::files::bucket::{Destination, ObjectName};
-use roost_storage::model::Part;
+use roost_storage::model::{Part, SettingId};
+use roost_storage::note::About;
 use roost_storage::parts::PartName;
 use roost_storage::store::Store;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,8 @@ use serde::{Deserialize, Serialize};
 use crate::bucket::errors::Refusal;
 use crate::files::read_saved;
 use crate::list::{self, COMPLETE, List, PENDING};
-use crate::{Key, Place, S3Objects};
+use crate::name::are_related;
+use crate::{Key, Name, Place, S3Objects};
 
 /// The parts beside some backups, for a restore.
 #[derive(Debug, Default)]
@@ -49,6 +51,23 @@ impl SavedFiles {
                 folders.insert(List::read_either(place, list, near).await?.folder);
             }
         }
+        let mut folders = Vec::from_iter(folders);
+        if let Some(own) =
+            backups.iter().find_map(|it| Name::parse(it)).filter(|_| found.is_incomplete)
+        {
+            // A restored cluster's first backup copies parts that its predecessor has saved already.
+            let clusters =
+                names.iter().filter_map(|it| Some(Name::parse(it)?.cluster().to_owned()));
+            let related =
+                clusters.filter(|it| it != own.cluster() && are_related(it, own.cluster()));
+            for cluster in BTreeSet::from_iter(related) {
+                folders.extend([
+                    folders[0].replacen(own.cluster(), &cluster, 1),
+                    list::folder_name(&cluster, None),
+                ]);
+            }
+            folders.dedup();
+        }
         for name in folders {
             found.folders.push((place.folder_in(&name)?, list::is_sealed(&name)));
         }
@@ -58,6 +77,16 @@ impl SavedFiles {
     /// Whether any of them needs the backup's key.
     pub fn is_sealed(&self) -> bool {
         self.folders.iter().any(|(folder, is_sealed)| *is_sealed && directory_key(folder).is_none())
+    }
+
+    /// Whether some of them are encrypted with another key.
+    #[doc(hidden)]
+    pub fn needs_other_key(&self, key: &Key) -> bool {
+        self.is_sealed()
+            && !self
+                .folders
+                .iter()
+                .any(|(folder, _)| folder.address("").contains(&key.fingerprint()))
     }
 
     /// Whether the destination's lists show that files cannot all be there.
@@ -122,6 +151,11 @@ impl FileSource {
     /// In the data directory.
     pub const FILE: &str = "restoring.json";
     const VERSION: u32 = 1;
+
+    /// Where the cluster records which node has that file.
+    pub fn about_node() -> About {
+        About::Setting(SettingId::new("restoring-node").expect("a short name"))
+    }
 
     pub fn of_restore(
         request: String,

@@ -5,6 +5,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 const PREFIX: &str = ".roost-tmp-";
 /// Locked while the folder is in use.
@@ -20,6 +21,10 @@ pub struct Scratch {
 impl Scratch {
     /// Makes one in `parent`, and removes those there that killed processes left.
     pub fn new(parent: &Path) -> anyhow::Result<Self> {
+        in_place(|| Self::create(parent))
+    }
+
+    fn create(parent: &Path) -> anyhow::Result<Self> {
         let failed = || format!("{} can't be written", parent.display());
         fs::create_dir_all(parent).with_context(failed)?;
         remove_abandoned(parent);
@@ -58,12 +63,20 @@ fn remove_abandoned(parent: &Path) {
     }
 }
 
+/// Blocks on the disk, while another thread takes over the runtime's tasks: a node must answer when its disk hangs.
+fn in_place<T>(work: impl FnOnce() -> T) -> T {
+    match Handle::try_current().map(|it| it.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+        _ => work(),
+    }
+}
+
 impl Drop for Scratch {
     fn drop(&mut self) {
         // NFS keeps the folder of an open file.
         self.lock = None;
         // After a signal, another thread may still be adding files.
-        let _ = (0..5).any(|_| fs::remove_dir_all(&self.folder).is_ok());
+        in_place(|| (0..5).any(|_| fs::remove_dir_all(&self.folder).is_ok()));
     }
 }
 

@@ -154,14 +154,14 @@ pub(crate) async fn record_peers(cluster: &Cluster, config: &NodeConfig, disk: &
         let nodes = cluster.status().nodes.into_iter().filter(|(id, _)| *id != cluster.node_id());
         let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).gather();
         if recorded != now && !now.is_empty() {
-            bootstrap::record(&config.keys_folder(), config.node_id, now.clone());
+            let (folder, id, peers) = (config.keys_folder(), config.node_id, now.clone());
+            drop(host::apart(move || bootstrap::record(&folder, id, peers)).await);
             recorded.clone_from(&now);
         }
-        if known != now
-            && cluster.applied() > 0
-            && jobs::report(addresses::write(disk.as_ref(), PEERS_FILE, &now)).is_some()
-        {
-            known = now;
+        if known != now && cluster.applied() > 0 {
+            let disk = disk.clone();
+            let write = move || addresses::write(disk.as_ref(), PEERS_FILE, &now).map(|()| now);
+            known = host::apart(write).await.ok().and_then(jobs::report).unwrap_or(known);
         }
         jobs::tick().await;
     }

@@ -96,7 +96,15 @@ pub struct Restored {
 /// That it does.
 pub fn check_empty(data: &Path) -> anyhow::Result<()> {
     if data.join(IDENTITY_FILE).exists() || data.join(shard_folder()).exists() {
-        bail!("{} already contains data; restore a backup into an empty directory", data.display());
+        let hint = if data.join(IDENTITY_FILE).exists() {
+            ""
+        } else {
+            ". If an interrupted restore left it, empty it and repeat"
+        };
+        bail!(
+            "{} already contains data; restore a backup into an empty directory{hint}",
+            data.display()
+        );
     }
     Ok(())
 }
@@ -299,7 +307,7 @@ fn begin_history_with(
     first.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
     // And the old cluster's signed URLs are not valid here.
-    for about in [authority_setting(), url_key_setting()] {
+    for about in [authority_setting(), url_key_setting(), FileSource::about_node()] {
         if store.view(|view| view.note(&about))?.is_some() {
             first.push(Command::Note { about, value: None });
         }

@@ -51,11 +51,12 @@ pub fn all(service: &Service) -> Vec<Warning> {
         let message = format!(
             "no reachable node has an intact copy of {parts} parts of files; the log names them"
         );
-        let action =
-            "Start the nodes that are down. Otherwise recall the messages that have those files";
+        let action = "Start the nodes that are down. Otherwise use `roost files repair`, or recall the messages that have those files";
         all.push(Warning::new("files_unavailable", message, action, true));
     }
-    if let objects @ 1.. = service.cluster.file_status().lost_objects {
+    let restoring = crate::backups::recovery::warning(service);
+    // Until a restore ends, missing objects are its concern.
+    if let (objects @ 1.., None) = (service.cluster.file_status().lost_objects, &restoring) {
         let (message, action) = match service.cluster.bucket_refusal() {
             Some(why) => (
                 format!("{objects} objects of files cannot be read, such as {why}"),
@@ -69,7 +70,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
         all.push(Warning::new("file_objects_lost", message, action, true));
     }
     all.extend(service.cluster.outgoing().progress().iter().filter_map(transfer));
-    all.extend(service.restoring.lock().clone());
+    all.extend(restoring);
     all.extend(crate::backups::health::warning(service));
     all.extend(crate::jobs::warnings(service));
     all.extend(crate::outbound::warnings(service));

@@ -177,7 +177,7 @@ impl Check {
     }
 }
 
-/// Put the bucket's lost objects back from backups, while the cluster runs
+/// Put lost files back from backups, into the bucket or onto the disks, while the cluster runs
 ///
 /// A node reads the backups, with its own variables and backup.key. The command fails if they lack an object too.
 #[derive(Debug, Args)]

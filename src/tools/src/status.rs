@@ -207,7 +207,7 @@ fn cut_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
 
 /// What somebody has to look after.
 pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
-    let mut troubles: Vec<Trouble> = answers.iter().filter_map(silence).collect();
+    let mut troubles: Vec<Trouble> = answers.iter().filter_map(|it| silence(it, answers)).collect();
     for status in statuses(answers) {
         let cut = cut_links(answers).filter(|(node, _)| *node == status.node);
         let cut = cut.map(|(_, peer)| {
@@ -271,13 +271,24 @@ pub(crate) fn unhealthy(answers: &[Answer]) -> usize {
 }
 
 /// A node that does not say how it is.
-fn silence(answer: &Answer) -> Option<Trouble> {
+fn silence(answer: &Answer, all: &[Answer]) -> Option<Trouble> {
     let why = answer.error.as_ref()?;
     if answer.refuses {
         let what = format!("{} refuses the token: {why}", answer.address);
         return Some(trouble(what, "Specify this cluster's keys with --keys or --data"));
     }
     let what = format!("{} does not answer: {why}", answer.address);
+    let mut transfers =
+        statuses(all).flat_map(|it| &it.warnings).filter(|it| it.code == "state_transfer");
+    if answer
+        .node()
+        .is_some_and(|node| transfers.any(|it| it.message.contains(&format!("node {node}:"))))
+    {
+        return Some(trouble(
+            what,
+            "It may be repairing its store: wait while that transfer advances, and start it otherwise",
+        ));
+    }
     let instead = answer.node().map_or(String::new(), |node| {
         format!("; if its disk is lost, replace it: roost node replace {node}")
     });

@@ -83,7 +83,10 @@ fn table(answers: &[Answer]) -> Vec<String> {
 fn behind(answers: &[Answer]) -> Vec<String> {
     let applied = |status: &NodeStatus| status.applied.unwrap_or(0);
     let newest = statuses(answers).map(applied).max().unwrap_or(0);
-    let late = statuses(answers).filter(|status| applied(status) + CLOSE_BEHIND < newest);
+    // Whoever lacks a purged entry needs a whole snapshot.
+    let purged = statuses(answers).filter_map(|status| status.purged).max().unwrap_or(0);
+    let needed = newest.saturating_sub(CLOSE_BEHIND).max(purged.min(newest));
+    let late = statuses(answers).filter(|status| applied(status) < needed);
     late.map(|status| {
         format!("node {} is {} entries behind", status.node, newest - applied(status))
     })
@@ -154,7 +157,9 @@ mod tests {
 
     #[test]
     fn a_node_that_is_far_behind_is_waited_for() {
-        let answers = [node(1, None, 5_000), node(2, None, 4_500), node(3, None, 900)];
+        let mut answers = [node(1, None, 5_000), node(2, None, 4_500), node(3, None, 900)];
         assert_eq!(behind(&answers), ["node 3 is 4100 entries behind"]);
+        answers[0].status.as_mut().unwrap().purged = Some(4_501);
+        assert_eq!(behind(&answers)[0], "node 2 is 500 entries behind");
     }
 }

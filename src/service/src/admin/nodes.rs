@@ -11,6 +11,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Rejection;
 use roost_storage::store::NEWEST_RULES;
 
+use crate::backups::recovery::restoring_node;
 use crate::errors::{bad_request, error, submit_error};
 use crate::{Admin, Service, signers};
 
@@ -94,6 +95,11 @@ pub(crate) async fn remove(
     node: NodeId,
     retires: bool,
 ) -> Result<Vec<String>, ErrorBody> {
+    if restoring_node(service) == Some(node) && !service.cluster.is_lost(node) {
+        return Err(bad_request(format!(
+            "node {node} is still restoring files; wait, or stop it first and finish with `roost files repair`"
+        )));
+    }
     let removal = || change(service, by, NodeChange::Remove { node });
     if !retires {
         removal().await?;

@@ -8,15 +8,17 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::FutureExt as _;
 use roost_api::Warning;
 use roost_backups::{
-    FileReader, FileSource, KEY_FILE, Key, Name, Place, Record, Schedule, about_schedule,
-    name_files,
+    FileReader, FileSource, KEY_FILE, Key, Name, Place, Record, SavedFiles, Schedule,
+    about_schedule, name_files,
 };
 use roost_cluster::jobs::{self, Job};
-use roost_cluster::share_after;
+use roost_cluster::{NodeId, host, share_after};
 use roost_config::quote::remote_error;
+use roost_protocol::ErrorBody;
 use tokio::time::Instant;
 
 use super::{LOOK_EVERY, Service, destination, refused};
+use crate::settings::change::change;
 use crate::settings::stored;
 
 /// After a failure, at most.
@@ -68,8 +70,12 @@ async fn run(service: &Service) {
 
 async fn finish_restore(service: &Service) -> anyhow::Result<()> {
     let (Some(reader), Some(data)) = (restoring(service)?, &service.options.data) else {
-        return Ok(());
+        return forget_node(service, service.node_id()).await.map_err(refused);
     };
+    if restoring_node(service) != Some(service.node_id()) {
+        let claim = |node: &mut Option<NodeId>| Ok(node.replace(service.node_id()));
+        change(service, FileSource::about_node(), claim).await.map_err(refused)?;
+    }
     let (cluster, mut after, mut missing) = (&service.cluster, None, BTreeSet::new());
     let progress = |what: String| {
         let (message, action) = (
@@ -119,9 +125,51 @@ async fn finish_restore(service: &Service) -> anyhow::Result<()> {
     if let parts @ 1.. = cluster.file_status().unavailable {
         bail!("the backups lack {parts} parts, whose files the log names{}", cause());
     }
-    std::fs::remove_file(data.join(FileSource::FILE))?;
+    forget_node(service, service.node_id()).await.map_err(refused)?;
+    let path = data.join(FileSource::FILE);
+    host::blocking(move || std::fs::remove_file(path)).await?;
     tracing::info!("all files are restored");
     Ok(())
+}
+
+/// The node that has yet to fetch files of a restore. Only it knows where they are.
+pub(crate) fn restoring_node(service: &Service) -> Option<NodeId> {
+    stored(service, &FileSource::about_node()).ok()?
+}
+
+async fn forget_node(service: &Service, node: NodeId) -> Result<(), ErrorBody> {
+    if restoring_node(service) != Some(node) {
+        return Ok(());
+    }
+    let forget = |it: &mut Option<NodeId>| Ok(it.take_if(|it| *it == node));
+    change(service, FileSource::about_node(), forget).await.map(drop)
+}
+
+/// After a repair, which has done or reported all that a removed node left of its restore.
+pub(crate) async fn forget_removed_node(service: &Service) -> Result<(), ErrorBody> {
+    match restoring_node(service).filter(|it| !service.cluster.status().nodes.contains_key(it)) {
+        Some(node) => forget_node(service, node).await,
+        None => Ok(()),
+    }
+}
+
+/// What this node says of an unfinished restore.
+pub(crate) fn warning(service: &Service) -> Option<Warning> {
+    let own = service.restoring.lock().clone();
+    own.or_else(|| {
+        let node = restoring_node(service)?;
+        let is_removed = !service.cluster.status().nodes.contains_key(&node);
+        let action = match is_removed {
+            true => "It was removed: finish with `roost files repair BACKUPS`",
+            false => "Keep the backups and that node until it is done",
+        };
+        Some(Warning::new(
+            "files_restoring",
+            format!("node {node} has not finished restoring files"),
+            action,
+            is_removed,
+        ))
+    })
 }
 
 fn key(service: &Service) -> anyhow::Result<Key> {
@@ -135,13 +183,27 @@ fn scheduled(service: &Service) -> Option<FileSource> {
 }
 
 /// The parts of all clusters at an address, by default the schedule's: this one may have been restored from any.
-pub(crate) async fn open(service: &Service, address: Option<String>) -> anyhow::Result<FileReader> {
+pub(crate) async fn open(
+    service: &Service,
+    address: Option<String>,
+    checks_key: bool,
+) -> anyhow::Result<FileReader> {
     let address = address.or_else(|| stored::<Schedule>(service, &about_schedule()).ok()??.to);
     let address = address.context("no backups are scheduled; name a directory or a bucket")?;
-    let catalog = Place::parse(&address)?.catalog().await?;
+    let (place, near) = (Place::parse(&address)?, destination::drafts(service)?);
+    let catalog = place.catalog().await?;
     let newest = catalog.files().last().with_context(|| format!("{address} has no backups"))?;
     let key = if newest.is_sealed { Some(key(service)?) } else { key(service).ok() };
     let clusters = BTreeSet::from_iter(catalog.files().iter().map(Name::cluster));
-    FileSource::of_clusters(&address, clusters, key.as_ref())
-        .open(service.cluster.store(), &destination::drafts(service)?)
+    if let Some(key) = key.as_ref().filter(|_| checks_key && newest.is_sealed) {
+        let mut is_wrong = true;
+        for chain in clusters.iter().filter_map(|cluster| catalog.newest(cluster)) {
+            is_wrong = is_wrong
+                && SavedFiles::beside(&place, &[&chain.full.text], &near)
+                    .await?
+                    .needs_other_key(key);
+        }
+        ensure!(!is_wrong, "{address} is encrypted with another key than this node's {KEY_FILE}");
+    }
+    FileSource::of_clusters(&address, clusters, key.as_ref()).open(service.cluster.store(), &near)
 }

@@ -176,7 +176,7 @@ impl Service {
     ) -> Result<FileStoreRepaired, ErrorBody> {
         let after = cursor(request.after.as_deref())?;
         self.refreshed(false).await?;
-        let from = Box::pin(backups::recovery::open(self, request.backups)).await;
+        let from = Box::pin(backups::recovery::open(self, request.backups, after.is_none())).await;
         let from = from.map_err(|why| bad_request(format!("node {}: {why:#}", self.node_id())))?;
         let page = self.cluster.restore_objects(&from, after, request.read).await;
         let page = page.map_err(|why| error(ErrorCode::NotAvailable, why.to_string()))?;
@@ -184,6 +184,13 @@ impl Service {
         [out.repaired, out.lost] = [page.copied, page.missing]
             .map(|names| names.iter().map(ToString::to_string).collect());
         out.next = page.next.map(|name| name.to_string());
+        if out.next.is_none() {
+            let parts = self.cluster.restore_parts(&from).await;
+            for (name, is_there) in parts.map_err(|why| error(ErrorCode::NotAvailable, why))? {
+                (if is_there { &mut out.repaired } else { &mut out.lost }).push(name.to_string());
+            }
+            backups::recovery::forget_removed_node(self).await?;
+        }
         Ok(out)
     }
 }

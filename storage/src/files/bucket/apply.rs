@@ -112,7 +112,7 @@ fn relocate(tx: &mut Tx<'_>, to: Destination) -> Result<(), Refusal> {
         return Err(Rejection::BadRequest("the files are in no other bucket".to_owned()).into());
     };
     if relocation(tx)?.is_some_and(|it| it.from != to) {
-        let why = "the files are still being copied from the previous bucket; wait, or change back to that one";
+        let why = "the files are still being copied from the previous bucket; wait, or change back to that one, with its `encrypt` setting";
         return Err(Rejection::BadRequest(why.to_owned()).into());
     }
     // They would finish in the old destination, perhaps after the copy has passed them.
