@@ -16,8 +16,8 @@ use roost_cluster::{Cluster, FileError, SubmitError};
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target, Wanted};
 use roost_storage::files::FileCommand;
-use roost_storage::fs::Disk as _;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
+use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{
     Attachment, ClientId, ConversationId, Extras, FileId, FileRecord, FileRef, Files, Holder,
@@ -301,6 +301,11 @@ impl World {
             return;
         }
         let (name, node) = (*random.pick(&names), *random.pick(&nodes));
+        // A longer version shares this file, and not all nodes need have that one.
+        let len = node.disk.open(&name.path(), OpenMode::Existing).and_then(|file| file.len());
+        if len.is_ok_and(|len| len > u64::from(name.len)) {
+            return;
+        }
         if node.disk.flip_bit(&name.path(), random.within(0, u64::from(name.len) - 1), 0).is_ok() {
             self.trace.line(&format!("a bit of {name} flips at node {}", node.id));
             flipped.insert(name);
