@@ -51,6 +51,10 @@ class Site(Node):
         assert done.returncode != 0, done
         return done.stdout + done.stderr
 
+    def unfinished(self, *arguments: str | Path) -> list[str]:
+        """What resumes a restore whose backups have grown, as its refusal says."""
+        return self.fails("restore", *arguments).split("`")[1].split()
+
     def say(self, **fields: object) -> Json:
         """Sends a message."""
         return self.api.act("ann", "send", to="bob", client_id=str(time.time_ns()), **fields)
@@ -151,7 +155,8 @@ def test_the_log_is_saved_while_files_hang_or_fail(s3: Service, old: Site, new: 
     old.kill()
     released.set()
     old.serve().await_backups("ok")
-    new.run("restore", "s3://saved/roost")
+    old.await_log()
+    new.run("restore", *new.unfinished("s3://saved/roost"))
     assert new.serve().has(old.files)
 
 
@@ -220,7 +225,7 @@ def test_an_archived_part_is_named_and_saved_again(s3: Service, old: Site, new: 
     s3.archived.remove(s3.keys("chat/")[0])
     old.run("backup", "s3://saved/roost")
     assert not s3.archived
-    new.run(*restore)
+    new.run("restore", *new.unfinished(*restore[1:]))
     assert s3.count("PUT", "other/files/objects") == 5
     assert new.serve().has(old.files)
 
@@ -370,8 +375,7 @@ def test_an_unfinished_restore_is_not_mistaken_or_removed(
     assert "resuming" in new.fails("restore", "s3://saved/r/")
     old.say(body="later")
     old.run("backup", "s3://saved/r", "--since-last")
-    first = new.fails("restore", "s3://saved/r", "--files-later").split("`")[1]
-    new.run("restore", first, "--files-later")
+    new.run("restore", *new.unfinished("s3://saved/r", "--files-later"), "--files-later")
     assert "not now" in new.serve().fails("backup", "s3://saved/other")
     until(
         "the refusal",
