@@ -181,7 +181,7 @@ impl TestNode {
     /// A token of the application's back end.
     pub(crate) fn back_end(&self) -> String {
         let (user, rights) = (UserId::new("shop").unwrap(), Rights::Backend);
-        self.sign(&Grant { user, device: None, rights, ttl_s: 600 })
+        self.sign(&Grant { user, device: None, rights, ttl_s: 3_600 })
     }
 
     pub(crate) fn mint(&self, user: &str, device: Option<&str>, admin: bool) -> String {
@@ -189,7 +189,7 @@ impl TestNode {
             user: UserId::new(user).unwrap(),
             device: device.map(|device| DeviceId::new(device).unwrap()),
             rights: if admin { Rights::Admin } else { Rights::User },
-            ttl_s: 600,
+            ttl_s: 3_600,
         })
     }
 

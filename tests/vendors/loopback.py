@@ -203,6 +203,8 @@ class Server:
             (method, target, _), headers, body = await _read(reader)
             response = await self._answer(Request(method, target, headers, body, writer))
             data = _encode(f"HTTP/1.1 {response.status} -", response.headers, response.body)
+            if method == "HEAD":
+                data = data.removesuffix(response.body)
             at_once = len(data) - min(response.seconds, len(response.body))
             writer.write(data[:at_once])
             for byte in data[at_once:]:

@@ -49,8 +49,19 @@ class Bucket(Server):
         super().__init__(authority.context("http/1.1"))
         self.objects: dict[str, bytes] = {}
 
+    @staticmethod
+    def _read(request: Request, data: bytes | None) -> Response:
+        if data is None:
+            return Response(404, b"<Error><Code>NoSuchKey</Code></Error>")
+        headers = {"etag": '"1"', "last-modified": "Thu, 01 Jan 2026 00:00:00 GMT"}
+        if "range" not in request.headers:
+            return Response(200, data, headers=headers)
+        # The objects are smaller than any range that a node asks for.
+        whole = f"bytes 0-{len(data) - 1}/{len(data)}"
+        return Response(206, data, headers=headers | {"content-range": whole})
+
     async def handle(self, request: Request) -> Response:
-        """Stores, removes or lists."""
+        """Stores, removes, reads or lists."""
         key, prefix = request.path.removeprefix("/chat/"), request.query.get("prefix", "")
         if request.method == "PUT":
             self.objects[key] = request.body
@@ -58,7 +69,8 @@ class Bucket(Server):
         if request.method == "DELETE":
             self.objects.pop(key, None)
             return Response(200)
-        assert "list-type" in request.query, request.target
+        if "list-type" not in request.query:
+            return self._read(request, self.objects.get(key))
         rows = "".join(
             f"<Contents><Key>{name}</Key><Size>{len(data)}</Size>"
             "<LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"

@@ -139,7 +139,8 @@ fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
     assert_eq!(read(&Node::start_in(new)).len(), MESSAGES);
 
     relay.inject(&[("partNumber=2", Fault::Answer(403))]);
-    assert!(failure(&server.run(here, &["backup", "s3://chat/p"])).contains("403"));
+    let why = failure(&server.run(here, &["backup", "s3://chat/p"]));
+    assert!(why.contains("permission denied"), "{why}");
     assert_eq!(server.unfinished_uploads(), 0);
 
     relay.inject(&[("partNumber=1", Fault::Hang)]);
@@ -175,7 +176,7 @@ fn a_schedule_sees_only_its_own_prefix_and_wrong_settings_are_named() {
     assert!(node.failure(&["backup", "schedule", "to=s3://missing/p"]).contains("NoSuchBucket"));
     for (name, value, expected) in [
         ("AWS_ALLOW_HTTP", "", "AWS_ALLOW_HTTP=true"),
-        ("AWS_SECRET_ACCESS_KEY", "wrong", "403"),
+        ("AWS_SECRET_ACCESS_KEY", "wrong", "SignatureDoesNotMatch"),
         ("AWS_TIMEOUT", "1M", "1min"),
     ] {
         let list =

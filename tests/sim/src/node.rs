@@ -453,7 +453,9 @@ impl Node {
         // A part of a file that cannot be written is only refused.
         let was_a_part =
             self.running.as_ref().is_some_and(|it| it.cluster.file_status().failed > 0);
+        // Raft stops only after its pending sync.
         let failed = self.running.is_some()
+            && !self.is_hung()
             && self.paused_until.is_none()
             && (self.engine.has_failed() || self.disk.has_failed() && !was_a_part);
         if !failed {
