@@ -1,12 +1,25 @@
-//! Batches of commands: what bounds one, and how it fills. Whether it waits for that says [`Linger`].
+//! Batches of commands: what bounds one, and how many are in flight.
+//!
+//! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured time that one takes: its
+//! round trips and its sync. With nothing in flight, a batch leaves at once.
 
-use roost_raft::Replica;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use roost_raft::{Replica, Timing};
 use roost_storage::command::{Command, Reach, Wanted};
-use roost_storage::limits::{MAX_BATCH_COMMANDS, TARGET_BATCH_BYTES, TARGET_BATCH_REFERENCES};
+use roost_storage::limits::{
+    MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, TARGET_BATCH_BYTES, TARGET_BATCH_REFERENCES,
+};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until};
 
-use crate::linger::{Came, Linger, Wait};
+/// Batches that leave within the time that one takes. Half of the limit, so that jitter does not close the window.
+const BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
+/// Closer batches would cost more CPU time than they save in waiting.
+const MIN_SPACING: Duration = Duration::from_millis(2);
+/// The bytes and references in flight are at most those of so many full batches.
+const FULL_BATCHES: usize = 4;
 
 /// What of a batch is bounded, since it becomes one entry of the log.
 #[derive(Debug, Clone, Copy, Default)]
@@ -76,7 +89,7 @@ pub(crate) fn fitting(replica: &Replica, commands: &[Command]) -> usize {
 }
 
 /// How many references a command appends, about.
-fn fan_out(replica: &Replica, command: &Command) -> usize {
+pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
     if let Reach::Users(count) = command.reach() {
         return count;
     }
@@ -97,188 +110,137 @@ pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     }
 }
 
-/// An item on its way into a batch, and since when.
-#[derive(Debug)]
-pub(crate) struct Queued<T> {
-    item: T,
-    since: Instant,
-}
-
-impl<T> Queued<T> {
-    pub(crate) fn now(item: T) -> Self {
-        Self { item, since: Instant::now() }
-    }
-}
-
 /// Makes batches of what comes through a queue, in its order.
 #[derive(Debug)]
 pub(crate) struct Batches<T> {
-    queue: mpsc::Receiver<Queued<T>>,
-    /// Taken from the queue, and too large for the last batch.
-    held: Option<Queued<T>>,
-    linger: Linger,
-}
-
-/// A batch that is being filled.
-struct Filling<T> {
-    items: Vec<T>,
-    size: Size,
-    came: Came,
+    queue: mpsc::Receiver<T>,
+    /// Taken from the queue: the first item of the next batch.
+    held: Option<T>,
+    /// The oldest first, with the time at which each left.
+    in_flight: VecDeque<(Instant, Size)>,
+    /// Whether the newest batch was full, so that waiting would not enlarge the next.
+    was_full: bool,
+    spacing: Duration,
+    timing: Timing,
 }
 
 impl<T> Batches<T> {
-    pub(crate) fn of(queue: mpsc::Receiver<Queued<T>>) -> Self {
-        Self { queue, held: None, linger: Linger::new() }
-    }
-
-    /// The next batch, once the last one is done; `None` when the queue is closed and empty. An
-    /// item that is over a bound by itself is a batch of its own. It waits to fill only if `lingers`.
-    pub(crate) async fn next(
-        &mut self,
-        lingers: bool,
-        size_of: impl Fn(&T) -> Size,
-    ) -> Option<(Vec<T>, Size)> {
-        let items = Vec::with_capacity(self.queue.len().min(MAX_BATCH_COMMANDS));
-        let mut batch = Filling { items, size: Size::default(), came: Came::none() };
-        if let Some(held) = self.held.take() {
-            batch.take_in(held, &size_of);
-        }
-        self.take_waiting(&mut batch, &size_of);
-        self.linger.begins(batch.size.commands);
-        if batch.items.is_empty() {
-            batch.take_in(self.queue.recv().await?, &size_of);
-            self.take_waiting(&mut batch, &size_of);
-        }
-        if lingers && let Some(wait) = self.linger.wait(batch.size.commands) {
-            self.fill(&mut batch, wait, &size_of).await;
-        }
-        self.linger.leaves(batch.came);
-        Some((batch.items, batch.size))
-    }
-
-    fn take_waiting(&mut self, batch: &mut Filling<T>, size_of: &impl Fn(&T) -> Size) {
-        while self.held.is_none()
-            && let Ok(item) = self.queue.try_recv()
-        {
-            self.held = batch.take_in(item, size_of);
+    pub(crate) fn of(queue: mpsc::Receiver<T>, timing: Timing) -> Self {
+        Self {
+            queue,
+            held: None,
+            in_flight: VecDeque::new(),
+            was_full: false,
+            spacing: MIN_SPACING,
+            timing,
         }
     }
 
-    async fn fill(&mut self, batch: &mut Filling<T>, wait: Wait, size_of: &impl Fn(&T) -> Size) {
-        while self.held.is_none()
-            && batch.size.commands < wait.commands
-            && let Ok(Some(item)) = timeout_at(wait.until, self.queue.recv()).await
-        {
-            self.held = batch.take_in(item, size_of);
-        }
+    /// Whether the window has space for another batch.
+    pub(crate) fn is_open(&self) -> bool {
+        self.in_flight.len() < MAX_BATCHES_IN_FLIGHT
+            && self.total(|size| size.bytes) < FULL_BATCHES * TARGET_BATCH_BYTES
+            && self.total(|size| size.references) < FULL_BATCHES * TARGET_BATCH_REFERENCES
     }
-}
-impl<T> Filling<T> {
-    /// Takes an item in, or gives it back if the next batch must have it.
-    fn take_in(&mut self, queued: Queued<T>, size_of: &impl Fn(&T) -> Size) -> Option<Queued<T>> {
-        let own = size_of(&queued.item);
-        let size = self.size.plus(own);
-        if !self.items.is_empty() && !size.fits() {
-            return Some(queued);
+
+    fn total(&self, part: fn(&Size) -> usize) -> usize {
+        self.in_flight.iter().map(|(_, size)| part(size)).sum()
+    }
+
+    /// The next batch, when it is due; `None` when the queue is closed and empty. An item that is over a bound by itself is
+    /// a batch of its own. Cancelling the call loses nothing.
+    pub(crate) async fn next(&mut self, size_of: impl Fn(&T) -> Size) -> Option<(Vec<T>, Size)> {
+        if self.held.is_none() {
+            self.held = Some(self.queue.recv().await?);
         }
-        self.size = size;
-        self.came.add(queued.since, own.commands);
-        self.items.push(queued.item);
-        None
+        let due = self.in_flight.back().map(|(left, _)| *left + self.spacing);
+        if let Some(due) = due.filter(|due| !self.was_full && *due > Instant::now()) {
+            sleep_until(due).await;
+        }
+        // The store does not know the members yet that the batches in flight add.
+        let joining = self.total(|size| size.joining);
+        let mut size = Size { joining, ..Size::default() };
+        let mut items = Vec::with_capacity(MAX_BATCH_COMMANDS.min(1 + self.queue.len()));
+        while let Some(item) = self.held.take().or_else(|| self.queue.try_recv().ok()) {
+            let larger = size.plus(size_of(&item));
+            if !items.is_empty() && !larger.fits() {
+                self.held = Some(item);
+                break;
+            }
+            size = larger;
+            items.push(item);
+        }
+        size.joining -= joining;
+        self.was_full = self.held.is_some();
+        self.in_flight.push_back((Instant::now(), size));
+        Some((items, size))
+    }
+
+    /// The oldest batch has its outcome.
+    pub(crate) fn done(&mut self) {
+        if let Some((left, _)) = self.in_flight.pop_front() {
+            // A longer time is that of a stall or an election.
+            let took = left.elapsed().min(2 * self.timing.latency());
+            self.spacing = MIN_SPACING.max(took / BATCHES_PER_ROUND);
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-    use crate::linger::MAX_WAIT;
 
     /// Items are their own sizes, in bytes.
     fn bytes(item: &usize) -> Size {
         Size { commands: 1, bytes: *item, ..Size::default() }
     }
 
-    fn queue() -> (mpsc::Sender<Queued<usize>>, Batches<usize>) {
+    fn queue<T>() -> (mpsc::Sender<T>, Batches<T>) {
         let (sender, receiver) = mpsc::channel(4_096);
-        (sender, Batches::of(receiver))
-    }
-
-    fn send(sender: &mpsc::Sender<Queued<usize>>, count: usize) {
-        for _ in 0..count {
-            sender.try_send(Queued::now(1)).unwrap();
-        }
-    }
-
-    async fn next_len(batches: &mut Batches<usize>) -> usize {
-        batches.next(true, bytes).await.unwrap().0.len()
+        (sender, Batches::of(receiver, Timing::default()))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_batch_ends_where_one_more_would_be_too_much() {
-        let (sender, mut batches) = queue();
-        for item in [TARGET_BATCH_BYTES - 1, 1, 1, 2 * TARGET_BATCH_BYTES, 1] {
-            sender.try_send(Queued::now(item)).unwrap();
+    async fn full_batches_leave_at_once_until_their_bytes_close_the_window() {
+        let ((sender, mut batches), began) = (queue(), Instant::now());
+        for item in [TARGET_BATCH_BYTES - 1, 1, 1, 3 * TARGET_BATCH_BYTES, 1] {
+            sender.try_send(item).unwrap();
         }
         drop(sender);
-        assert_eq!(batches.next(true, bytes).await.unwrap().0, [TARGET_BATCH_BYTES - 1, 1]);
-        assert_eq!(batches.next(true, bytes).await.unwrap().0, [1]);
-        assert_eq!(batches.next(true, bytes).await.unwrap().0, [2 * TARGET_BATCH_BYTES]);
-        assert_eq!(batches.next(true, bytes).await.unwrap().0, [1]);
-        assert!(batches.next(true, bytes).await.is_none());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_lone_command_never_waits() {
-        let (sender, mut batches) = queue();
-        let began = Instant::now();
-        for _ in 0..100 {
-            let (len, ()) = tokio::join!(next_len(&mut batches), async { send(&sender, 1) });
-            assert_eq!(len, 1);
-        }
+        assert_eq!(batches.next(bytes).await.unwrap().0, [TARGET_BATCH_BYTES - 1, 1]);
+        assert_eq!(batches.next(bytes).await.unwrap().0, [1]);
+        assert_eq!(batches.next(bytes).await.unwrap().0, [3 * TARGET_BATCH_BYTES]);
+        assert!(!batches.is_open());
+        batches.done();
+        assert!(batches.is_open());
+        assert_eq!(batches.next(bytes).await.unwrap().0, [1]);
+        assert!(batches.next(bytes).await.is_none());
         assert_eq!(began.elapsed(), Duration::ZERO);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn two_groups_of_callers_become_one() {
+    async fn a_lone_batch_never_waits_and_the_next_waits_a_part_of_the_measured_time() {
         let (sender, mut batches) = queue();
-        send(&sender, 8);
-        assert_eq!(next_len(&mut batches).await, 8);
-        // The others come while the first batch is under way, its callers after it.
-        send(&sender, 8);
-        let (len, ()) = tokio::join!(next_len(&mut batches), async {
-            tokio::time::sleep(MAX_WAIT / 2).await;
-            send(&sender, 8);
-        });
-        assert_eq!(len, 16);
+        let wait = async |batches: &mut Batches<usize>| {
+            let began = Instant::now();
+            sender.try_send(1).unwrap();
+            batches.next(bytes).await;
+            began.elapsed().as_millis()
+        };
+        assert_eq!(wait(&mut batches).await, 0);
+        tokio::time::sleep(Duration::from_millis(128)).await;
+        batches.done();
+        assert_eq!([wait(&mut batches).await, wait(&mut batches).await], [0, 8]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_lingering_two_groups_stay_two() {
+    async fn members_that_a_batch_in_flight_adds_count_towards_the_next() {
         let (sender, mut batches) = queue();
-        send(&sender, 8);
-        assert_eq!(batches.next(false, bytes).await.unwrap().0.len(), 8);
-        send(&sender, 4);
-        let (batch, ()) = tokio::join!(batches.next(false, bytes), async { send(&sender, 4) });
-        assert_eq!(batch.unwrap().0.len(), 4);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn after_a_quiet_time_nobody_is_waited_for() {
-        let (sender, mut batches) = queue();
-        send(&sender, 64);
-        assert_eq!(next_len(&mut batches).await, 64);
-        let (took, ()) = tokio::join!(
-            async {
-                assert_eq!(next_len(&mut batches).await, 1);
-                Instant::now()
-            },
-            async {
-                tokio::time::sleep(10 * MAX_WAIT).await;
-                send(&sender, 1);
-            }
-        );
-        assert_eq!(took, Instant::now());
+        sender.try_send(Size { joining: TARGET_BATCH_REFERENCES / 2, ..Size::default() }).unwrap();
+        batches.next(Size::clone).await;
+        (0..9).for_each(|_| sender.try_send(Size { per_member: 1, ..Size::default() }).unwrap());
+        assert_eq!(batches.next(Size::clone).await.unwrap().0.len(), 2);
+        batches.done();
+        assert_eq!(batches.next(Size::clone).await.unwrap().0.len(), 7);
     }
 }

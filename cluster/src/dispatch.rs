@@ -19,7 +19,6 @@ use crate::files::local::Files;
 use crate::files::members;
 use crate::files::transfer::Transfer;
 use crate::fitness::{self, Unfit};
-use crate::forward::Senders;
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::health::digests::Digests;
@@ -29,9 +28,9 @@ use crate::membership::change::Membership;
 use crate::membership::rejoin;
 use crate::observer::Observer;
 use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT};
-use crate::propose::Proposer;
 use crate::repair;
 use crate::runs::{Refusal, Runs};
+use crate::senders::Senders;
 use crate::traces::Traces;
 use crate::transport::{Answers, Own, check_store, removal_reason};
 use crate::wire::{Answer, Call, Declined, Greeting, Hello, NodeChange, NodeHistory, StatePart};
@@ -42,7 +41,6 @@ const MAX_TTL: Duration = Duration::from_secs(60);
 /// What this node answers its peers.
 pub(crate) struct Dispatcher {
     pub(crate) group: Group,
-    pub(crate) proposer: Proposer,
     pub(crate) read_index: Arc<ReadIndex>,
     pub(crate) membership: Arc<Membership>,
     pub(crate) transfer: Arc<Transfer>,
@@ -107,6 +105,7 @@ impl Answers for Dispatcher {
             ),
             Call::Raft { shard, .. }
             | Call::Forward { shard, .. }
+            | Call::ForwardAfter { shard, .. }
             | Call::ReadIndex { shard, .. }
             | Call::Typing { shard, .. }
             | Call::ChangeNodes { shard, .. }
@@ -133,9 +132,10 @@ impl Answers for Dispatcher {
                 Answer::Raft(self.group.replica.handle(&message).await.into())
             }
             Call::Forward { origin, ttl_ms, commands, .. } => Answer::Forward(
-                self.senders
-                    .forwarded(&self.proposer, from, origin, commands, deadline(ttl_ms))
-                    .await,
+                self.senders.propose(from, origin, None, commands, deadline(ttl_ms)).await,
+            ),
+            Call::ForwardAfter { origin, after, ttl_ms, commands, .. } => Answer::Forward(
+                self.senders.propose(from, origin, Some(after), commands, deadline(ttl_ms)).await,
             ),
             Call::ReadIndex { ttl_ms, .. } => Answer::ReadIndex(
                 self.read_index.confirm(deadline(ttl_ms)).await.map_err(|error| match error {

@@ -1,22 +1,24 @@
 //! Commands on their way to the leader.
 //!
 //! All commands of a node pass through one task, in the order in which they were submitted. It
-//! gathers what is waiting into a batch, brings the batch to the leader, here or at a peer, and
-//! waits for its outcome before it takes the next: while one batch is under way the next one fills.
-//! That keeps the order of every connection through elections and retries, and makes one log entry
-//! of many commands.
+//! gathers them into numbered batches, and keeps a [window](Batches) of those in flight to the leader, here or at a peer.
+//! The store applies a batch only after its predecessor, which keeps every connection's order through elections and retries.
+//! After a failure no new batch leaves until the failed ones have been resent, oldest first.
 //!
 //! A batch whose outcome is unknown is brought again, under the same number, until its commands'
 //! deadlines. The log [names](roost_storage::command::Forwarded) each batch, so the store applies it once and gives a repetition the first replies. It
 //! keeps no reason for a rejection, so a rejection after an unknown attempt is reported as unknown. Before state machine
-//! version 12 only [idempotent](Command::is_idempotent) commands are brought again.
+//! version 12 only [idempotent](Command::is_idempotent) commands are brought again, and before version 17 the window is one batch.
 
-use std::collections::HashMap;
+use std::collections::VecDeque;
+use std::mem::take;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ProposeError, Timing};
 use roost_storage::command::{Command, Outcome};
@@ -25,11 +27,11 @@ use roost_storage::version;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use crate::batch::{Batches, Queued, Size};
+use crate::batch::{Batches, Size};
 use crate::group::Group;
 use crate::outcome::{Committed, SubmitError};
-use crate::propose::{BatchId, Proposer, process_id};
-use crate::wire::{Answer, Call, Declined, Origin, millis};
+use crate::propose::{BatchId, Proposer};
+use crate::wire::{Answer, Call, Declined, Origin, Predecessor, millis};
 
 /// Commands that may wait on this node.
 pub(crate) const MAX_WAITING_COMMANDS: usize = 65_536;
@@ -50,7 +52,7 @@ struct Waiting {
 /// The way in. Clones share the queue.
 #[derive(Clone)]
 pub(crate) struct Forwarder {
-    queue: mpsc::Sender<Queued<Waiting>>,
+    queue: mpsc::Sender<Waiting>,
     waiting_bytes: Arc<AtomicUsize>,
 }
 
@@ -86,7 +88,7 @@ impl Forwarder {
         let waiting = Waiting { command, deadline, reply };
         let queued = match before + bytes > MAX_WAITING_BYTES {
             true => Err(SubmitError::Overloaded),
-            false => self.queue.try_send(Queued::now(waiting)).map_err(|error| match error {
+            false => self.queue.try_send(waiting).map_err(|error| match error {
                 mpsc::error::TrySendError::Full(_) => SubmitError::Overloaded,
                 mpsc::error::TrySendError::Closed(_) => SubmitError::Stopped,
             }),
@@ -98,20 +100,72 @@ impl Forwarder {
     }
 }
 
-async fn run(
-    route: Route,
-    queue: mpsc::Receiver<Queued<Waiting>>,
-    waiting_bytes: Arc<AtomicUsize>,
-) {
-    let mut batches = Batches::of(queue);
-    let mut origin = Origin { incarnation: route.incarnation, batch: 0, attempt: 0 };
+async fn run(route: Route, queue: mpsc::Receiver<Waiting>, waiting_bytes: Arc<AtomicUsize>) {
+    let mut batches = Batches::of(queue, route.group.timing());
+    let mut window = Window::new(&route);
     let size_of = |waiting: &Waiting| Size::of(&route.group.replica, &waiting.command);
-    while let Some((batch, size)) =
-        jobs::idle(batches.next(route.group.replica.has_peers(), size_of)).await
-    {
-        waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
-        bring(&route, &mut origin, batch, size.bytes).await;
+    loop {
+        let is_open = batches.is_open() && window.is_open();
+        let is_running = jobs::idle(async {
+            tokio::select! {
+                biased;
+                Some(event) = window.events.next() => window.note(event),
+                next = batches.next(size_of), if is_open => {
+                    let Some((commands, size)) = next else { return false };
+                    waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
+                    window.add(commands, size.bytes);
+                }
+            }
+            true
+        });
+        if !is_running.await {
+            return;
+        }
+        while window.settle_oldest() {
+            batches.done();
+        }
+        window.send_from_oldest();
     }
+}
+
+/// A batch that is not settled. A number always names the same commands.
+struct Batch {
+    origin: Origin,
+    commands: Vec<Waiting>,
+    bytes: usize,
+    /// The latest deadline of its commands.
+    deadline: Instant,
+    /// Whether an attempt may have taken effect.
+    is_unknown: bool,
+    /// Whether the store recognizes a repetition of its first attempt.
+    is_applied_once: bool,
+    state: State,
+}
+
+enum State {
+    /// It waits for its first or next attempt.
+    Unsent,
+    InFlight,
+    Ended(Result<(u64, Vec<Outcome>), SubmitError>),
+}
+
+enum Event {
+    /// An attempt of the batch with this number has ended.
+    Attempted(u64, Target, Attempted),
+    PauseEnded,
+}
+
+/// The unsettled batches, whose numbers are consecutive.
+struct Window<'a> {
+    route: &'a Route,
+    batches: VecDeque<Batch>,
+    events: FuturesUnordered<BoxFuture<'a, Event>>,
+    last_number: u64,
+    /// Where the latest attempt went.
+    target: Option<Target>,
+    /// The leader that a refusal named.
+    hint: Option<NodeId>,
+    is_paused: bool,
 }
 
 /// One attempt's result.
@@ -124,56 +178,175 @@ enum Attempted {
     Stopped,
 }
 
-/// Brings one batch to its outcome, or its commands to their deadlines.
-async fn bring(route: &Route, origin: &mut Origin, mut batch: Vec<Waiting>, bytes: usize) {
-    let is_applied_once = route.group.store().rules() >= version::FORWARDED_BATCHES;
-    let mut numbered = 0;
-    let mut unknown = false;
-    let mut hint = None;
-    loop {
-        if route.group.transport.removal().stops() {
-            return settle(batch, &stopped(unknown));
-        }
-        if unknown && !is_applied_once {
-            let given_up = batch.extract_if(.., |waiting| !waiting.command.is_idempotent());
-            settle(given_up.collect(), &SubmitError::DeadlineExceeded);
-        }
-        expire(&mut batch, unknown);
-        // A number always names the same commands.
-        if batch.len() != numbered {
-            (origin.batch, origin.attempt, numbered) = (origin.batch + 1, 0, batch.len());
-        }
-        let Some(latest) = batch.iter().map(|waiting| waiting.deadline).max() else { return };
-        let known = route.group.replica.leader();
-        let Some(leader) = hint.take().or(known) else {
-            let deadline = latest.min(route.group.deadline(ATTEMPT_TIMEOUT));
-            if route.group.replica.wait_leader(|_| true, deadline).await.is_none()
-                && route.group.replica.status().role == roost_raft::Role::Stopped
-            {
-                return settle(batch, &stopped(unknown));
-            }
-            continue;
-        };
-        let commands = batch.iter().map(|waiting| waiting.command.clone()).collect();
-        // The batch crosses a link to the leader, and one from there.
-        let deadline =
-            latest.min(route.group.deadline(ATTEMPT_TIMEOUT) + 2 * Timing::transfer(bytes));
-        origin.attempt += 1;
-        match attempt(route, Target { leader, known }, *origin, commands, deadline).await {
-            Attempted::Done(index, outcomes) if outcomes.len() == batch.len() => {
-                return finish(batch, index, outcomes, unknown);
-            }
-            Attempted::Done(..) | Attempted::Unknown => unknown = true,
-            Attempted::Elsewhere(other) => hint = other.filter(|other| *other != leader),
-            Attempted::TooLarge => return settle(batch, &SubmitError::Overloaded),
-            // The entry may be in the log, and with the others: it is the replica that stopped.
-            Attempted::Stopped => return settle(batch, &stopped(true)),
-        }
-        if hint.is_none() {
-            let pause = latest.min(Instant::now() + RETRY_PAUSE);
-            route.group.replica.wait_leader(|leader| Some(leader) != known, pause).await;
+impl<'a> Window<'a> {
+    fn new(route: &'a Route) -> Self {
+        let (batches, events) = Default::default();
+        Self { route, batches, events, last_number: 0, target: None, hint: None, is_paused: false }
+    }
+
+    fn is_open(&self) -> bool {
+        self.batches.is_empty()
+            || (self.route.group.store().rules() >= version::PIPELINING
+                && self
+                    .batches
+                    .iter()
+                    .all(|batch| batch.is_applied_once && !matches!(batch.state, State::Unsent)))
+    }
+
+    /// Numbers a batch, and sends it behind those in flight if their leader still leads.
+    fn add(&mut self, mut commands: Vec<Waiting>, bytes: usize) {
+        expire(&mut commands, false);
+        self.last_number += 1;
+        let origin =
+            Origin { incarnation: self.route.incarnation, batch: self.last_number, attempt: 0 };
+        let deadline = commands.iter().map(|it| it.deadline).max().unwrap_or_else(Instant::now);
+        let place = self.batches.len();
+        let is_applied_once = self.route.group.store().rules() >= version::FORWARDED_BATCHES;
+        self.batches.push_back(Batch {
+            origin,
+            commands,
+            bytes,
+            deadline,
+            is_unknown: false,
+            is_applied_once,
+            state: State::Unsent,
+        });
+        if place > 0
+            && let Some(target) = self.target
+            && target.known == self.route.group.replica.leader()
+        {
+            self.send_from(place, target);
         }
     }
+
+    fn note(&mut self, event: Event) {
+        let Event::Attempted(number, target, result) = event else {
+            self.is_paused = false;
+            return;
+        };
+        let Some(place) = self.batches.iter().position(|it| it.origin.batch == number) else {
+            return;
+        };
+        let (batch, mut hint) = (&mut self.batches[place], None);
+        batch.state = match result {
+            Attempted::Done(index, outcomes) if outcomes.len() == batch.commands.len() => {
+                State::Ended(Ok((index, outcomes)))
+            }
+            Attempted::Done(..) | Attempted::Unknown => {
+                batch.is_unknown = true;
+                State::Unsent
+            }
+            Attempted::Elsewhere(other) => {
+                hint = other.filter(|other| *other != target.leader);
+                State::Unsent
+            }
+            Attempted::TooLarge => State::Ended(Err(SubmitError::Overloaded)),
+            // The entry may be in the log, and with the others: it is the replica that stopped.
+            Attempted::Stopped => State::Ended(Err(stopped(true))),
+        };
+        if place == 0 && matches!(batch.state, State::Unsent) {
+            let until = batch.deadline.min(Instant::now() + RETRY_PAUSE);
+            self.hint = hint;
+            if hint.is_none() {
+                self.pause(target.known, until);
+            }
+        }
+    }
+
+    /// Sends nothing until there is another leader than this, or the time has come.
+    fn pause(&mut self, known: Option<NodeId>, until: Instant) {
+        self.is_paused = true;
+        let changed =
+            self.route.group.replica.wait_leader(move |leader| Some(leader) != known, until);
+        self.events.push(changed.map(|_| Event::PauseEnded).boxed());
+    }
+
+    /// Answers the commands of the oldest batch, if it has ended or must be abandoned.
+    fn settle_oldest(&mut self) -> bool {
+        let (group, is_alone) = (&self.route.group, self.batches.len() == 1);
+        let Some(batch) = self.batches.front_mut() else { return false };
+        let (commands, unknown) = (&mut batch.commands, batch.is_unknown);
+        match &mut batch.state {
+            State::InFlight => return false,
+            State::Ended(Ok((index, outcomes))) => {
+                finish(take(commands), *index, take(outcomes), unknown);
+            }
+            State::Ended(Err(error)) => settle(take(commands), error),
+            State::Unsent if has_stopped(group) => settle(take(commands), &stopped(unknown)),
+            // Its successors depend on its number and its length.
+            State::Unsent if !is_alone && batch.deadline > Instant::now() => return false,
+            State::Unsent => {
+                let len = commands.len();
+                if unknown && !batch.is_applied_once {
+                    let given_up = commands.extract_if(.., |it| !it.command.is_idempotent());
+                    settle(given_up.collect(), &SubmitError::DeadlineExceeded);
+                }
+                expire(commands, unknown);
+                if !commands.is_empty() {
+                    if commands.len() < len {
+                        self.last_number += 1;
+                        batch.origin.batch = self.last_number;
+                    }
+                    return false;
+                }
+            }
+        }
+        self.batches.pop_front();
+        true
+    }
+
+    /// Sends the batches that wait, once none before them is in flight.
+    fn send_from_oldest(&mut self) {
+        let is_due = |batch: &&Batch| !self.is_paused && matches!(batch.state, State::Unsent);
+        let Some(oldest) = self.batches.front().filter(is_due) else { return };
+        let (deadline, known) = (oldest.deadline, self.route.group.replica.leader());
+        match self.hint.take().or(known) {
+            Some(leader) => self.send_from(0, Target { leader, known }),
+            None => self.pause(None, deadline.min(self.route.group.deadline(ATTEMPT_TIMEOUT))),
+        }
+    }
+
+    fn send_from(&mut self, first: usize, target: Target) {
+        self.target = Some(target);
+        let (mut after, mut bytes) = (None, 0);
+        for (place, batch) in self.batches.iter_mut().enumerate() {
+            bytes += batch.bytes;
+            if place >= first && matches!(batch.state, State::Unsent) {
+                // It is abandoned once it is the oldest, and nothing can be applied behind it until then.
+                if place > 0 && batch.deadline <= Instant::now() {
+                    return;
+                }
+                // It crosses a link to the leader and one from there, behind the earlier ones.
+                let timeout =
+                    self.route.group.deadline(ATTEMPT_TIMEOUT) + 2 * Timing::transfer(bytes);
+                let commands = batch.commands.iter().map(|it| it.command.clone()).collect();
+                batch.origin.attempt += 1;
+                batch.state = State::InFlight;
+                let origin = batch.origin;
+                let result = attempt(
+                    self.route,
+                    target,
+                    origin,
+                    after,
+                    commands,
+                    batch.deadline.min(timeout),
+                );
+                self.events
+                    .push(result.map(move |it| Event::Attempted(origin.batch, target, it)).boxed());
+            }
+            after = Some(Predecessor {
+                settled: batch.origin.batch - place as u64 - 1,
+                len: batch.commands.len() as u32,
+                attempt: matches!(batch.state, State::InFlight).then_some(batch.origin.attempt),
+            });
+        }
+    }
+}
+
+fn has_stopped(group: &Group) -> bool {
+    group.transport.removal().stops()
+        || (group.replica.leader().is_none()
+            && group.replica.status().role == roost_raft::Role::Stopped)
 }
 
 /// What a command is told whose node stopped at a fault: that may undo nothing which was proposed.
@@ -228,13 +401,14 @@ async fn attempt(
     route: &Route,
     Target { leader, known }: Target,
     origin: Origin,
+    after: Option<Predecessor>,
     commands: Vec<Command>,
     deadline: Instant,
 ) -> Attempted {
     if leader == route.group.node_id {
         return match route
             .proposer
-            .propose(Some(batch_id(leader, origin)), commands, deadline)
+            .propose(Some(BatchId::of(leader, origin, after)), commands, deadline)
             .await
         {
             Ok(proposed) => Attempted::Done(proposed.index, proposed.outcomes),
@@ -247,7 +421,11 @@ async fn attempt(
     let node = route.group.replica.members().get(&leader).cloned();
     let ttl = deadline.saturating_duration_since(Instant::now());
     let ttl_ms = millis(ttl);
-    let call = Call::Forward { shard: route.group.shard, origin, ttl_ms, commands };
+    let shard = route.group.shard;
+    let call = match after {
+        Some(after) => Call::ForwardAfter { shard, origin, after, ttl_ms, commands },
+        None => Call::Forward { shard, origin, ttl_ms, commands },
+    };
     let another = |newest| newest != leader && Some(newest) != known;
     let answer = tokio::select! {
         answer = route.group.transport.call(leader, node.as_ref(), &call, deadline) => answer,
@@ -263,56 +441,5 @@ async fn attempt(
             Attempted::Elsewhere(None)
         }
         Ok(_) | Err(_) => Attempted::Unknown,
-    }
-}
-
-fn batch_id(from: NodeId, origin: Origin) -> BatchId {
-    BatchId { process: process_id(from, origin.incarnation), number: origin.batch }
-}
-
-/// What an origin's sender had brought before its first attempt: their numbers begin at 1.
-fn before(origin: Origin) -> Origin {
-    Origin { batch: 0, attempt: 0, ..origin }
-}
-
-/// The newest batch of each sender, on the node that leads.
-#[derive(Default)]
-pub(crate) struct Senders {
-    newest: parking_lot::Mutex<HashMap<NodeId, Arc<tokio::sync::Mutex<Origin>>>>,
-}
-
-impl Senders {
-    /// Carries out a forwarded batch, one at a time for each sender, unless a newer one came first.
-    pub(crate) async fn forwarded(
-        &self,
-        proposer: &Proposer,
-        from: NodeId,
-        origin: Origin,
-        commands: Vec<Command>,
-        deadline: Instant,
-    ) -> Result<(u64, Vec<Outcome>), Declined> {
-        let slot = self
-            .newest
-            .lock()
-            .entry(from)
-            .or_insert_with(|| Arc::new(tokio::sync::Mutex::new(before(origin))))
-            .clone();
-        let mut newest = tokio::time::timeout_at(deadline, slot.lock())
-            .await
-            .map_err(|_| Declined::NotLeader(None))?;
-        // An attempt that the network brings twice is carried out once.
-        let late = newest.incarnation == origin.incarnation
-            && (newest.batch, newest.attempt) >= (origin.batch, origin.attempt);
-        if late {
-            return Err(Declined::Stale);
-        }
-        *newest = origin;
-        match proposer.propose(Some(batch_id(from, origin)), commands, deadline).await {
-            Ok(proposed) => Ok((proposed.index, proposed.outcomes)),
-            Err(ProposeError::NotLeader(other)) => Err(Declined::NotLeader(other)),
-            Err(ProposeError::TooLarge) => Err(Declined::TooLarge),
-            Err(ProposeError::Unknown) => Err(Declined::Unknown),
-            Err(ProposeError::Stopped) => Err(Declined::Unknown),
-        }
     }
 }

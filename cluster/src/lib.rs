@@ -15,7 +15,7 @@
 //! | [`runs`], [`transport`] | detecting an older copy of a data directory; TCP with mutual TLS |
 //! | [`group`] | the local Raft instance with its transport |
 //! | [`legacy`] | what only older peers and versions reach |
-//! | [`linger`], [`batch`], [`propose`] | adaptive batching, and the leader's proposals |
+//! | [`batch`], [`propose`], [`senders`] | pipelined batches, the leader's proposals, and the order of each peer's |
 //! | [`forward`], [`submit`], [`barrier`] | commands on their way to the leader; linearizable reads |
 //! | [`health`], [`clock`], [`latency`], [`status`] | whose state and clock are right, who is reachable, and whether the timers fit |
 //! | [`claims`], [`presence`], [`live`], [`traces`] | soft state |
@@ -37,9 +37,9 @@ mod runs;
 mod transport;
 mod group;
 mod legacy;
-mod linger;
 mod batch;
 mod propose;
+mod senders;
 mod forward;
 mod submit;
 mod barrier;

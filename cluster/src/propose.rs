@@ -1,44 +1,58 @@
 //! Proposals on the leader: what several nodes bring at the same time becomes one log entry.
 //!
 //! An entry costs the cluster about the same whether it holds one command or a hundred: a sync on
-//! each disk, a message to each peer, a dozen wake-ups. So one proposal is under way at a time, and
-//! the batches that come meanwhile, this node's own and its peers', make the next one together, in
-//! the order in which they came. Alone, a batch is proposed at once ([`Batches`]).
+//! each disk, a message to each peer, a dozen wake-ups. So the batches that come while the next entry is
+//! [not due](Batches) share it, in the order in which they came. Several entries may be in flight.
 //!
-//! A batch is weighed here, once the entry before it is applied: its node may have known fewer members, or run an older
-//! build. One that is too much for an entry becomes several.
+//! A batch is weighed again here: its node may have known fewer members, or run an older build. One that is too much for an
+//! entry becomes several.
 
 use std::ops::Range;
 
-use futures_util::FutureExt as _;
+use futures_util::stream::FuturesOrdered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ProposeError, Proposed, Replica};
-use roost_storage::command::{Command, Forwarded};
+use roost_storage::command::{Command, Forwarded, Outcome, Pipelined};
+use roost_storage::limits::MAX_BATCHES_IN_FLIGHT;
 use roost_storage::version;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use crate::batch::{Batches, Queued, Size, fitting};
+use crate::batch::{Batches, Size, fitting};
+use crate::wire::{MAX_NODES, Origin, Predecessor};
 
-/// Batches that may wait: each node has one under way, and a few late copies may be here too.
-const MAX_WAITING: usize = 256;
+/// Batches that may wait: each node's window, and as many late copies.
+const MAX_WAITING: usize = 2 * MAX_NODES * MAX_BATCHES_IN_FLIGHT;
+/// Nothing was done, and the sender is to try again.
+const RESEND: ProposeError = ProposeError::NotLeader(None);
 
 /// Names a node's batch in the log, so that it is applied once.
 #[derive(Clone, Copy)]
 pub(crate) struct BatchId {
-    pub(crate) process: u64,
-    pub(crate) number: u64,
+    process: u64,
+    number: u64,
+    after: Option<Predecessor>,
 }
 
 impl BatchId {
+    pub(crate) fn of(from: NodeId, origin: Origin, after: Option<Predecessor>) -> Self {
+        Self { process: process_id(from, origin.incarnation), number: origin.batch, after }
+    }
+
     /// Itself, once all nodes understand it.
     fn if_supported(self, replica: &Replica) -> Option<Self> {
-        (replica.store().rules() >= version::FORWARDED_BATCHES).then_some(self)
+        (self.after.is_some() || replica.store().rules() >= version::FORWARDED_BATCHES)
+            .then_some(self)
     }
 
     /// What precedes these of its commands in an entry.
     fn heading(self, positions: Range<usize>) -> Command {
-        Command::Forwarded(Forwarded::new(self.process, self.number, positions))
+        let run = Forwarded::new(self.process, self.number, positions);
+        match self.after {
+            Some(after) => Command::Pipelined(Pipelined::new(run, after.settled, after.len)),
+            None => Command::Forwarded(run),
+        }
     }
 }
 
@@ -60,7 +74,7 @@ struct Part {
 /// The way in. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Proposer {
-    queue: mpsc::Sender<Queued<Part>>,
+    queue: mpsc::Sender<Part>,
 }
 
 impl Proposer {
@@ -72,46 +86,76 @@ impl Proposer {
         Self { queue }
     }
 
-    /// Proposes a batch; the index is that of its last entry, the outcomes are its own.
-    pub(crate) async fn propose(
+    /// Queues a batch at the call. The index is that of its last entry, the outcomes are its own.
+    pub(crate) fn propose(
         &self,
         id: Option<BatchId>,
         commands: Vec<Command>,
         deadline: Instant,
-    ) -> Result<Proposed, ProposeError> {
+    ) -> impl Future<Output = Result<Proposed, ProposeError>> + use<> {
         let (reply, outcome) = oneshot::channel();
-        let part = Part { id, commands, deadline, reply };
-        match tokio::time::timeout_at(deadline, self.queue.send(Queued::now(part))).await {
-            Ok(Ok(())) => {}
-            Ok(Err(_)) => return Err(ProposeError::Stopped),
-            // It never came into the queue.
-            Err(_) => return Err(ProposeError::NotLeader(None)),
-        }
-        match tokio::time::timeout_at(deadline, outcome).await {
-            Ok(Ok(outcome)) => outcome,
-            Ok(Err(_)) => Err(ProposeError::Stopped),
-            Err(_) => Err(ProposeError::Unknown),
+        let queued =
+            self.queue.try_send(Part { id, commands, deadline, reply }).map_err(
+                |error| match error {
+                    mpsc::error::TrySendError::Full(_) => RESEND,
+                    mpsc::error::TrySendError::Closed(_) => ProposeError::Stopped,
+                },
+            );
+        async move {
+            queued?;
+            match tokio::time::timeout_at(deadline, outcome).await {
+                Ok(Ok(outcome)) => outcome,
+                Ok(Err(_)) => Err(ProposeError::Stopped),
+                Err(_) => Err(ProposeError::Unknown),
+            }
         }
     }
 }
 
-async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Queued<Part>>) {
-    let mut batches = Batches::of(queue);
+async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Part>) {
+    let (mut batches, mut in_flight) =
+        (Batches::of(queue, replica.timing()), FuturesOrdered::new());
     let size_of = |part: &Part| Size { batches: 1, ..Size::of_all(&replica, &part.commands) };
-    while let Some((mut parts, size)) = jobs::idle(batches.next(replica.has_peers(), size_of)).await
-    {
-        // Whoever waited for it has given up: it must not be proposed behind their back.
-        parts.retain(|part| !part.reply.is_closed());
-        match begin_epoch(&replica, epoch, &parts).await {
-            Ok(()) if size.fits() => entry(&replica, parts).await,
-            Ok(()) => {
-                for part in parts {
-                    entries(&replica, part).await;
+    loop {
+        let next = jobs::idle(async {
+            loop {
+                tokio::select! {
+                    // An entry takes its place in the log when it is first polled.
+                    biased;
+                    Some(()) = in_flight.next() => batches.done(),
+                    next = batches.next(size_of), if batches.is_open() => return next,
                 }
             }
-            Err(error) => refuse(parts, &error),
+        });
+        let Some((mut parts, size)) = next.await else { return };
+        // Whoever waited for it has given up: it must not be proposed behind their back.
+        parts.retain(|part| !part.reply.is_closed());
+        if let Err(error) = begin_epoch(&replica, epoch, &parts).await {
+            refuse(std::mem::take(&mut parts), &error);
         }
+        if size.fits() || size.commands == 1 {
+            in_flight.push_back(entry(&replica, parts));
+            continue;
+        }
+        // Its runs are weighed by the store, which must have applied all before them.
+        while in_flight.next().await.is_some() {
+            batches.done();
+        }
+        for part in parts {
+            entries(&replica, part).await;
+        }
+        batches.done();
     }
+}
+
+/// The outcomes of a run's commands, unless the store found its heading out of order.
+fn without_heading(
+    mut outcomes: impl Iterator<Item = Outcome>,
+    headings: usize,
+) -> Result<Vec<Outcome>, ProposeError> {
+    let is_early = outcomes.by_ref().take(headings).any(|heading| heading.is_err());
+    let own = outcomes.collect();
+    if is_early { Err(RESEND) } else { Ok(own) }
 }
 
 /// Has the log name this process before anything that it writes as the leader. Whatever was restored from a
@@ -128,7 +172,7 @@ async fn begin_epoch(replica: &Replica, id: u64, parts: &[Part]) -> Result<(), P
     let begun = replica.propose(vec![Command::Life { id }], deadline).await;
     // Of the parts themselves nothing was proposed.
     begun.map(drop).map_err(|error| match error {
-        ProposeError::Unknown => ProposeError::NotLeader(None),
+        ProposeError::Unknown => RESEND,
         error => error,
     })
 }
@@ -155,9 +199,9 @@ async fn entry(replica: &Replica, mut parts: Vec<Part>) {
         Ok(Proposed { index, outcomes }) => {
             let mut outcomes = outcomes.into_iter();
             for (part, (headings, count)) in parts.into_iter().zip(counts) {
-                let outcomes = outcomes.by_ref().take(headings + count).skip(headings).collect();
+                let own = without_heading(outcomes.by_ref().take(headings + count), headings);
                 // Nobody waits any more if the deadline came.
-                let _ = part.reply.send(Ok(Proposed { index, outcomes }));
+                let _ = part.reply.send(own.map(|outcomes| Proposed { index, outcomes }));
             }
         }
         Err(error) => refuse(parts, &error),
@@ -174,10 +218,13 @@ async fn entries(replica: &Replica, Part { id, mut commands, deadline, reply }: 
         let heading = id.map(|id| id.heading(first..first + count));
         let headings = usize::from(heading.is_some());
         let next = heading.into_iter().chain(commands.drain(..count)).collect();
-        match replica.propose(next, deadline).await {
-            Ok(Proposed { index, outcomes }) => {
+        let proposed = replica.propose(next, deadline).await;
+        match proposed
+            .and_then(|it| Ok((it.index, without_heading(it.outcomes.into_iter(), headings)?)))
+        {
+            Ok((index, outcomes)) => {
                 done.index = index;
-                done.outcomes.extend(outcomes.into_iter().skip(headings));
+                done.outcomes.extend(outcomes);
             }
             Err(error) => {
                 // Once some of it is applied, no error may say that nothing was done.

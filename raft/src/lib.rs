@@ -14,7 +14,7 @@
 //! Modules, in reading order: [`types`] (what openraft is told about us), [`history`] (what must never
 //! be cut off), [`log_store`] and [`state_machine`] (its storage traits), `applier` (the thread for large entries),
 //! [`host`] (the clock, and where to wait for the disk), `jobs` (the supervisor of background work), [`wire`]
-//! (peer messages as bytes), [`timing`] (timers for the expected latency), `backoff` (when to wait for more), `pacing` (how
+//! (peer messages as bytes), [`timing`] (timers for the expected latency), `pacing` (how
 //! much to send at a time), `precedence` (who goes first in an election), [`network`] (sending them), [`snapshot`] (moving a whole state),
 //! [`checkpoints`] (when the store writes itself down and the log is purged), `stopper` (faults that
 //! openraft does not meet), [`replica`] (the handle), [`recovery`] (going on with the one node that is left),
@@ -37,7 +37,6 @@ pub mod timing;
 pub mod wire;
 
 mod pacing;
-mod backoff;
 mod released;
 mod precedence;
 mod purge;
@@ -54,9 +53,8 @@ pub mod recovery;
 
 mod replay;
 
-pub use backoff::WaitBackoff;
 pub use network::{PeerTransport, TransportError};
-pub use released::Patience;
+pub use released::{Patience, WaitBackoff};
 pub use replay::replay;
 pub use replica::{
     LOG_KEEP_ENTRIES, ProposeError, Proposed, Replica, ReplicaOptions, ReplicaStatus, Role,

@@ -1,4 +1,4 @@
-//! How many bytes one call to a peer carries while it catches up.
+//! How many bytes may be in flight to a peer: in one part of a snapshot, or in all unanswered appends.
 //!
 //! On a narrow link, heartbeats and new entries queue behind a large call, and the leader would lose its lease. Calls
 //! are therefore sized so that their bytes take less than the expected latency. A fast link reaches the largest size
@@ -12,11 +12,13 @@ use crate::wire::SNAPSHOT_CHUNK_BYTES;
 const SMALLEST: usize = 32 * 1024;
 const FIRST: usize = 128 * 1024;
 const LARGEST: usize = SNAPSHOT_CHUNK_BYTES;
+const LARGEST_WINDOW: usize = 4 * LARGEST;
 
-/// The size of the next call to one peer.
+/// The limit for one peer.
 #[derive(Debug)]
 pub(crate) struct Pacing {
     bytes: usize,
+    largest: usize,
     /// How long the bytes of one call may take.
     budget: Duration,
     /// The fastest call so far: what a call takes apart from its bytes.
@@ -25,15 +27,27 @@ pub(crate) struct Pacing {
 
 impl Pacing {
     pub(crate) fn new(timing: Timing) -> Self {
-        Self { bytes: FIRST, budget: timing.allowed() * 3 / 4, fastest: Duration::MAX }
+        Self {
+            bytes: FIRST,
+            largest: LARGEST,
+            budget: timing.allowed() * 3 / 4,
+            fastest: Duration::MAX,
+        }
     }
 
-    /// The most bytes that the next call should carry.
+    /// For pipelined calls. A longer round trip holds more bytes at the same rate.
+    pub(crate) fn window(timing: Timing) -> Self {
+        let bytes =
+            (FIRST as f64 * timing.allowed().div_duration_f64(Timing::DEFAULT_LATENCY)) as usize;
+        Self { bytes: bytes.min(LARGEST), largest: LARGEST_WINDOW, ..Self::new(timing) }
+    }
+
+    /// The most bytes that should be in flight.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Notes that a call with so many bytes was answered after `time`.
+    /// Notes that a call was answered after `time`; `bytes` includes those in flight ahead of it.
     pub(crate) fn took(&mut self, bytes: usize, time: Duration) {
         // If even the smallest calls are slow, the link or the disk has become slower.
         self.fastest = if bytes <= SMALLEST { time } else { self.fastest.min(time) };
@@ -42,7 +56,8 @@ impl Pacing {
         }
         let spent = time.saturating_sub(self.fastest).as_micros().max(1);
         let fitting = usize::try_from(bytes as u128 * self.budget.as_micros() / spent);
-        self.bytes = fitting.unwrap_or(LARGEST).min(2 * self.bytes).clamp(SMALLEST, LARGEST);
+        self.bytes =
+            fitting.unwrap_or(usize::MAX).min(2 * self.bytes).clamp(SMALLEST, self.largest);
     }
 }
 

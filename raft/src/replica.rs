@@ -11,7 +11,6 @@ mod backup;
 mod shortening;
 mod snapshots;
 mod supervision;
-mod transfer;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -47,7 +46,7 @@ use crate::snapshot::{Outgoing, SnapshotReceiver, SnapshotSource};
 use crate::state_machine::{ApplyObserver, StateMachine};
 use crate::stopper::Stopper;
 use crate::timeline::Timeline;
-use crate::types::{MemberNode, NodeId, Proposal, TypeConfig, position};
+use crate::types::{LogId, MemberNode, NodeId, Proposal, TypeConfig, position};
 
 pub use nodes::MembershipError;
 pub use options::{LOG_KEEP_ENTRIES, ReplicaOptions};
@@ -155,6 +154,8 @@ pub struct Replica {
     outgoing: Outgoing,
     log_space: Arc<Mutex<(u64, u64)>>,
     applied: watch::Receiver<Option<u64>>,
+    /// The last entry of the append that was passed to openraft last.
+    appended: watch::Sender<Option<LogId>>,
     stopper: Stopper,
     standing: Arc<Mutex<election::Standing>>,
     precedence: Arc<Mutex<Precedence>>,
@@ -197,6 +198,7 @@ impl Replica {
                 own_id: options.node_id,
                 transport,
                 log: log.clone(),
+                store: Arc::downgrade(&store),
                 log_start: log_start.clone(),
                 timing: options.timing,
                 precedence: precedence.clone(),
@@ -229,6 +231,7 @@ impl Replica {
                 outgoing,
                 log_space,
                 applied: applied_seen,
+                appended: watch::Sender::default(),
                 stopper,
                 standing,
                 precedence,
@@ -297,7 +300,8 @@ impl Replica {
             if bytes.len() + KIND_BYTES > MAX_ENTRY_BYTES {
                 return Err(ProposeError::TooLarge);
             }
-            let write = self.raft.client_write(Proposal(bytes.into()));
+            // The runtime must not defer the first poll.
+            let write = tokio::task::unconstrained(self.raft.client_write(Proposal(bytes.into())));
             match tokio::time::timeout_at(deadline, write).await {
                 Err(_) => Err(ProposeError::Unknown),
                 Ok(Ok(written)) => {

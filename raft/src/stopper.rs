@@ -60,15 +60,10 @@ impl Stopper {
         self.shut_down().await;
     }
 
-    /// In a task of its own: if openraft's shutdown is cancelled, as a job is, later calls to it panic.
     pub(crate) async fn shut_down(&self) {
-        let raft = self.raft.clone();
-        let shutdown = crate::host::spawn(async move {
-            if let Err(error) = raft.shutdown().await {
-                tracing::warn!(%error, "the replica did not stop cleanly");
-            }
-        });
-        drop(shutdown.await);
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "the replica did not stop cleanly");
+        }
     }
 
     /// Starts the job that stops the replica at a fault, or after a critical job has panicked.

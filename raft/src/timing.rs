@@ -1,7 +1,7 @@
 //! Every timer that depends on the links and disks follows from one setting: the expected latency.
 //!
-//! That is the round trip to the farthest peer plus one sync. openraft cancels a heartbeat after one interval and a
-//! vote after the shortest election timeout, and fixes both at start, so longer deadlines for calls alone would not help.
+//! That is the round trip to the farthest peer plus one sync. openraft fixes its heartbeat interval and election
+//! timeouts at start, so longer deadlines for calls alone would not help.
 
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
@@ -50,9 +50,14 @@ impl Timing {
         self.latency.max(Self::DEFAULT_LATENCY)
     }
 
-    /// The time between two heartbeats, and the deadline of each.
+    /// The time between two heartbeats.
     pub fn heartbeat(self) -> Duration {
         self.allowed() * 3 / 2
+    }
+
+    /// The deadline of a heartbeat. The next one waits for it.
+    pub(crate) fn heartbeat_timeout(self) -> Duration {
+        self.heartbeat() * 3 / 2
     }
 
     /// The election timeout is drawn from this range. Its end is also the leader's lease, which a follower waits out first.
@@ -99,9 +104,8 @@ mod tests {
     fn a_lease_outlasts_a_lost_heartbeat_at_every_latency() {
         for latency in (1..=2_000).map(ms) {
             let timing = Timing::new(latency).unwrap();
-            // openraft rounds each interval up by as much as a fifth.
-            let two_intervals = timing.heartbeat() * 12 / 5;
-            assert!(two_intervals + latency < timing.election().end, "{latency:?}");
+            let until_next = timing.heartbeat() + timing.heartbeat_timeout();
+            assert!(until_next + latency < timing.election().end, "{latency:?}");
         }
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     VoteRequest, VoteResponse,
 };
 use roost_storage::model::LogPosition;
@@ -35,9 +35,9 @@ pub enum Request {
     /// Entries, or a heartbeat without any.
     Append(AppendEntriesRequest<TypeConfig>),
     /// A candidate asks for a vote.
-    Vote(VoteRequest<TypeConfig>),
+    Vote(#[serde(with = "vote_request")] VoteRequest<TypeConfig>),
     /// Would you vote for me?
-    PreVote(VoteRequest<TypeConfig>),
+    PreVote(#[serde(with = "vote_request")] VoteRequest<TypeConfig>),
     /// The leader hands over.
     TransferLeader(TransferLeaderRequest<TypeConfig>),
     /// A part of a snapshot file.
@@ -68,7 +68,7 @@ pub enum Request {
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Reply {
     /// To [`Request::Append`].
-    Append(AppendEntriesResponse<TypeConfig>),
+    Append(AppendReply),
     /// To [`Request::Vote`] and [`Request::PreVote`].
     Vote(VoteResponse<TypeConfig>),
     /// To [`Request::TransferLeader`].
@@ -83,17 +83,84 @@ pub enum Reply {
     NoRoom,
 }
 
+/// A follower's answer to an append.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum AppendReply {
+    /// All entries are durable.
+    Success,
+    /// The entries up to this one are durable.
+    PartialSuccess(Option<LogId>),
+    /// Its log lacks the preceding entry.
+    Conflict,
+    /// It knows a later term.
+    HigherVote(Vote),
+}
+
+impl AppendReply {
+    /// Whether all entries are durable.
+    pub fn is_success(&self) -> bool {
+        *self == Self::Success
+    }
+
+    /// Whether the follower's log lacks the preceding entry.
+    pub fn is_conflict(&self) -> bool {
+        *self == Self::Conflict
+    }
+
+    pub(crate) fn of(result: AppendResult<TypeConfig>) -> Self {
+        result.map_or_else(
+            |error| match error {
+                AppendError::Conflict { .. } => Self::Conflict,
+                AppendError::HigherVote(vote) => Self::HigherVote(vote),
+            },
+            |_| Self::Success,
+        )
+    }
+}
+
+/// The released format says whether a candidate takes over from a leader, but not from which. The voter fills that in.
+mod vote_request {
+    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
+
+    use super::{LogId, TypeConfig, Vote, VoteRequest};
+
+    pub(super) fn serialize<S: Serializer>(
+        it: &VoteRequest<TypeConfig>,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        (it.vote, it.last_log_id, it.leadership_transfer_from.is_some()).serialize(to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<VoteRequest<TypeConfig>, D::Error> {
+        let (vote, last_log_id, is_transfer) = <(Vote, Option<LogId>, bool)>::deserialize(from)?;
+        Ok(VoteRequest { vote, last_log_id, leadership_transfer_from: is_transfer.then_some(vote) })
+    }
+}
+
 /// Which kind of request an append is, and the kinds of an entry's payload, as `serde` counts them.
 const APPEND: u32 = 0;
 const BLANK: u32 = 0;
 const BATCH: u32 = 1;
 const MEMBERSHIP: u32 = 2;
+/// An append that was sent before the previous one was answered. Older builds do not know it.
+const PIPELINED_APPEND: u32 = 16;
 
 /// Encodes a request in pieces, which share the entries' batches.
 pub fn encode_request(request: &Request) -> Vec<Bytes> {
     let Request::Append(append) = request else { return vec![codec::encode(request).into()] };
+    encode_append(append, false)
+}
+
+pub(crate) fn encode_append(
+    append: &AppendEntriesRequest<TypeConfig>,
+    is_pipelined: bool,
+) -> Vec<Bytes> {
     let mut to = codec::Writer::default();
-    to.put(&(APPEND, &append.vote, &append.prev_log_id, append.entries.len() as u64));
+    let kind = if is_pipelined { PIPELINED_APPEND } else { APPEND };
+    to.put(&(kind, &append.vote, &append.prev_log_id, append.entries.len() as u64));
     for entry in &append.entries {
         match &entry.payload {
             EntryPayload::Normal(Proposal(batch)) => {
@@ -114,7 +181,7 @@ pub fn encode_request(request: &Request) -> Vec<Bytes> {
 pub fn decode_request(bytes: &Bytes) -> io::Result<Request> {
     const WHAT: &str = "peer request";
     let mut from = codec::Reader::new(WHAT, bytes, MAX_MESSAGE_BYTES)?;
-    if from.take::<u32>()? != APPEND {
+    if !matches!(from.take::<u32>()?, APPEND | PIPELINED_APPEND) {
         return decode(WHAT, bytes);
     }
     let (vote, prev_log_id, count) = from.take::<(Vote, Option<LogId>, u64)>()?;
@@ -135,6 +202,13 @@ pub fn decode_request(bytes: &Bytes) -> io::Result<Request> {
     let leader_commit = from.take()?;
     from.finish()?;
     Ok(Request::Append(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit }))
+}
+
+/// Whether a request is an append that may have overtaken the one before it.
+pub(crate) fn is_pipelined(bytes: &Bytes) -> bool {
+    let kind = codec::Reader::new("peer request", bytes, MAX_MESSAGE_BYTES)
+        .and_then(|mut from| from.take::<u32>());
+    matches!(kind, Ok(PIPELINED_APPEND))
 }
 
 /// Decodes what [`codec::encode`] made of a message; `what` names it in errors.

@@ -113,8 +113,11 @@ pub mod version {
     /// A command may have two conditions.
     pub const SECOND_CONDITIONS: u32 = EXPIRY_INDEX;
 
+    /// A node may have several forwarded batches in flight, and a leader several appends.
+    pub const PIPELINING: u32 = 17;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = EXPIRY_INDEX;
+    pub const NEWEST: u32 = PIPELINING;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -218,6 +221,7 @@ pub(crate) enum Kind {
     Expiry = 131,
     ExpiryMigration = 132,
     BucketRelocation = 133,
+    UnsettledBatch = 134,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -11,7 +11,7 @@ mod condition;
 mod outcome;
 mod parts;
 
-pub use self::batch::{Batch, Forwarded};
+pub use self::batch::{Batch, Forwarded, Pipelined};
 pub use self::condition::{Condition, Ground, Guarded};
 pub use self::facts::Reach;
 pub(crate) use self::facts::check_extended;

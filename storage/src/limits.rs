@@ -46,6 +46,8 @@ pub const MAX_TRIMS: usize = 64;
 pub const GARBAGE_PER_ENTRY: usize = 2_048;
 /// Processes whose newest batch the state remembers: four for each node of the largest cluster.
 pub const MAX_ORIGINS: usize = 64;
+/// Batches that one process may have in flight. The state keeps their replies.
+pub const MAX_BATCHES_IN_FLIGHT: usize = 32;
 /// Most IDs that a restore skips. Reports' numbers stay exact in JavaScript through 500 restores in a row.
 pub const MAX_SKIPPED_IDS: u64 = 1 << 44;
 /// Most commands in one log entry.

@@ -117,6 +117,8 @@ bugs! {
     CutOffServesOn = "cut-off-serves-on",
     /// A batch that a node forwards again is applied again.
     BatchAppliedTwice = "batch-applied-twice",
+    /// A pipelined batch is applied although its predecessor is missing.
+    BatchOvertakes = "batch-overtakes",
     /// A restored cluster assigns the IDs that the lost history has used.
     RestoreReusesIds = "restore-reuses-ids",
     /// Nodes drop their parts of a file while it is still being copied to the bucket.

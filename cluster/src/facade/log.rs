@@ -40,6 +40,11 @@ impl Cluster {
         batch::references(&self.inner.group.replica, command)
     }
 
+    /// About how many references a command appends to queues.
+    pub fn fan_out(&self, command: &Command) -> usize {
+        batch::fan_out(&self.inner.group.replica, command)
+    }
+
     /// Asks the leader for a point that covers everything acknowledged before the call, without
     /// waiting for this node to get there.
     ///

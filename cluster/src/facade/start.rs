@@ -34,7 +34,7 @@ use crate::files::fill::Filler;
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
 use crate::fitness::Fitness;
-use crate::forward::{Forwarder, Senders};
+use crate::forward::Forwarder;
 use crate::garbage_collection::Collector;
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
@@ -51,6 +51,7 @@ use crate::presence::Relay;
 use crate::progress::Progress;
 use crate::propose::{Proposer, process_id};
 use crate::runs::Runs;
+use crate::senders::Senders;
 use crate::submit::Submitter;
 use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, TlsError, Transport};
@@ -209,7 +210,6 @@ impl Cluster {
             let is_called = Arc::new(AtomicBool::new(false));
             let dispatcher = Dispatcher {
                 group: Group::clone(&inner.group),
-                proposer: inner.proposer.clone(),
                 read_index: inner.read_index.clone(),
                 membership: inner.membership.clone(),
                 transfer: inner.transfer.clone(),
@@ -223,7 +223,7 @@ impl Cluster {
                 own: own.clone(),
                 is_called: is_called.clone(),
                 observer: observer.clone(),
-                senders: Senders::default(),
+                senders: Senders::new(inner.proposer.clone(), inner.group.timing()),
                 authority: options.authority.clone(),
             };
             let (jobs, server) = (inner.group.jobs(), PeerServer::new(dispatcher));
@@ -285,7 +285,8 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         reachability: reachability.clone(),
         barrier: barrier.clone(),
     });
-    let handover = Handover { group: group.clone(), latencies: latencies.clone() };
+    let handover =
+        Handover { group: group.clone(), latencies: latencies.clone(), needed: Arc::default() };
     let membership = Arc::new(Membership {
         group: group.clone(),
         proposer: proposer.clone(),

@@ -67,6 +67,8 @@ impl Membership {
         deadline: Instant,
     ) -> Result<NodeChanged, NodeChangeError> {
         let changes_members = !matches!(change, NodeChange::Lead { .. });
+        let takes_vote = matches!(change, NodeChange::Demote { .. } | NodeChange::Remove { .. });
+        let _leading = if takes_vote { Some(self.handover.needed.read().await) } else { None };
         let _voters = if changes_members { Some(self.files.voters.read().await) } else { None };
         let result = self.attempt(change, deadline).await;
         // A repeated request finds the entry of its first attempt in the log, where it may never commit.

@@ -36,6 +36,8 @@ fn is_close_behind(status: &ReplicaStatus, peer: NodeId) -> bool {
 pub(crate) struct Handover {
     pub(crate) group: Group,
     pub(crate) latencies: Arc<Latencies>,
+    /// Held for reading while this node demotes or removes another, which may have made it the leader for that.
+    pub(crate) needed: Arc<tokio::sync::RwLock<()>>,
 }
 
 impl Handover {
@@ -123,12 +125,17 @@ pub(crate) fn job() -> Job {
 /// Hands leadership back whenever this node has it. Its backoff must outlast the election after a failed attempt.
 pub(crate) async fn hand_back(handover: &Handover) {
     let (mut pause, mut timeouts) = (CHECK_EVERY, 1);
+    let mut term = 0;
     while jobs::tick_after(std::mem::replace(&mut pause, CHECK_EVERY)).await {
         let status = handover.group.replica.status();
-        if status.role != Role::Leader {
+        // The first check of a term leaves time for the former leader's request to arrive.
+        if status.role != Role::Leader || std::mem::replace(&mut term, status.term) != status.term {
             continue;
         }
         let Some(successor) = handover.willing(&status).await else { continue };
+        if handover.needed.try_write().is_err() {
+            continue;
+        }
         tracing::info!(successor, "this node avoids leading: transferring leadership");
         handover.group.replica.transfer_leader(successor).await;
         let timeout = handover.group.timing().scale(HANDOVER_TIMEOUT);

@@ -481,7 +481,7 @@ impl Transport {
 
 fn encoded(call: &Call) -> Vec<Bytes> {
     let bytes = match call {
-        Call::Forward { commands, .. } => {
+        Call::Forward { commands, .. } | Call::ForwardAfter { commands, .. } => {
             codec::encode_about(call, commands.iter().map(Command::encoded_len).sum())
         }
         _ => codec::encode(call),

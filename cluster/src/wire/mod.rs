@@ -1,6 +1,7 @@
 //! What nodes say to each other, as bytes: versioned by the store's codec, and capped.
 
 mod bucket;
+mod forward;
 mod handshake;
 mod health;
 mod membership;
@@ -23,6 +24,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::bucket::{BucketAnswer, BucketCall};
+pub(crate) use self::forward::{Origin, Predecessor};
 pub(crate) use self::handshake::{Greeting, Hello, Run};
 pub(crate) use self::health::{Health, Point, Report};
 pub use self::membership::{
@@ -37,17 +39,6 @@ pub use self::soft_state::{
 
 /// Largest call or answer, in bytes: a Raft message with its envelope.
 pub(crate) const MAX_FRAME_BYTES: usize = roost_raft::wire::MAX_MESSAGE_BYTES + 64 * 1024;
-
-/// Names a forwarded batch, so that a late copy of it is told from the newest.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Origin {
-    /// The sender's incarnation.
-    pub(crate) incarnation: u64,
-    /// Counts the sender's batches; a repeated batch keeps its number.
-    pub(crate) batch: u64,
-    /// Counts the attempts of one batch.
-    pub(crate) attempt: u32,
-}
 
 /// A part of a state, as the bytes of a snapshot file. The one after the last has none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,6 +110,14 @@ pub(crate) enum Call {
     Text { shard: ShardId, applied: u64, message: (ConversationId, u64), request: TextRequest },
     /// It needs [`FILE_BUCKETS`](roost_storage::version::FILE_BUCKETS).
     Bucket { shard: ShardId, call: Box<BucketCall> },
+    /// [`Call::Forward`] behind another batch. It needs [`PIPELINING`](roost_storage::version::PIPELINING).
+    ForwardAfter {
+        shard: ShardId,
+        origin: Origin,
+        after: Predecessor,
+        ttl_ms: u64,
+        commands: Vec<Command>,
+    },
 }
 
 /// Why a leader's work was not done.
@@ -273,7 +272,12 @@ mod tests {
         let request =
             CertificateRequest { public_key: "k".to_owned(), hosts: vec!["b".to_owned()] };
         let traced = Traced { trace: [0x11; 16], span: [0x22; 8], index: 7 };
+        let after = Predecessor { settled: 4, len: 5, attempt: Some(6) };
         let calls = [
+            (
+                Call::ForwardAfter { shard, origin, after, ttl_ms: 7, commands: Vec::new() },
+                "011d0003fb2c0101040501060700",
+            ),
             (Call::Hello(hello()), "010001020303613a3101"),
             (Call::Raft { shard, message: Bytes::from_static(b"raft") }, "0101000472616674"),
             (

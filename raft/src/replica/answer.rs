@@ -1,29 +1,43 @@
 //! What a replica answers its peers.
 
 use std::fmt;
+use std::pin::pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use futures_util::future::poll_immediate;
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, SnapshotResponse, VoteRequest};
 use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
 use roost_storage::codec;
 use roost_storage::model::LogPosition;
 use roost_storage::planted::{self, Bug};
+use tokio::task::unconstrained;
 use tokio::time::Instant;
 
 use super::Replica;
 use crate::history;
 use crate::snapshot::{ReceiveError, SnapshotData, offer};
 use crate::types::{TypeConfig, Vote, log_id};
-use crate::wire::{self, Reply, Request};
+use crate::wire::{self, AppendReply, Reply, Request};
+
+/// How long a pipelined append waits for the one that it overtook. After that it is refused, and sent again.
+const REORDER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Replica {
     /// Answers a peer's request.
     pub fn handle<'a>(&'a self, request: &'a Bytes) -> BoxFuture<'a, Vec<u8>> {
         Box::pin(async move {
             let reply = match wire::decode_request(request) {
-                Ok(request) => self.answer(request).await,
+                Ok(decoded) => {
+                    if let Request::Append(rpc) = &decoded
+                        && wire::is_pipelined(request)
+                    {
+                        self.await_predecessor(rpc).await;
+                    }
+                    self.answer(decoded).await
+                }
                 Err(error) => match offer::decode(request) {
                     Some(query) => return self.answer_query(query).await,
                     None => Reply::Failed(error.to_string()),
@@ -47,15 +61,11 @@ impl Replica {
                 if let Err(error) = history::check_leader(&self.log, &rpc.vote) {
                     return failed(error);
                 }
-                let term = rpc.vote.leader_id.term;
-                let reply = self.raft.append_entries(rpc).await;
-                if self.avoids_leading() && matches!(reply, Ok(AppendEntriesResponse::Success)) {
-                    self.precedence.lock().heard_leader(term);
-                }
-                reply.map_or_else(failed, Reply::Append)
+                self.append(rpc).await
             }
             Request::Vote(rpc) => {
-                self.raft.vote(self.as_learner(rpc).await).await.map_or_else(failed, Reply::Vote)
+                let rpc = self.as_learner(self.with_transferring_leader(rpc).await).await;
+                self.raft.vote(rpc).await.map_or_else(failed, Reply::Vote)
             }
             Request::PreVote(rpc) => {
                 self.asked_for_vote();
@@ -116,6 +126,47 @@ impl Replica {
         }
     }
 
+    /// Restores the order of appends, which travel over two connections and are answered by separate tasks.
+    async fn await_predecessor(&self, rpc: &AppendEntriesRequest<TypeConfig>) {
+        let mut appended = self.appended.subscribe();
+        let arrived = appended.wait_for(|last| {
+            *last >= rpc.prev_log_id || self.log.state().last.map(log_id) >= rpc.prev_log_id
+        });
+        drop(tokio::time::timeout(self.timing().scale(REORDER_TIMEOUT), arrived).await);
+    }
+
+    async fn append(&self, rpc: AppendEntriesRequest<TypeConfig>) -> Reply {
+        let (term, last) = (rpc.vote.leader_id.term, rpc.entries.last().map(|entry| entry.log_id));
+        let mut appending = pin!(unconstrained(self.raft.append_entries(rpc)));
+        // The first poll puts it into openraft's queue.
+        let early = poll_immediate(&mut appending).await;
+        if last.is_some() {
+            self.appended.send_replace(last);
+        }
+        let reply = match early {
+            Some(reply) => reply,
+            None => appending.await,
+        };
+        if self.avoids_leading() && matches!(reply, Ok(Ok(_))) {
+            self.precedence.lock().heard_leader(term);
+        }
+        reply.map(AppendReply::of).map_or_else(failed, Reply::Append)
+    }
+
+    /// A successor stands in the term after that of the leader who chose it, and may end only that leader's lease.
+    async fn with_transferring_leader(
+        &self,
+        rpc: VoteRequest<TypeConfig>,
+    ) -> VoteRequest<TypeConfig> {
+        let Ok(own) = self.raft.with_raft_state(|state| *state.vote_ref()).await else {
+            return rpc;
+        };
+        let is_next_term = rpc.vote.leader_id.term.checked_sub(1) == Some(own.leader_id.term);
+        let leadership_transfer_from =
+            rpc.leadership_transfer_from.and(is_next_term.then_some(own));
+        VoteRequest { leadership_transfer_from, ..rpc }
+    }
+
     /// The answer to a snapshot that comes late: this log has its last entry by now, and perhaps more.
     /// openraft would take it in anyway, and go back in what it knows to be written.
     ///
@@ -136,11 +187,9 @@ impl Replica {
             leader_commit: last,
         };
         let theirs = match self.raft.append_entries(probe).await {
-            Ok(AppendEntriesResponse::Success) => vote,
-            Ok(AppendEntriesResponse::HigherVote(vote)) => vote,
-            Ok(AppendEntriesResponse::Conflict | AppendEntriesResponse::PartialSuccess(_)) => {
-                return None;
-            }
+            Ok(Ok(_)) => vote,
+            Ok(Err(AppendError::HigherVote(vote))) => vote,
+            Ok(Err(AppendError::Conflict { .. })) => return None,
             Err(error) => return Some(failed(error)),
         };
         Some(Reply::SnapshotInstall(SnapshotResponse::new(theirs)))

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::Raft;
 use tokio::time::Instant;
 
@@ -82,6 +83,16 @@ impl Replica {
         let (mut standing, now) = (self.standing.lock(), Instant::now());
         standing.is_aside = aside;
         standing.tell(&self.raft, now);
+    }
+
+    /// Hands leadership to the given member, if this node leads. If nobody takes over, an ordinary election follows.
+    pub fn transfer_leader(&self, to: NodeId) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if to != self.node_id() {
+                // A stopped replica has nothing to hand over.
+                let _ = self.raft.trigger().transfer_leader(to).await;
+            }
+        })
     }
 
     /// Notes that another node asks for votes.

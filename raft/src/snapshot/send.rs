@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::error::{NetworkError, StreamingError, Unreachable};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, SnapshotResponse};
 use roost_storage::model::LogPosition;
 use roost_storage::store::Thresholds;
 use tokio::time::Instant;
@@ -216,18 +216,14 @@ async fn send_log(
         let last = entries.last().map(|entry| entry.log_id).or(reached);
         let append =
             AppendEntriesRequest { vote, prev_log_id: reached, entries, leader_commit: last };
-        reached =
-            match peer.append_paced(append).await.map_err(|why| local(io::Error::other(why)))? {
-                AppendEntriesResponse::Success if last == wanted => {
-                    return Ok(SnapshotResponse::new(vote));
-                }
-                AppendEntriesResponse::Success => last,
-                AppendEntriesResponse::PartialSuccess(reached) => reached,
-                AppendEntriesResponse::HigherVote(vote) => return Ok(SnapshotResponse::new(vote)),
-                AppendEntriesResponse::Conflict => {
-                    return Err(local(io::Error::other("its log does not reach its state yet")));
-                }
-            };
+        reached = match peer.append(append).await.map_err(|why| local(io::Error::other(why)))? {
+            Ok(_) if last == wanted => return Ok(SnapshotResponse::new(vote)),
+            Ok(_) => last,
+            Err(AppendError::HigherVote(vote)) => return Ok(SnapshotResponse::new(vote)),
+            Err(AppendError::Conflict { .. }) => {
+                return Err(local(io::Error::other("its log does not reach its state yet")));
+            }
+        };
     }
 }
 

@@ -103,7 +103,11 @@ async fn a_candidate_needs_every_entry_that_a_node_took_as_a_voter() {
         let replica = with_log(4, &Arc::default(), log[..entries].to_vec()).await;
         let (vote, last_log_id) = (Vote::new(4, 3), Some(at(1, candidate)));
         // A transfer does not wait for the last leader's lease.
-        let request = VoteRequest { vote, last_log_id, leadership_transfer: true };
+        let request = VoteRequest {
+            vote,
+            last_log_id,
+            leadership_transfer_from: Some(Vote::new_committed(3, 2)),
+        };
         let reply = ask(&replica, Request::Vote(request)).await;
         assert!(matches!(reply, Reply::Vote(it) if it.vote_granted == is_granted), "{candidate}");
     }

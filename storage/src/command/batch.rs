@@ -21,7 +21,7 @@ pub struct Batch {
 pub struct Forwarded {
     /// The random ID of the process that forwarded the batch.
     pub origin: u64,
-    /// Counts that process's batches. It has one in flight at a time.
+    /// Counts that process's batches. Unless it is [`Pipelined`], all earlier ones are settled.
     pub batch: u64,
     /// Where in the batch the run begins: a large one takes several entries.
     pub first: u32,
@@ -38,5 +38,24 @@ impl Forwarded {
         let [first, count] =
             [positions.start, positions.len()].map(|n| u32::try_from(n).unwrap_or(u32::MAX));
         Self { origin, batch, first, count }
+    }
+}
+
+/// A run of a batch that was forwarded while its predecessor was in flight.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Pipelined {
+    /// The run.
+    pub run: Forwarded,
+    /// The process has answered or abandoned every batch up to this number.
+    pub settled: u64,
+    /// How many commands the predecessor has.
+    pub previous_len: u32,
+}
+
+impl Pipelined {
+    /// A run that is applied only after all of its predecessor, unless that is settled.
+    pub fn new(run: Forwarded, settled: u64, previous_len: u32) -> Self {
+        Self { run, settled, previous_len }
     }
 }

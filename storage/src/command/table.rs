@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::facts::Reach::{self, Answers, Changes, FullAnswers, Members, Users};
 use super::facts::{DELETION_STEPS, check_extended, commands};
 use super::{
-    Actor, Attempt, Condition, Fingerprint, Forwarded, Guarded, Rejection, Reply, copied,
-    maybe_copied,
+    Actor, Attempt, Condition, Fingerprint, Forwarded, Guarded, Pipelined, Rejection, Reply,
+    copied, maybe_copied,
 };
 use crate::bots::{self, Answer, FullAnswer};
 use crate::conversations::{self, ConversationKind, ConversationUpdate, Creation, create};
@@ -465,5 +465,10 @@ commands! { |tx|
     IndexExpiry => {
         version: EXPIRY_INDEX, reach: Users(legacy::NAMES_PER_STEP), adds: false, retry: Repeats,
         apply: legacy::expiry::index_next(tx),
+    }
+    /// Internal: like [`Command::Forwarded`]. If it is out of order, it and its commands are rejected as `Changed`.
+    Pipelined(batch: Pipelined) => {
+        version: PIPELINING, reach: Users(0), adds: false, retry: Repeats,
+        apply: Err(Rejection::BadRequest("a batch inside another command or batch".to_owned()).into()),
     }
 }

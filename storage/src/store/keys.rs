@@ -319,6 +319,19 @@ pub(super) fn all_origins() -> Vec<u8> {
     key_for(Kind::ForwardedBatch, "", "")
 }
 
+/// An earlier batch that its process may still repeat. The keys are reused, so that deletions do not accumulate.
+pub(super) fn unsettled_batch(origin: u64, batch: u64) -> Vec<u8> {
+    with_number(
+        with_number(all_unsettled_batches(), origin),
+        batch % crate::limits::MAX_BATCHES_IN_FLIGHT as u64,
+    )
+}
+
+/// Before all of these.
+pub(super) fn all_unsettled_batches() -> Vec<u8> {
+    key_for(Kind::UnsettledBatch, "", "")
+}
+
 /// How many IDs restores have skipped.
 pub(super) fn skipped_ids() -> Vec<u8> {
     key_for(Kind::SkippedIds, "", "")

@@ -13,8 +13,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Condition, Description, Forwarded, Ground, Outcome, Rejection,
-    Relating, Reply, Restraint, Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Batch, Command, Condition, Description, Forwarded, Ground, Outcome, Pipelined,
+    Rejection, Relating, Reply, Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::engine::Change;
 use roost_storage::eviction::{EvictStep, Eviction, Shortage};
@@ -265,6 +265,7 @@ fn commands(vectors: &mut Vectors) {
             Import: Command::Import(imports::cancel()),
             Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
             IndexExpiry: Command::IndexExpiry,
+            Pipelined: Command::Pipelined(Pipelined::new(Forwarded::new(9, 8, 2..7), 4, 3)),
         }
     );
     variants!(

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use roost_storage::command::{Command, Forwarded, Outcome};
-use roost_storage::limits::{MAX_BATCH_COMMANDS, MAX_ORIGINS};
+use roost_storage::command::{Command, Forwarded, Outcome, Pipelined, Rejection};
+use roost_storage::limits::{MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, MAX_ORIGINS};
 use roost_storage::store::NEWEST_RULES;
 
 use crate::due::node_under;
@@ -111,4 +111,48 @@ fn only_the_process_that_was_silent_for_longest_is_forgotten() {
         forward(&mut node, (origin, 1), &batch, 0..1);
         assert_eq!(has_eve(&node, &id), origin == oldest);
     }
+}
+
+/// Applies a run of one of the batches of a process, which each send two messages.
+fn pipeline(node: &mut Node, batch: u64, settled: u64, run: Range<usize>) -> Vec<Outcome> {
+    let heading = Pipelined::new(Forwarded::new(7, batch, run.clone()), settled, 2);
+    let sends = run.map(|n| send_to("ann", "bob", &format!("{batch}-{n}"), "hi"));
+    node.apply_at(0, [Command::Pipelined(heading)].into_iter().chain(sends).collect()).outcomes
+}
+
+#[test]
+fn a_pipelined_batch_waits_for_all_of_its_predecessor_unless_that_is_abandoned() {
+    let (mut node, resend) = (node_under(NEWEST_RULES), vec![Err(Rejection::Changed); 3]);
+    for run in [0..1, 1..2] {
+        assert_eq!(pipeline(&mut node, 2, 0, 0..2), resend);
+        pipeline(&mut node, 1, 0, run);
+    }
+    assert!(pipeline(&mut node, 2, 0, 0..2).iter().all(Result::is_ok));
+    assert_eq!(pipeline(&mut node, 4, 2, 0..2), resend);
+    assert!(pipeline(&mut node, 4, 3, 0..2).iter().all(Result::is_ok));
+    assert!(pipeline(&mut node, 3, 0, 0..2)[1..].iter().all(Result::is_err));
+    assert_eq!(node.store.counts().messages, 6);
+}
+
+#[test]
+fn the_replies_of_a_full_window_outlast_a_restart_and_a_snapshot_until_they_are_settled() {
+    const WINDOW: u64 = MAX_BATCHES_IN_FLIGHT as u64;
+    let send = |node: &mut Node, batches: Range<u64>| -> Vec<_> {
+        batches.map(|batch| pipeline(node, batch, batch.saturating_sub(WINDOW), 0..2)).collect()
+    };
+    on_each_engine(|engine| {
+        let mut node = Node::with(engine(), options());
+        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        send(&mut node, 1..50);
+        let first = send(&mut node, 50..50 + WINDOW);
+        assert!(first.iter().flatten().all(Result::is_ok));
+        node.store.checkpoint().unwrap();
+        node.reopen();
+        for mut node in [node.clone_by_snapshot(engine()), node] {
+            assert_eq!(send(&mut node, 50..50 + WINDOW), first);
+            assert_whole(&node);
+            forward(&mut node, (7, 50 + WINDOW), &[register("ann", "phone")], 0..1);
+            assert!(send(&mut node, 1..50 + WINDOW).iter().all(|late| late[1].is_err()));
+        }
+    });
 }

@@ -220,7 +220,10 @@ impl Model {
                 Command::Forwarded(run) if self.batches.is_known => {
                     let covered = commands.by_ref().take(run.count as usize).collect();
                     outcomes.push(Ok(Reply::Done));
-                    outcomes.extend(self.forwarded(run, covered));
+                    outcomes.extend(self.forwarded(run, u64::MAX, covered));
+                }
+                Command::Pipelined(heading) if self.batches.knows_pipelining => {
+                    outcomes.extend(self.pipelined(heading, &mut commands));
                 }
                 command => outcomes.push(self.settled(command)),
             }
@@ -323,7 +326,8 @@ impl Model {
             Command::ExpirePushToken { user, device, at_ms } => {
                 self.expire_token(user, device, at_ms)
             }
-            Command::Forwarded(_) => self.batches.done().and(Err(bad())),
+            Command::Pipelined(_) if !self.batches.knows_pipelining => Err(not_yet()),
+            Command::Forwarded(_) | Command::Pipelined(_) => self.batches.done().and(Err(bad())),
             Command::Restored(skip) => self.restored(skip),
             Command::CollectGarbage => self.batches.done(),
             Command::IndexNames | Command::IndexExpiry => Ok(Reply::Done),
@@ -363,6 +367,7 @@ impl Model {
                 self.links.is_known |= version >= version::LINKS;
                 self.links.knows_media |= version >= version::LATE_MEDIA;
                 self.batches.is_known |= version >= version::FORWARDED_BATCHES;
+                self.batches.knows_pipelining |= version >= version::PIPELINING;
                 self.imports.is_known |= version >= version::IMPORTS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);

@@ -127,6 +127,7 @@ kinds! {
     Import: BackEnd, 40;
     Bucket: Node, 16;
     IndexExpiry: Node, 3;
+    Pipelined: Node, 16;
 }
 
 impl Kind {

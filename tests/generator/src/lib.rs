@@ -26,7 +26,7 @@ mod burst;
 use std::collections::VecDeque;
 
 use roost_storage::Fault;
-use roost_storage::command::{Command, Forwarded, Outcome};
+use roost_storage::command::{Command, Forwarded, Outcome, Pipelined};
 use roost_storage::limits::MAX_BATCH_COMMANDS;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{NEWEST_RULES, Store};
@@ -181,7 +181,7 @@ impl Generator {
     }
 
     /// Names a batch for the commands that follow: a new one, a repeated one or a late one, from its start or further on.
-    fn forwarded(&mut self) -> Command {
+    fn forwarded(&mut self) -> Forwarded {
         let (batch, limit) = (self.serial / 16 + self.rng.below(2), MAX_BATCH_COMMANDS as u32);
         // The extreme numbers have an origin of their own, since every later batch of it is late.
         let origins =
@@ -190,7 +190,18 @@ impl Generator {
         let mut run = Forwarded::new(origin, batch, 0..0);
         run.first = self.rng.pick(&[0, 0, 0, 0, 0, 0, 1, 1, 2, limit, u32::MAX]);
         run.count = self.rng.pick(&[0, 1, 1, 2, 2, 3, 3, 9, limit, u32::MAX]);
-        Command::Forwarded(run)
+        run
+    }
+
+    /// The same behind a predecessor that is settled, applied, partly applied or missing.
+    fn pipelined(&mut self) -> Command {
+        let mut run = self.forwarded();
+        if self.rng.below(4) > 0 {
+            // Numbers that rise slowly, so that most have their predecessor.
+            (run.origin, run.batch) = (3, self.serial / 256 + self.rng.below(3));
+        }
+        let settled = run.batch.saturating_sub(self.rng.pick(&[0, 1, 1, 2, 3, 4, u64::MAX]));
+        Command::Pipelined(Pipelined::new(run, settled, self.rng.pick(&[0, 0, 0, 1, 2, u32::MAX])))
     }
 
     /// How often a kind is drawn now: more often when the state calls for it.

@@ -47,7 +47,7 @@ fn released(command: &Command) -> Option<(ConversationId, u64)> {
 }
 
 fn may_change_causes(command: &Command) -> bool {
-    released(command).is_none() && !matches!(command, Command::Forwarded { .. })
+    released(command).is_none() && !matches!(command, Command::Forwarded(_) | Command::Pipelined(_))
 }
 
 impl Causes {

@@ -18,7 +18,7 @@ use crate::webhooks::URL;
 /// Commands that the generator must not issue here: they would lie to the nodes about their clocks, leaders, members and
 /// disks, and about the bytes of files, or end the feed that is checked.
 /// The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
-const LEFT_TO_OTHERS: [Kind; 10] = [
+const LEFT_TO_OTHERS: [Kind; 11] = [
     Kind::Feed,
     Kind::Clock,
     Kind::Life,
@@ -28,6 +28,7 @@ const LEFT_TO_OTHERS: [Kind; 10] = [
     Kind::AddParts,
     Kind::Bucket,
     Kind::Forwarded,
+    Kind::Pipelined,
     Kind::Restored,
 ];
 /// Commands of a burst that are submitted without waiting for each other.

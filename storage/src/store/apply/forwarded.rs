@@ -3,19 +3,22 @@
 //! A node that gets no response forwards its batch again, perhaps to another leader, so the log may have it twice, with other
 //! nodes' commands in between. A second `AddMembers` would then undo a removal. So the state has the newest batch of each
 //! process with its replies, and a repetition gets those.
+//!
+//! A pipelined batch is applied only after all of its predecessor. The replies to earlier batches are kept until a heading
+//! says that they are settled.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::command::{Command, Forwarded, Outcome, Rejection, Reply};
-use crate::limits::{MAX_BATCH_COMMANDS, MAX_ORIGINS};
+use crate::command::{Command, Forwarded, Outcome, Pipelined, Rejection, Reply};
+use crate::limits::{MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, MAX_ORIGINS, MAX_VALUE_BYTES};
 use crate::planted::Bug;
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::Tx;
 use crate::store::{keys, metadata, records};
-use crate::{Fault, codec, planted};
+use crate::{Fault, codec, planted, version};
 
-/// A process's newest batch.
+/// A batch that was applied.
 #[derive(Debug, Serialize, Deserialize)]
 struct Session {
     batch: u64,
@@ -27,28 +30,42 @@ struct Session {
 
 /// One for each command that was applied; `None` for a rejection, whose text may differ between builds.
 type Replies = Vec<Option<Reply>>;
+const REPLIES: &str = "the replies to a batch";
 
-/// Applies those commands of a run that were not applied before, and appends an outcome for each.
+/// Applies those commands of a run that were not applied before. Appends an outcome for the heading, and one for each command.
 pub(super) fn apply(
     tx: &mut Tx<'_>,
     run: Forwarded,
+    pipelined: Option<Pipelined>,
     commands: impl Iterator<Item = Command>,
     outcomes: &mut Vec<Outcome>,
 ) -> Result<(), Fault> {
     let key = keys::origin(run.origin);
-
-    let mut replies = Replies::new();
-    match tx.metadata_at(&key)?.as_deref().map(session).transpose()? {
-        Some(newer) if newer.batch > run.batch => {
-            outcomes.extend(commands.map(|_| out_of_order()));
-            return Ok(());
-        }
-        Some(same) if same.batch == run.batch => {
-            replies = records::record("the replies to a batch", &same.replies)?;
-        }
-        Some(_) => {}
-        None => forget_oldest(tx)?,
+    let newest = tx.metadata_at(&key)?.as_deref().map(session).transpose()?;
+    if let Some(heading) = pipelined
+        && is_early(heading, newest.as_ref())?
+        && !planted::is(Bug::BatchOvertakes)
+    {
+        outcomes.extend(std::iter::repeat_n(Err(Rejection::Changed), 1 + commands.count()));
+        return Ok(());
     }
+    outcomes.push(Ok(Reply::Done));
+    let is_late = newest.as_ref().is_some_and(|newest| newest.batch > run.batch);
+    let known = match newest {
+        Some(_) if is_late => unsettled(tx, run.origin, run.batch)?,
+        Some(same) if same.batch == run.batch => Some(same),
+        Some(older) => {
+            let settled = pipelined.map_or(older.batch, |heading| heading.settled);
+            supersede(tx, run.origin, &older, settled)?;
+            None
+        }
+        None => {
+            forget_oldest(tx)?;
+            None
+        }
+    };
+    let mut replies: Replies =
+        known.map(|it| records::record(REPLIES, &it.replies)).transpose()?.unwrap_or_default();
     if planted::is(Bug::BatchAppliedTwice) {
         replies.truncate(run.first as usize);
     }
@@ -56,7 +73,9 @@ pub(super) fn apply(
         outcomes.push(match replies.get(position) {
             Some(Some(reply)) => Ok(reply.clone()),
             Some(None) => Err(Rejection::BadRequest("its first attempt was rejected".to_owned())),
-            None if position > replies.len() || position >= MAX_BATCH_COMMANDS => out_of_order(),
+            None if is_late || position > replies.len() || position >= MAX_BATCH_COMMANDS => {
+                out_of_order()
+            }
             None => {
                 let outcome = super::command(tx, command)?;
                 replies.push(outcome.as_ref().ok().map(without_text));
@@ -64,8 +83,49 @@ pub(super) fn apply(
             }
         });
     }
+    if is_late {
+        return Ok(());
+    }
     let (index, replies) = (tx.ledger.state.rules.written, codec::encode(&replies).into());
     metadata::put_value(tx, key, Some(&Session { batch: run.batch, index, replies }))
+}
+
+/// Whether a batch came before the end of a predecessor that is not settled.
+fn is_early(heading: Pipelined, newest: Option<&Session>) -> Result<bool, Fault> {
+    let previous = heading.run.batch.saturating_sub(1);
+    Ok(heading.settled < previous
+        && match newest {
+            Some(newest) if newest.batch == previous => {
+                // The length precedes the replies.
+                let applied: u64 =
+                    codec::Reader::new(REPLIES, &newest.replies, MAX_VALUE_BYTES)?.take()?;
+                applied < u64::from(heading.previous_len)
+            }
+            newest => newest.is_none_or(|newest| newest.batch < previous),
+        })
+}
+
+fn unsettled(tx: &Tx<'_>, origin: u64, batch: u64) -> Result<Option<Session>, Fault> {
+    if !tx.ledger.state.since(version::PIPELINING) {
+        return Ok(None);
+    }
+    let found = tx.metadata_at(&keys::unsettled_batch(origin, batch))?;
+    Ok(found.as_deref().map(session).transpose()?.filter(|it| it.batch == batch))
+}
+
+/// Keeps the batch that was the newest unless it is settled, and deletes those that are. The kept ones have consecutive numbers.
+fn supersede(tx: &mut Tx<'_>, origin: u64, newest: &Session, settled: u64) -> Result<(), Fault> {
+    for batch in (0..newest.batch.min(settled.saturating_add(1))).rev().take(MAX_BATCHES_IN_FLIGHT)
+    {
+        if unsettled(tx, origin, batch)?.is_none() {
+            break;
+        }
+        metadata::put(tx, keys::unsettled_batch(origin, batch), None)?;
+    }
+    if newest.batch > settled {
+        metadata::put_value(tx, keys::unsettled_batch(origin, newest.batch), Some(newest))?;
+    }
+    Ok(())
 }
 
 fn session(bytes: &[u8]) -> Result<Session, Fault> {
@@ -94,9 +154,13 @@ fn forget_oldest(tx: &mut Tx<'_>) -> Result<(), Fault> {
     if all.len() < MAX_ORIGINS {
         return Ok(());
     }
-    let aged = all.into_iter().map(|(key, note)| Ok((session(&note)?.index, key)));
-    let oldest = aged.collect::<Result<Vec<_>, Fault>>()?.into_iter().min();
-    oldest.map_or(Ok(()), |(_, key)| metadata::put(tx, key, None))
+    let aged = all.into_iter().map(|(key, note)| Ok((session(&note)?, key)));
+    let aged = aged.collect::<Result<Vec<_>, Fault>>()?;
+    let Some((oldest, key)) = aged.into_iter().min_by_key(|(it, _)| it.index) else {
+        return Ok(());
+    };
+    supersede(tx, keys::last_number(&key)?, &oldest, oldest.batch)?;
+    metadata::put(tx, key, None)
 }
 
 #[cfg(test)]

@@ -67,13 +67,12 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
     while let Some(command) = commands.next() {
         match command {
             Command::Forwarded(run) if tx.ledger.state.since(Forwarded::RULES) => {
-                outcomes.push(Ok(Reply::Done));
-                forwarded::apply(
-                    tx,
-                    run,
-                    commands.by_ref().take(run.count as usize),
-                    &mut outcomes,
-                )?;
+                let covered = commands.by_ref().take(run.count as usize);
+                forwarded::apply(tx, run, None, covered, &mut outcomes)?;
+            }
+            Command::Pipelined(heading) if tx.ledger.state.since(version::PIPELINING) => {
+                let covered = commands.by_ref().take(heading.run.count as usize);
+                forwarded::apply(tx, heading.run, Some(heading), covered, &mut outcomes)?;
             }
             command => outcomes.push(self::command(tx, command)?),
         }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Command, Forwarded, Outcome, Reply};
+use roost_storage::command::{Command, Forwarded, Outcome, Pipelined, Rejection, Reply};
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{PAUSED_BY_RESTORE, WebhookSettings};
-use roost_storage::limits::MAX_SKIPPED_IDS;
+use roost_storage::limits::{MAX_BATCHES_IN_FLIGHT, MAX_SKIPPED_IDS};
 
 use super::{Model, bad, not_yet};
 
@@ -13,8 +13,9 @@ use super::{Model, bad, not_yet};
 pub(super) struct Batches {
     /// Whether version 12 is active.
     pub(super) is_known: bool,
-    /// Each origin's newest batch, with the outcomes so far.
-    newest: BTreeMap<u64, (u64, Vec<Outcome>)>,
+    pub(super) knows_pipelining: bool,
+    /// The batches that each origin may repeat, with the outcomes so far.
+    kept: BTreeMap<u64, BTreeMap<u64, Vec<Outcome>>>,
 }
 
 impl Batches {
@@ -24,13 +25,41 @@ impl Batches {
 }
 
 impl Model {
-    pub(super) fn forwarded(&mut self, run: Forwarded, commands: Vec<Command>) -> Vec<Outcome> {
-        let known = self.batches.newest.get(&run.origin).filter(|(batch, _)| *batch >= run.batch);
-        let (batch, mut before) = known.cloned().unwrap_or((run.batch, Vec::new()));
+    pub(super) fn pipelined(
+        &mut self,
+        heading: Pipelined,
+        rest: &mut impl Iterator<Item = Command>,
+    ) -> Vec<Outcome> {
+        let Pipelined { run, settled, previous_len, .. } = heading;
+        let commands: Vec<_> = rest.take(run.count as usize).collect();
+        let newest = self.batches.kept.get(&run.origin).and_then(BTreeMap::last_key_value);
+        let (reached, previous) =
+            (newest.map(|(batch, all)| (*batch, all.len())), run.batch.saturating_sub(1));
+        if settled < previous && reached < Some((previous, previous_len as usize)) {
+            return vec![Err(Rejection::Changed); 1 + commands.len()];
+        }
+        [vec![Ok(Reply::Done)], self.forwarded(run, settled, commands)].concat()
+    }
+
+    pub(super) fn forwarded(
+        &mut self,
+        run: Forwarded,
+        settled: u64,
+        commands: Vec<Command>,
+    ) -> Vec<Outcome> {
+        let mut kept = self.batches.kept.get(&run.origin).cloned().unwrap_or_default();
+        if kept.keys().all(|batch| *batch < run.batch) {
+            kept.retain(|batch, _| {
+                *batch > settled && run.batch - batch <= MAX_BATCHES_IN_FLIGHT as u64
+            });
+        }
+        let is_late = kept.keys().any(|batch| *batch > run.batch);
+        let mut before = kept.get(&run.batch).cloned().unwrap_or_default();
+        self.batches.kept.insert(run.origin, kept);
         let mut outcomes = Vec::new();
         for (position, command) in (run.first as usize..).zip(commands) {
             outcomes.push(match before.get(position).cloned() {
-                _ if batch > run.batch || position > before.len() => Err(bad()),
+                None if is_late || position > before.len() => Err(bad()),
                 Some(Ok(Reply::Refused(all))) => Ok(Reply::Refused(vec![bad(); all.len()])),
                 Some(first) => first.map_err(|_| bad()),
                 None => {
@@ -39,13 +68,15 @@ impl Model {
                 }
             });
         }
-        self.batches.newest.insert(run.origin, (batch, before));
+        if !is_late {
+            self.batches.kept.entry(run.origin).or_default().insert(run.batch, before);
+        }
         outcomes
     }
 
     pub(super) fn restored(&mut self, skip: u64) -> Outcome {
         self.batches.done()?;
-        self.batches.newest.clear();
+        self.batches.kept.clear();
         self.lifecycle.holds.clear();
         self.assigned += skip.min(MAX_SKIPPED_IDS);
         self.reports.made += skip.min(MAX_SKIPPED_IDS);

@@ -247,6 +247,7 @@ impl Seen {
                 variant!(self, "first", run.first, 0, 1..LIMIT, LIMIT, _);
                 variant!(self, "count", run.count, 0, 1..LIMIT, LIMIT, _);
             }
+            Command::Pipelined(heading) => self.number("settled", heading.settled),
             Command::Restored(skip) => self.number("skip", *skip),
             Command::Leave { user, conversation }
             | Command::Join { user, conversation }

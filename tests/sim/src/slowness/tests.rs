@@ -1,5 +1,7 @@
 //! Slow links and disks in virtual time, where a limit on the duration of a failover is exact.
 
+mod pipeline;
+
 use std::sync::Arc;
 
 use roost_cluster::{Cluster, NodeChange, NodeChangeError, Unfit};
@@ -11,10 +13,15 @@ use crate::plan::{HUNG, Plan, Weather};
 use crate::trace::Trace;
 use crate::workload::Workload;
 
+const CALM: Weather =
+    Weather { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
+
 /// Three nodes without faults, after 15 s.
 fn world(slowness: Slowness, clients: u64) -> World {
-    let weather =
-        Weather { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
+    world_in(CALM, slowness, clients)
+}
+
+fn world_in(weather: Weather, slowness: Slowness, clients: u64) -> World {
     let plan = Plan {
         nodes: 3,
         newcomers: 0,
@@ -95,7 +102,7 @@ fn matching_timers_keep_the_leader_and_give_no_warning() {
 
 #[test]
 fn timers_that_are_too_short_break_the_rule() {
-    let mut world = world(Slowness { round_trip_ms: 130, ..Slowness::default() }, 0);
+    let mut world = world(Slowness { round_trip_ms: 180, ..Slowness::default() }, 0);
     world.pass(30_000);
     assert_eq!(world.trace.violation().unwrap().rule, "election without a cause");
 }

@@ -1,0 +1,83 @@
+//! The pipelined write path: its latency in virtual time, and its order on a bad network.
+
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
+
+use roost_storage::command::{Attempt, Reply, Target};
+use tokio::task::JoinHandle;
+
+use super::*;
+
+/// Submits a message to a node's own conversation. The task gives its sequence, and the time that it took.
+fn send(world: &World, node: Place, number: u64) -> JoinHandle<(u64, Duration)> {
+    let command = Command::Send {
+        sender: format!("sender{node}").parse().unwrap(),
+        target: Target::User("reader".parse().unwrap()),
+        client_id: number.to_string().parse().unwrap(),
+        attempt: Attempt(number),
+        body: "hi".into(),
+        content_type: None,
+        ttl_ms: None,
+    };
+    let _runtime = world.running(node).unwrap().runtime.enter();
+    let began = Instant::now();
+    let pending = cluster(world, node).submit(command, began + Duration::from_secs(120));
+    tokio::spawn(async move {
+        let Reply::Sent { seq, .. } = pending.await.unwrap().reply else { panic!("not sent") };
+        (seq, began.elapsed())
+    })
+}
+
+fn results<T>(world: &mut World, tasks: Vec<JoinHandle<T>>) -> Vec<T> {
+    while !tasks.iter().all(JoinHandle::is_finished) {
+        world.turn();
+    }
+    let result =
+        |task: JoinHandle<T>| match pin!(task).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(result) => result.unwrap(),
+            Poll::Pending => unreachable!("it has finished"),
+        };
+    tasks.into_iter().map(result).collect()
+}
+
+#[test]
+fn a_send_beside_others_takes_about_as_long_as_a_lone_one() {
+    let mut world = world(Slowness::matched(200, 20), 0);
+    for node in [1, 2] {
+        let lone = send(&world, node, 0);
+        let (_, alone) = results(&mut world, vec![lone])[0];
+        let sends = (1..=200)
+            .map(|number| {
+                world.pass(15);
+                send(&world, node, number)
+            })
+            .collect();
+        let slowest = results(&mut world, sends).into_iter().map(|(_, took)| took).max().unwrap();
+        assert!(slowest < alone.mul_f64(1.3), "node {node}: {slowest:?}, alone {alone:?}");
+    }
+    assert_well(&world);
+}
+
+#[test]
+fn batches_keep_their_order_when_they_are_lost_repeated_and_reordered_across_elections() {
+    let weather =
+        Weather { delay_ms: (1, 30), late_permille: 10, lost_permille: 10, doubled_permille: 100 };
+    let mut world = world_in(weather, Slowness::matched(100, 5), 0);
+    world.net.set_calm(false);
+    let mut sends = Vec::new();
+    for number in 1..=1_500 {
+        sends.extend((1..=3).map(|node| send(&world, node, number)));
+        world.pass(20);
+        if number % 200 == 0 {
+            let (node, at) = (1 + number / 200 % 3, cluster(&world, 1).clone());
+            let lead = async move {
+                at.change_nodes(NodeChange::Lead { node }, Instant::now() + Duration::from_secs(5))
+                    .await
+            };
+            world.running(1).unwrap().runtime.spawn(lead);
+        }
+    }
+    let sequences: Vec<_> = results(&mut world, sends).into_iter().map(|(seq, _)| seq).collect();
+    assert!(sequences.iter().zip(&sequences[3..]).all(|(seq, next)| seq + 1 == *next));
+    assert!(cluster(&world, 1).status().term > 3);
+}
