@@ -2,7 +2,7 @@
 
 use axum::routing::post;
 use axum::{Json, Router};
-use futures_util::future::select;
+use futures_util::future::{join_all, select};
 use roost_storage::command::{Attempt, Command, Target};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -78,5 +78,43 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
     let node = TestNode::start_on(data, keys, address, [].into(), |_| {}).await;
     crate::events::until_taken(&node).await;
     assert_eq!(node.node.cluster().store().counts().messages, 2);
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_connection_and_a_backend_that_flood_wait_and_nobody_is_refused() {
+    const FLOOD: u64 = 100;
+    // Either flood is six times the budget.
+    let node = TestNode::start_with(|edge| {
+        (edge.max_command_bytes, edge.request_timeout) = (1 << 20, NEVER)
+    })
+    .await;
+    let large =
+        |n: u64| json!({ "to": "carol", "client_id": n.to_string(), "body": "x".repeat(60_000) });
+    let (mut heavy, mut alice, token) =
+        (node.websocket().await, node.client("alice", "phone").await, node.back_end());
+    heavy.connect(&node.token("heavy"), "phone", json!({ "window": 0 })).await;
+    let connection = async {
+        for n in 0..FLOOD {
+            heavy.send(json!({ "id": 2 + n, "send": large(n) }).to_string().into()).await;
+        }
+        for _ in 0..FLOOD {
+            let response = heavy.next().await.unwrap();
+            assert!(response.get("ok").is_some(), "{response}");
+        }
+    };
+    let backend = join_all((0..FLOOD).map(async |n| {
+        let (path, request) = (format!("/v1/users/shop{n}/requests"), json!({ "send": large(n) }));
+        let (status, response) = node.http("POST", &path, Some(&token), Some(request)).await;
+        assert_eq!(status, 200, "{response}");
+    }));
+    let quiet = async {
+        for n in 2..22 {
+            let response = alice.ask(n, "send", message(&n.to_string())).await;
+            assert!(response.get("ok").is_some(), "{response}");
+        }
+    };
+    tokio::join!(connection, backend, quiet);
+    assert_eq!(node.node.cluster().store().counts().messages, 2 * FLOOD + 20);
     node.node.shutdown().await;
 }

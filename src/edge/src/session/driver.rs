@@ -190,6 +190,9 @@ impl<L: Link> Driver<L> {
 
     fn poll_event(&mut self, cx: &mut TaskContext<'_>) -> Poll<ControlFlow<Farewell, Event>> {
         if let Poll::Ready(done) = self.running.poll() {
+            if self.session.is_throttled {
+                self.session.is_throttled = !self.context.is_within_share(&self.device().user);
+            }
             return Poll::Ready(ControlFlow::Continue(self.done(done)));
         }
         if let Poll::Ready(marks) = self.notifier.poll_marks(cx) {
@@ -354,6 +357,9 @@ impl<L: Link> Driver<L> {
                 let job = Job::Request { id, operation: request.kind() };
                 let origin = Origin::device(self.device(), attempt);
                 let started = self.context.start(origin, &mut self.turns, request, self.now);
+                if let Ok(started) = &started {
+                    self.session.is_throttled = started.uses_up_share();
+                }
                 return ControlFlow::Continue(self.await_outcome(job, started));
             }
             Action::Acknowledge { ids, seq } => {

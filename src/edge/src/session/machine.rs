@@ -62,6 +62,8 @@ pub(crate) struct Session {
     shutting_down: bool,
     /// Whether the node is busy, so that things may be held back.
     busy: bool,
+    /// Whether its user has used up the share of the write path. No request is read then, unless it has no write in flight.
+    pub(super) is_throttled: bool,
 
     /// By which the client knows the sequences of its queue; inside, they are the queue's own.
     numbers: Numbers,
@@ -112,6 +114,7 @@ impl Session {
             attempt: attempts,
             shutting_down: false,
             busy: false,
+            is_throttled: false,
 
             numbers: Numbers::default(),
         }
@@ -126,7 +129,11 @@ impl Session {
     /// Whether the next request may be read.
     pub(crate) fn wants_input(&self) -> bool {
         let open = matches!(self.phase, Phase::Waiting | Phase::Open(_)) && !self.shutting_down;
-        open && self.in_flight + self.queued_frames < MAX_IN_FLIGHT && self.queued_bytes < self.room
+        let waits =
+            self.is_throttled && matches!(&self.phase, Phase::Open(open) if open.hold.commands > 0);
+        open && !waits
+            && self.in_flight + self.queued_frames < MAX_IN_FLIGHT
+            && self.queued_bytes < self.room
     }
 
     /// What was handed over and not written yet: frames and bytes.

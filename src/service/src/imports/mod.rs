@@ -25,6 +25,7 @@ use crate::errors::{field, submit_error};
 use crate::limits::check_count;
 use crate::profiles::stored::decode_profile;
 use crate::reads::page_limit;
+use crate::requests::shares::{Charge, Sender};
 use crate::requests::submit::{Failure, Started};
 use crate::{Admin, Service};
 
@@ -54,8 +55,10 @@ impl Service {
         for step in steps {
             let (subject, command) = (subject(&step), Command::Import(Box::new(step)));
             let start = |command| self.start_command(&UserId::feed(), command, Instant::now());
-            // A request may have more steps than the budget takes at once.
-            let first = (!started.is_empty()).then(|| start(command.clone()).ok()).flatten();
+            let (shares, cost) = (&self.budget.shares, self.cost(&command));
+            // A request may have more steps than its share or the budget takes at once.
+            let follows = !started.is_empty() && !shares.is_used_up(&Sender::Import);
+            let first = follows.then(|| start(command.clone()).ok()).flatten();
             let step = match first {
                 Some(step) => step,
                 None => {
@@ -63,7 +66,7 @@ impl Service {
                     start(command).map_err(|why| submit_error(&why))?
                 }
             };
-            started.push((subject, step));
+            started.push((subject, step, shares.charge(Sender::Import, cost)));
         }
         self.finish_steps(started).await?;
         self.refreshed(false).await?;
@@ -72,8 +75,8 @@ impl Service {
     }
 
     /// A step at another position is no error: it was taken before, or the returned state shows that it was not.
-    async fn finish_steps(&self, steps: Vec<(String, Started)>) -> Result<(), ErrorBody> {
-        for (subject, step) in steps {
+    async fn finish_steps(&self, steps: Vec<(String, Started, Charge)>) -> Result<(), ErrorBody> {
+        for (subject, step, _charge) in steps {
             match self.finish(step).await {
                 Ok(_) | Err(Failure::Submit(SubmitError::Rejected(Rejection::Changed))) => {}
                 Err(why) => return field(&subject, Err(why.into())),

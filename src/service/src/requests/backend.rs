@@ -49,6 +49,8 @@ impl Service {
     }
 
     async fn execute(&self, origin: Origin, request: Request) -> Result<Response, ErrorBody> {
+        let command = self.encode(&origin, &table::row(&request)?, &self.settings.get(), None)?;
+        let _charges = self.await_share(&origin.user, &command).await?;
         let started = self.start(origin, &mut Turns::default(), request, Instant::now())?;
         let done = self.finish(started).await?;
         traces::follow_request(&self.cluster, done.index);

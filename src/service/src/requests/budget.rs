@@ -4,7 +4,7 @@
 //! commands that were taken in and have no outcome yet are counted, and one beyond the bound is
 //! refused at once, before anything is proposed. The bound follows what the cluster carries: while
 //! outcomes take longer than [`TARGET`], it shrinks, and while they come sooner, it grows again, as
-//! with congestion on a network. It says nothing of who is refused: that is left to chance.
+//! with congestion on a network. Heavy senders [wait](super::shares) long before they fill it.
 //!
 //! Acknowledgements are counted apart, against the fixed bound only. A connection has one in flight at most, and a
 //! message to many readers brings theirs all at once: they must neither be refused for that, nor displace sends.
@@ -24,6 +24,7 @@ use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::model::UserId;
 use tokio::time::Instant;
 
+use super::shares::Shares;
 use crate::EdgeOptions;
 
 /// How long an outcome may take before fewer commands are taken in.
@@ -45,6 +46,7 @@ pub(crate) struct Budget {
     /// [`TARGET`], scaled for the links and disks.
     target: Duration,
     state: Mutex<State>,
+    pub(crate) shares: Arc<Shares>,
 }
 
 #[derive(Debug)]
@@ -56,6 +58,7 @@ struct State {
     /// Those of each user who has any.
     users: HashMap<UserId, usize>,
     limit: usize,
+    is_crowded: bool,
     /// When the limit was lowered last.
     lowered: Option<Instant>,
 }
@@ -83,12 +86,14 @@ impl Budget {
             users: HashMap::new(),
             limit: max_commands,
             lowered: None,
+            is_crowded: false,
         };
         Arc::new(Self {
             max_commands,
             max_bytes,
             target: timing.scale(TARGET),
             state: Mutex::new(state),
+            shares: Shares::new(max_bytes),
         })
     }
 
@@ -127,11 +132,21 @@ impl Budget {
         }
         *state.count(is_ack) += 1;
         state.bytes += bytes;
+        self.note_crowding(&mut state);
         let references = (references > 0).then(|| (user.clone(), references));
         Ok(Ticket { budget: Arc::clone(self), taken: now, bytes, is_ack, references })
     }
 
+    fn note_crowding(&self, state: &mut State) {
+        let is_crowded =
+            2 * state.commands > state.limit.max(MIN_COMMANDS) || 2 * state.bytes > self.max_bytes;
+        if std::mem::replace(&mut state.is_crowded, is_crowded) != is_crowded {
+            self.shares.set_crowded(is_crowded);
+        }
+    }
+
     fn learn(&self, taken: Instant, now: Instant) {
+        self.shares.learn(taken, now);
         let age = now.saturating_duration_since(taken);
         let mut state = self.state.lock();
         if age <= self.target {
@@ -170,6 +185,7 @@ impl Drop for Ticket {
         let mut state = self.budget.state.lock();
         *state.count(self.is_ack) -= 1;
         state.bytes -= self.bytes;
+        self.budget.note_crowding(&mut state);
         if let Some((user, references)) = self.references.take() {
             state.references -= references;
             let own = state.users.get_mut(&user).map(|own| {

@@ -9,5 +9,6 @@ pub mod write;
 pub mod query;
 pub mod table;
 pub(crate) mod budget;
+pub(crate) mod shares;
 pub mod submit;
 pub(crate) mod backend;

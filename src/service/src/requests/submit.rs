@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use self::check::Check;
 use super::budget::Ticket;
 use super::caller::{Caller, Checks};
+use super::shares::{self, Charge, Sender};
 use super::table::{self, Row};
 use super::write::Encoder;
 use crate::convert::client_id;
@@ -73,7 +74,14 @@ impl From<SubmitError> for Failure {
 
 /// A command that has its position in its caller's order. [`Service::finish`] gives its outcome.
 #[must_use]
-pub struct Started(Stage);
+pub struct Started(Stage, Option<Charge>);
+
+impl Started {
+    /// Whether it used up its user's share, so that its connection is to wait for [`Service::is_within_share`].
+    pub fn uses_up_share(&self) -> bool {
+        self.1.as_ref().is_some_and(|charge| charge.is_last)
+    }
+}
 
 enum Stage {
     /// Submitted without a condition.
@@ -99,6 +107,7 @@ struct Submission {
 impl Service {
     /// [Submits](Self::submit) a command with a request's usual deadline.
     pub(crate) async fn commit(&self, command: Command) -> Result<Committed, ErrorBody> {
+        let _charges = self.await_share(&UserId::feed(), &command).await?;
         self.submit(command, self.deadline()).await.map_err(|why| submit_error(&why))
     }
 
@@ -157,6 +166,9 @@ impl Service {
         if !is_governed {
             return Ok(self.start_command(&origin.user, command, now)?);
         }
+        let charge = checks.device.map(|it| {
+            self.budget.shares.charge(Sender::User(it.user.clone()), self.cost(&command))
+        });
         let (rates, deadline) = (rates::of(&known.policies), now + self.options.request_timeout);
         let paced = checks.device.map_or(Ok(()), |it| self.pace(it, rates, &row, now));
         let is_admitted = paced.is_ok()
@@ -171,17 +183,17 @@ impl Service {
             if let Some(version) = known.version.filter(|_| is_optimistic) {
                 let (turn, slot) = turns.next_on(version);
                 let submission = Submission { origin, request, rates, turn, deadline };
-                return Ok(Started(Stage::Optimistic(submission, (known, slot))));
+                return Ok(Started(Stage::Optimistic(submission, (known, slot)), charge));
             }
             let submission =
                 Submission { origin, request, rates, turn: turns.next(None), deadline };
-            return Ok(Started(Stage::Unchecked(submission, paced)));
+            return Ok(Started(Stage::Unchecked(submission, paced), charge));
         };
         let ticket = self.ticket(&origin.user, &command, now)?;
         let pending = self.cluster.submit(command.only_if(Condition::Settings(version)), deadline);
         let submission =
             Submission { origin, request, rates, turn: turns.next(Some(version)), deadline };
-        Ok(Started(Stage::Conditional(submission, ticket, pending)))
+        Ok(Started(Stage::Conditional(submission, ticket, pending), charge))
     }
 
     /// Submits a command that needs no further check, within this user's share of the budget.
@@ -193,7 +205,7 @@ impl Service {
     ) -> Result<Started, SubmitError> {
         let ticket = self.ticket(user, &command, now)?;
         let pending = self.cluster.submit(command, now + self.options.request_timeout);
-        Ok(Started(Stage::Submitted(ticket, pending)))
+        Ok(Started(Stage::Submitted(ticket, pending), None))
     }
 
     /// Validates and checks the send of a bot or a bridge. These store it in one command with their own progress, which
@@ -231,7 +243,7 @@ impl Service {
             Command::Acknowledge { user: device.user.clone(), device: device.device.clone(), seq };
         let ticket = self.ticket(&device.user, &command, now)?;
         let pending = device.submit(self, notifier, command, now + self.options.request_timeout);
-        Ok(Started(Stage::Submitted(ticket, pending)))
+        Ok(Started(Stage::Submitted(ticket, pending), None))
     }
 
     /// Waits for a command's outcome.
@@ -239,7 +251,8 @@ impl Service {
     /// # Errors
     /// What a check, the budget or the cluster says.
     pub async fn finish(&self, started: Started) -> Result<Committed, Failure> {
-        let (request, paced, copy) = match started.0 {
+        let Started(stage, _charge) = started;
+        let (request, paced, copy) = match stage {
             Stage::Submitted(ticket, pending) => {
                 return outcome(ticket, pending).await.map_err(Failure::Submit);
             }
@@ -313,7 +326,7 @@ impl Service {
     }
 
     /// The last step: a write as the log has it.
-    fn encode(
+    pub(super) fn encode(
         &self,
         origin: &Origin,
         row: &Row<'_>,
@@ -368,7 +381,30 @@ impl Service {
         self.paces.take(rates, &device.user, &device.pace, row.allowance, now)
     }
 
-    /// Reserves a command's share of the node's budget.
+    /// What a command takes of its sender's share.
+    pub(crate) fn cost(&self, command: &Command) -> usize {
+        shares::cost(command.encoded_len(), self.cluster.fan_out(command))
+    }
+
+    /// Whether a user's connections may start more writes.
+    pub fn is_within_share(&self, user: &UserId) -> bool {
+        !self.budget.shares.is_used_up(&Sender::User(user.clone()))
+    }
+
+    /// Has a backend's write wait for its user's share, and then for that of all backends. That is twice as large, so that a
+    /// flood in one name leaves space for the others.
+    pub(super) async fn await_share(
+        &self,
+        user: &UserId,
+        command: &Command,
+    ) -> Result<[Charge; 2], Failure> {
+        let (shares, cost) = (&self.budget.shares, self.cost(command));
+        let deadline = Instant::now() + self.options.request_timeout / 2;
+        let own = shares.wait(Sender::User(user.clone()), cost, deadline).await?;
+        Ok([own, shares.wait(Sender::Backend, cost / 2, deadline).await?])
+    }
+
+    /// Reserves a command's place in the node's budget.
     fn ticket(
         &self,
         user: &UserId,
