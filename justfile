@@ -252,6 +252,11 @@ size-bench *ARGS:
     cargo build --release --locked
     python3 -B tests/size_bench.py target/release/roost {{ ARGS }}
 
+# Send latency over delayed links and disks, also beside floods. Needs strace, and Python's `websockets`.
+latency-bench *ARGS:
+    cargo build --release --locked
+    python3 -B tests/latency_bench.py target/release/roost {{ ARGS }}
+
 # For a night of HOURS hours, as root: real processes through every fault, alone and several at a time, on
 # both engines and with three and five nodes; then the fuzzer, then fresh seeds of the simulation.
 nightly HOURS="6":

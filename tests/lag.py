@@ -1,9 +1,9 @@
-"""Relays to the nodes' peer ports that keep followers behind, for ROOST_TEST_LAG_MS.
+"""Relays that delay the nodes' peer connections.
 
-    lag.py MILLISECONDS PORT:TARGET…
+    lag.py REQUEST_MS[,RESPONSE_MS] PORT:TARGET…
 
-Requests are delayed and responses are not, so a follower learns of a commit only after the write
-was acknowledged. The relays end when standard input is closed.
+If only requests are delayed, as for ROOST_TEST_LAG_MS, a follower learns of a commit only after the
+write was acknowledged. The relays end when standard input is closed.
 """
 
 import asyncio
@@ -36,18 +36,23 @@ async def copy(source: StreamReader, sink: StreamWriter, delay_s: float) -> None
     reading.cancel()
 
 
-async def relay(target: int, delay_s: float, requests: StreamReader, caller: StreamWriter) -> None:
+async def relay(
+    target: int, delays_s: list[float], requests: StreamReader, caller: StreamWriter
+) -> None:
     """Serves one connection. The node may be down."""
     with closing(caller), suppress(OSError, asyncio.CancelledError):
         responses, node = await asyncio.open_connection(HOST, target)
-        await asyncio.gather(copy(requests, node, delay_s), copy(responses, caller, 0))
+        await asyncio.gather(
+            copy(requests, node, delays_s[0]), copy(responses, caller, delays_s[1])
+        )
 
 
 async def main(lag_ms: str, *routes: str) -> None:
     """Starts a relay for each route."""
+    delays_s = [float(ms) / 1000 for ms in f"{lag_ms},0".split(",")]
     for route in routes:
         port, target = map(int, route.split(":"))
-        await asyncio.start_server(partial(relay, target, int(lag_ms) / 1000), HOST, port)
+        await asyncio.start_server(partial(relay, target, delays_s), HOST, port)
     await asyncio.to_thread(sys.stdin.read)
 
 

@@ -118,6 +118,7 @@ impl Compare {
             sizes: if group == "mix" { redis::MIX.to_vec() } else { vec![group.parse()?] },
             senders: self.concurrency,
             connections: self.peer_connections,
+            replicas: 0,
             warmup: Duration::try_from_secs_f64(self.warmup)?,
             measured: Duration::try_from_secs_f64(self.seconds)?,
             pulls: Duration::try_from_secs_f64(self.pull_seconds)?,

@@ -141,6 +141,9 @@ impl Table {
 fn comparison((row, system): Key, (other_row, other): Key) -> Option<String> {
     if row == other_row {
         let compared = match system {
+            _ if matches!(other, System::Redis | System::RedisPipelined) => {
+                system == System::Roost1
+            }
             System::Roost3 => other.nodes().is_none() || other == System::Baseline3,
             System::Roost1 => other == System::Baseline1,
             _ => false,

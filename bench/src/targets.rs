@@ -34,7 +34,7 @@ pub(crate) struct Targets {
     /// The systems; those of the baseline run only with --baseline
     #[arg(long, value_enum, value_delimiter = ',')]
     #[arg(
-        default_value = "roost-3,roost-1,baseline-3,ejabberd,jetstream,jetstream-sync,redis,redis-pipelined"
+        default_value = "roost-3,roost-1,baseline-3,ejabberd,jetstream,jetstream-sync,redis,redis-3"
     )]
     systems: Vec<System>,
     /// The workloads [default: all]
@@ -107,6 +107,9 @@ pub(crate) enum System {
     Redis,
     /// The same, with all senders on one connection
     RedisPipelined,
+    /// Like `redis`, with two replicas and `WAITAOF 1 1` after each send
+    #[value(name = "redis-3")]
+    Redis3,
 }
 
 /// A load.
@@ -122,7 +125,7 @@ enum Workload {
     GroupsAtOnce,
     /// One message at a time on an idle cluster; three Roost nodes only
     Lone,
-    /// Sends to groups of 2 and 10 with nobody online; three Roost nodes and Redis
+    /// Sends to groups of 2 and 10 with nobody online; Roost and Redis
     Sends,
     /// A send to a large and a small channel with nobody online; one Roost node
     ChannelOffline,
@@ -163,7 +166,7 @@ impl System {
     }
 
     fn is_redis(self) -> bool {
-        matches!(self, Self::Redis | Self::RedisPipelined)
+        matches!(self, Self::Redis | Self::RedisPipelined | Self::Redis3)
     }
 
     fn archive(self) -> Option<Archive> {
@@ -180,7 +183,7 @@ impl Workload {
         match self {
             Self::Direct | Self::Groups => !system.is_redis(),
             Self::DirectAtOnce | Self::GroupsAtOnce | Self::Lone => system.nodes() == Some(3),
-            Self::Sends => system.nodes() == Some(3) || system.is_redis(),
+            Self::Sends => system.nodes().is_some() || system.is_redis(),
             Self::ChannelOffline | Self::ChannelReaders => system.nodes() == Some(1),
         }
     }
@@ -388,6 +391,7 @@ impl Targets {
                 sizes: redis::MIX.to_vec(),
                 senders: SENDERS,
                 connections: if system == System::RedisPipelined { 1 } else { SENDERS },
+                replicas: if system == System::Redis3 { 2 } else { 0 },
                 warmup: self.warmup,
                 measured: self.seconds,
                 pulls: Duration::ZERO,

@@ -1,4 +1,4 @@
-//! One Redis as a message store, under the load of `roost bench`'s phases `send` and `pull`.
+//! Redis as a message store, under the load of `roost bench`'s phases `send` and `pull`.
 //!
 //! A send is one atomic script. It stores the message and its reference count, and adds a reference to each member's
 //! queue: a sorted set, scored by the member's next sequence.
@@ -51,6 +51,8 @@ pub(crate) struct Load {
     pub(crate) senders: usize,
     /// Connections, over which the senders are pipelined.
     pub(crate) connections: usize,
+    /// With any, a send waits until the primary and one of them have synced it.
+    pub(crate) replicas: u16,
     pub(crate) warmup: Duration,
     pub(crate) measured: Duration,
     /// The time for pulls afterwards; zero for none.
@@ -76,21 +78,34 @@ pub(crate) async fn measure(
     ensure!(load.sizes.iter().all(|size| (2..=USERS).contains(size)), "invalid group size");
     ensure!((1..=load.senders).contains(&load.connections), "each connection needs a sender");
     let (folder, port) = (place.folder()?, place.port);
-    let mut command = Command::new(program(peers)?);
-    command.args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--dir"]).arg(folder.path());
-    command.args(["--appendonly", "yes", "--appendfsync", fsync]);
-    // No snapshots or log rewrites compete with the load.
-    command.args(["--save", "", "--auto-aof-rewrite-percentage", "0"]);
-    let mut server = Server::start(&mut command, &folder.path().join("log"), Signal::KILL)?;
-    server.printed("Ready to accept connections").await?;
-    let processes = Processes::of([server.child.id()])?;
+    let mut servers = Vec::new();
+    for own in port..=port + load.replicas {
+        let data = folder.path().join(own.to_string());
+        std::fs::create_dir(&data)?;
+        let mut command = Command::new(program(peers)?);
+        command.args(["--bind", "127.0.0.1", "--port", &own.to_string(), "--dir"]).arg(&data);
+        command.args(["--appendonly", "yes", "--appendfsync", fsync]);
+        // No snapshots or log rewrites compete with the load.
+        command.args(["--save", "", "--auto-aof-rewrite-percentage", "0"]);
+        let ready = if own == port {
+            command.args(["--repl-diskless-sync-delay", "0"]);
+            "Ready to accept connections"
+        } else {
+            command.args(["--replicaof", "127.0.0.1", &port.to_string()]);
+            "Background AOF rewrite finished successfully"
+        };
+        let mut server = Server::start(&mut command, &data.join("log"), Signal::KILL)?;
+        server.printed(ready).await?;
+        servers.push(server);
+    }
+    let processes = Processes::of(servers.iter().map(|server| server.child.id()))?;
     let messages = Messages::new(port, &load.sizes).await?;
 
     let begin = Instant::now() + load.warmup;
     let window = begin..begin + load.measured;
     let sending = try_join_all((0..load.connections).map(|index| {
         let senders = (load.senders - index).div_ceil(load.connections);
-        messages.keep_sending(port, senders, window.clone())
+        messages.keep_sending(port, senders, load.replicas > 0, window.clone())
     }));
     let cpu = async {
         sleep_until(window.start.into()).await;
@@ -163,6 +178,7 @@ impl Messages {
         &self,
         port: u16,
         senders: usize,
+        is_replicated: bool,
         window: std::ops::Range<Instant>,
     ) -> anyhow::Result<Vec<(Duration, usize)>> {
         let mut link = Link::open(port).await?;
@@ -172,13 +188,23 @@ impl Messages {
                 let of_size = &self.conversations[rand::random_range(..self.conversations.len())];
                 let id = rand::random_range(..of_size.len());
                 self.send(id, &of_size[id], &mut link.output)?;
+                if is_replicated {
+                    encode(&["WAITAOF", "1", "1", "0"], &mut link.output)?;
+                }
                 in_flight.push_back((Instant::now(), of_size[id].len()));
             }
             link.flush().await?;
             link.frames(reply_length, |reply, _| {
-                let (sent_at, size) = in_flight.pop_front().context("an unexpected reply")?;
-                let stored = decimal(&reply[1..reply.len() - 2]);
-                ensure!(stored == Some(size), "Redis sent {}", reply.escape_ascii());
+                let &(sent_at, size) = in_flight.front().context("an unexpected reply")?;
+                // Only the reply to WAITAOF is an array.
+                if reply[0] != b'*' {
+                    let stored = decimal(&reply[1..reply.len() - 2]);
+                    ensure!(stored == Some(size), "Redis sent {}", reply.escape_ascii());
+                    if is_replicated {
+                        return Ok(());
+                    }
+                }
+                in_flight.pop_front();
                 let now = Instant::now();
                 measured.extend(window.contains(&now).then_some((now - sent_at, size)));
                 Ok(())

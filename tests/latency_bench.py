@@ -1,0 +1,209 @@
+"""Measures sends over delayed links and disks, as multiples of the physical floor.
+
+The floor is one round trip and one sync at the leader, and one more round trip at a follower.
+Relays delay the nodes' links, and strace their syncs. `docs/benchmarks.md` has the method.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import itertools
+import json
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections import Counter
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from time import monotonic
+
+from launcher import HOST, Cluster, Node, free_port, request, until
+from websockets.asyncio.client import ClientConnection, connect
+from websockets.exceptions import ConnectionClosed
+
+#: Sends a second at each node.
+RATE = 50
+IN_FLIGHT = 4_000
+NUMBERS = itertools.count(1)
+#: Sends one message, and returns an error code or "".
+Send = Callable[[], Awaitable[str]]
+
+
+class Device:
+    """A user's connection, with any number of requests in flight."""
+
+    def __init__(self, socket: ClientConnection) -> None:
+        self.socket, self.friend = socket, f"friend{next(NUMBERS)}"
+        self.waiting: dict[int, asyncio.Future[str]] = {}
+        self.reading = asyncio.create_task(self._read())
+
+    async def _read(self) -> None:
+        with suppress(ConnectionClosed):
+            async for frame in self.socket:
+                envelope = json.loads(frame)
+                if waiting := self.waiting.pop(envelope.get("id"), None):
+                    waiting.set_result(envelope.get("error", {}).get("code", ""))
+        for waiting in self.waiting.values():
+            waiting.set_result("closed")
+
+    async def ask(self, operation: str, **fields: object) -> str:
+        """Returns the response's error code, or ""."""
+        number = next(NUMBERS)
+        response = self.waiting[number] = asyncio.Future()
+        await self.socket.send(json.dumps({"id": number, operation: fields}))
+        return await response
+
+    async def send(self, size: int = 200) -> str:
+        """Sends a direct message."""
+        return await self.ask("send", to=self.friend, client_id=str(next(NUMBERS)), body="x" * size)
+
+
+async def device(node: Node, keys: Path) -> Device:
+    """Connects a new user, who has one conversation."""
+    token = node.token(f"user{next(NUMBERS)}", "--keys", str(keys))
+    user = Device(await connect(f"ws://{node.address}/v1/ws", proxy=None, ping_interval=None))
+    error = await user.ask("connect", token=token, device={"id": "d", "kind": "app"}, window=0)
+    assert not (error := error or await user.send()), error
+    return user
+
+
+async def backend(node: Node, token: str) -> Send:
+    """An HTTP connection that sends 16 kB in the name of its own user."""
+    reader, writer = await asyncio.open_connection(HOST, node.port)
+    head = f"POST /v1/users/shop{next(NUMBERS)}/requests HTTP/1.1\r\nHost: {HOST}\r\n"
+    head += f"Authorization: Bearer {token}\r\nContent-Type: application/json\r\n"
+
+    async def send() -> str:
+        message = {"to": "buyer", "client_id": str(next(NUMBERS)), "body": "x" * 16_000}
+        body = json.dumps({"send": message})
+        writer.write(f"{head}Content-Length: {len(body)}\r\n\r\n{body}".encode())
+        words = (await reader.readuntil(b"\r\n\r\n")).decode().lower().split()
+        await reader.readexactly(int(words[words.index("content-length:") + 1]))
+        return "" if words[1] == "200" else words[1]
+
+    return send
+
+
+class Tally:
+    """The times of successful sends, and the error codes of the others."""
+
+    def __init__(self) -> None:
+        self.times: list[float] = []
+        self.errors: Counter[str] = Counter()
+        self.began = self.ended = monotonic()
+
+    async def time(self, send: Send, due: float) -> None:
+        """Times a send from its scheduled start."""
+        if error := await send():
+            self.errors[error] += 1
+            await asyncio.sleep(0.1)
+        else:
+            self.ended = monotonic()
+            self.times.append(self.ended - due)
+
+    def show(self, name: str, floor_s: float) -> None:
+        """Prints a row of the table."""
+        assert self.times, f"{name}: {self.errors}"
+        times = sorted(self.times)
+        cells = [
+            f"{time * 1000:.1f}" + (f" ({time / floor_s:.2f})" if floor_s else "")
+            for time in (times[len(times) // 2], times[len(times) * 99 // 100])
+        ]
+        rate = f"{len(times) / (self.ended - self.began):.0f}"
+        print("|", " | ".join([name, *cells, rate, str(dict(self.errors) or "")]), "|", flush=True)
+
+
+async def open_loop(send: Send, seconds: float) -> Tally:
+    """Sends at random times, whether or not earlier sends were answered."""
+    tally, due, sends = Tally(), monotonic(), []
+    while (due := due + random.expovariate(RATE)) < tally.began + seconds:
+        await asyncio.sleep(due - monotonic())
+        sends.append(asyncio.create_task(tally.time(send, due)))
+    await asyncio.gather(*sends)
+    return tally
+
+
+async def closed_loop(sends: Sequence[Send], seconds: float) -> Tally:
+    """Keeps one of each send in flight."""
+    tally = Tally()
+
+    async def repeat(send: Send) -> None:
+        while monotonic() < tally.began + seconds:
+            await tally.time(send, monotonic())
+
+    await asyncio.gather(*map(repeat, sends))
+    return tally
+
+
+async def measure(cluster: Cluster[Node], rtt_s: float, sync_s: float, seconds: float) -> None:
+    """Prints the table."""
+    admin = cluster.nodes[0].token("ops", "--admin", "--keys", str(cluster.keys))
+
+    def is_current(node: Node) -> bool:
+        state = json.loads(request(node.address, "GET", "/v1/cluster", token=admin)[1])
+        return bool(state["rules"] == state["knows_rules"])
+
+    until("the newest version is active", lambda: all(map(is_current, cluster.nodes)))
+    leader = cluster.leader(admin)
+    nodes = cluster.nodes[leader:] + cluster.nodes[:leader]
+    users = [await device(node, cluster.keys) for node in nodes]
+    near, far = rtt_s + sync_s, 2 * rtt_s + sync_s
+    print("| Sends | Median, ms (floors) | p99 | Per second | Errors |\n|" + " --- |" * 5)
+    (await closed_loop([users[0].send], seconds)).show("Alone, at the leader", near)
+    busy = await asyncio.gather(*(open_loop(user.send, seconds) for user in users))
+    busy[0].show("Light traffic, at the leader", near)
+    busy[1].show("Light traffic, at a follower", far)
+
+    async def beside(name: str, flood: Sequence[Send]) -> None:
+        tallies = open_loop(users[1].send, seconds), closed_loop(flood, seconds)
+        quiet, heavy = await asyncio.gather(*tallies)
+        quiet.show(f"Beside {name}", far)
+        heavy.show("That load", far)
+
+    crowd = [await device(nodes[1], cluster.keys) for _ in range(8)]
+    await beside(f"{IN_FLIGHT} in flight", [user.send for user in crowd] * (IN_FLIGHT // 8))
+    await beside("a flood of 200 bytes", [crowd[0].send] * 1_000)
+    await beside("a flood of 16 kB", [partial(crowd[0].send, 16_000)] * 1_000)
+    await beside("a backend's flood", [await backend(nodes[1], admin) for _ in range(200)])
+    assert cluster.leader(admin) == leader, "the leader changed, so the floors are wrong"
+
+
+def main() -> None:
+    """Starts the relays and three nodes."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--round-trip-ms", type=int, default=100)
+    parser.add_argument("--sync-ms", type=int, default=20)
+    parser.add_argument("--seconds", type=float, default=5, help="of each load")
+    options = parser.parse_args()
+    rtt_ms, sync_ms = options.round_trip_ms, options.sync_ms
+    if sync_ms and not shutil.which("strace"):
+        parser.error("--sync-ms needs strace")
+    slow_syncs = ["strace", "-Dfqq", "--seccomp-bpf", "--output=/dev/null"]
+    slow_syncs += ["--trace=fsync,fdatasync", f"--inject=fsync,fdatasync:delay_exit={sync_ms}ms"]
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        latency = f"--peer-latency={max(70, rtt_ms + sync_ms)}ms"
+        nodes = [Node(options.binary, Path(folder, f"node-{n}"), latency) for n in (1, 2, 3)]
+        cluster, ports = Cluster(Path(folder), nodes), {node.peer: free_port() for node in nodes}
+        cluster.configure(lambda peer: f"{HOST}:{ports[peer]}" if rtt_ms else peer)
+        routes = [f"{port}:{peer.split(':')[1]}" for peer, port in ports.items()]
+        relays = [sys.executable, str(Path(__file__).with_name("lag.py"))]
+        with subprocess.Popen(
+            [*relays, f"{rtt_ms / 2},{rtt_ms / 2}", *routes], stdin=subprocess.PIPE
+        ):
+            try:
+                for node in nodes:
+                    node.emulator = slow_syncs if sync_ms else ()
+                cluster.start()
+                asyncio.run(measure(cluster, rtt_ms / 1000, sync_ms / 1000, options.seconds))
+            finally:
+                cluster.kill()
+
+
+if __name__ == "__main__":
+    main()
