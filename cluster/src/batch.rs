@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep_until};
 
 /// Batches that leave within the time that one takes. Half of the limit, so that jitter does not close the window.
 const BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
-/// Closer batches would cost more CPU time than they save in waiting.
-const MIN_SPACING: Duration = Duration::from_millis(2);
+/// Turns of the runtime before a batch leaves. Its first item wakes it ahead of the other tasks that are ready to add theirs.
+const TURNS: usize = 4;
 /// The bytes and references in flight are at most those of so many full batches.
 const FULL_BATCHES: usize = 4;
 
@@ -131,7 +131,7 @@ impl<T> Batches<T> {
             held: None,
             in_flight: VecDeque::new(),
             was_full: false,
-            spacing: MIN_SPACING,
+            spacing: Duration::ZERO,
             timing,
         }
     }
@@ -157,6 +157,9 @@ impl<T> Batches<T> {
         if let Some(due) = due.filter(|due| !self.was_full && *due > Instant::now()) {
             sleep_until(due).await;
         }
+        for _ in 0..if self.was_full { 0 } else { TURNS } {
+            tokio::task::yield_now().await;
+        }
         // The store does not know the members yet that the batches in flight add.
         let joining = self.total(|size| size.joining);
         let mut size = Size { joining, ..Size::default() };
@@ -181,7 +184,7 @@ impl<T> Batches<T> {
         if let Some((left, _)) = self.in_flight.pop_front() {
             // A longer time is that of a stall or an election.
             let took = left.elapsed().min(2 * self.timing.latency());
-            self.spacing = MIN_SPACING.max(took / BATCHES_PER_ROUND);
+            self.spacing = took / BATCHES_PER_ROUND;
         }
     }
 }

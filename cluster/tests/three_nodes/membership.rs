@@ -31,7 +31,7 @@ pub(crate) struct Net {
 }
 
 /// How the call that forwards a batch begins.
-const FORWARD: [u8; 2] = [1, 2];
+const FORWARD: [[u8; 2]; 2] = [[1, 2], [1, 29]];
 
 type Pair = (NodeId, NodeId);
 
@@ -80,8 +80,10 @@ impl LinkConnection for Connection {
             Some((server, false)) => server.greet(from, &request).await.map(|(answer, _)| answer),
             Some((server, true)) => server.answer(from, &request).await,
         };
-        let is_unanswered =
-            || request.starts_with(&FORWARD) && *self.net.unanswered.lock() == Some(from);
+        let is_unanswered = || {
+            FORWARD.iter().any(|it| request.starts_with(it))
+                && *self.net.unanswered.lock() == Some(from)
+        };
         if is_unanswered() {
             while is_unanswered() {
                 tokio::time::sleep(roost_launcher::POLL).await;

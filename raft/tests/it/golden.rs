@@ -46,7 +46,7 @@ fn membership() -> Membership {
     Membership::new(vec![BTreeSet::from([1, 2])], nodes).unwrap()
 }
 
-fn entry(payload: EntryPayload<Proposal, u64, MemberNode>) -> Entry {
+fn entry(payload: EntryPayload<Proposal, openraft::Membership<u64, MemberNode>>) -> Entry {
     Entry::new(log_id(AT), payload)
 }
 

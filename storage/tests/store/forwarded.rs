@@ -137,9 +137,9 @@ fn a_pipelined_batch_waits_for_all_of_its_predecessor_unless_that_is_abandoned()
 #[test]
 fn the_replies_of_a_full_window_outlast_a_restart_and_a_snapshot_until_they_are_settled() {
     const WINDOW: u64 = MAX_BATCHES_IN_FLIGHT as u64;
-    let send = |node: &mut Node, batches: Range<u64>| -> Vec<_> {
+    fn send(node: &mut Node, batches: Range<u64>) -> Vec<Vec<Outcome>> {
         batches.map(|batch| pipeline(node, batch, batch.saturating_sub(WINDOW), 0..2)).collect()
-    };
+    }
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
         node.run(Command::Rules { version: NEWEST_RULES }).unwrap();

@@ -14,6 +14,7 @@ mod rng;
 mod kind;
 mod known;
 mod links;
+mod notes;
 mod values;
 mod commands;
 mod reach;

@@ -2,7 +2,7 @@
 //!
 //! Other tasks run between two slices, so commits continue during a wave. A session whose queue grows again before its
 //! turn is woken once, and pushes one frame. If queues grew again during their wave, or twice before it, a pause follows
-//! in which more messages gather. Otherwise nothing waits.
+//! for as long as more messages gather. Otherwise nothing waits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use roost_cluster::jobs::{self};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout_at};
 
 use super::notifier::Notifier;
 
@@ -27,6 +27,8 @@ const PAUSE_PER_WAVE: u32 = 2;
 const SESSION_COST: Duration = Duration::from_micros(10);
 /// The timer cannot wait for less.
 const MIN_PAUSE: Duration = Duration::from_millis(1);
+/// A pause ends when no message has come for so long: the senders may be waiting for these pushes.
+const QUIET: Duration = Duration::from_millis(4);
 /// The longest that a push waits for later messages.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
@@ -70,8 +72,18 @@ impl Waves {
             jobs::idle(self.filled.notified()).await;
             let pause = self.wave(number).await;
             if pause >= MIN_PAUSE {
-                sleep(pause).await;
+                self.gather(Instant::now() + pause).await;
             }
+        }
+    }
+
+    async fn gather(&self, end: Instant) {
+        while Instant::now() < end
+            && timeout_at(end.min(Instant::now() + QUIET), self.filled.notified()).await.is_ok()
+        {
+        }
+        if !self.state.lock().next.is_empty() {
+            self.filled.notify_one();
         }
     }
 

@@ -24,7 +24,9 @@ const MAX_SHARE: usize = 4 * 1024 * 1024;
 const TOLERANCE: f64 = 0.4;
 const MIN_TOLERANCE: Duration = Duration::from_millis(5);
 /// Rounds within which an unusually fast one is forgotten.
-const BASE_ROUNDS: u32 = 32;
+const BASE_ROUNDS: u32 = 128;
+/// A decrease aims at this part of what the path holds without a queue. The queue must drain, or the base would creep up.
+const DRAIN: f64 = 0.55;
 
 pub(crate) fn cost(bytes: usize, references: usize) -> usize {
     COMMAND_COST + bytes + REFERENCE_COST * references
@@ -184,7 +186,7 @@ impl State {
         }
         let share = if delay > tolerated {
             self.was_lowered = true;
-            self.share.min(peak) / 2
+            (self.share.min(peak) as f64 * DRAIN * self.base.div_duration_f64(mean)) as usize
         } else {
             let step = if delay > tolerated / 2 { self.share / 8 } else { self.share / 2 };
             (self.share + step).min(FIRST_SHARE.max(2 * peak))

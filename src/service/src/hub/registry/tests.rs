@@ -252,3 +252,15 @@ async fn messages_that_come_faster_than_waves_share_wake_ups_until_they_stop() {
     assert_eq!(crowd.wave().await, [11; 500]);
     assert_eq!(began.elapsed(), Duration::ZERO);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_ends_soon_after_the_last_message() {
+    let (crowd, began) = (Crowd::of(5_000), Instant::now());
+    crowd.run_waves();
+    for seq in [2, 4] {
+        crowd.grow(seq - 1);
+        crowd.grow(seq);
+        assert_eq!(crowd.wave().await, [seq; 5_000]);
+    }
+    assert!(began.elapsed() <= Duration::from_millis(5));
+}
