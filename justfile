@@ -113,6 +113,10 @@ buckets:
 recovery BINARY="target/debug/roost" *ARGS:
     ROOST_BINARY={{ BINARY }} PYTHONPATH=tests python3 -B -m pytest -p nightly_marker -p no:cacheprovider -rs tests/recovery {{ ARGS }}
 
+# Corrections, cutovers and exports, with two seeded properties. Needs pytest and websockets.
+imports BINARY="target/debug/roost" *ARGS:
+    ROOST_BINARY={{ BINARY }} PYTHONPATH=tests python3 -B -m pytest -p no:cacheprovider tests/importing {{ ARGS }}
+
 # Files in a bucket: disk space, downloads, live sends and joins. Needs `weed` and `rclone`, from conda-forge.
 bucket-bench *ARGS:
     cargo build --release --locked

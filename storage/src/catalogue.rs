@@ -116,13 +116,17 @@ pub mod version {
     /// A node may have several forwarded batches in flight, and a leader several appends.
     pub const PIPELINING: u32 = 17;
 
+    /// An import can be replaced until it is used, and carries users' restrictions.
+    pub const IMPORT_CORRECTIONS: u32 = 18;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = PIPELINING;
+    pub const NEWEST: u32 = IMPORT_CORRECTIONS;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
 ///
-/// Checkpoints, snapshots, the digest and the recount treat all kinds alike, so a new one needs nothing else.
+/// Checkpoints, snapshots, the digest and the recount treat all kinds alike, so a new one needs only its place in
+/// `imports/coverage.rs`.
 #[derive(Debug, Clone, Copy)]
 #[repr(u8)]
 pub(crate) enum Kind {
@@ -222,6 +226,9 @@ pub(crate) enum Kind {
     ExpiryMigration = 132,
     BucketRelocation = 133,
     UnsettledBatch = 134,
+    OpenedImport = 135,
+    ErasedImport = 136,
+    DiscardedImport = 137,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -28,6 +28,7 @@ pub(crate) fn before_change(
     }
     let old = tx.metadata_at(&store::keys::metadata(&MetadataKey::User(user.clone())))?;
     if old.as_ref() != new {
+        crate::imports::users::mark_profile(tx, user, false)?;
         rename_user(tx, user, old.as_ref(), new)?;
         let user = slot(tx.user_slot(user)?);
         tx.write(|to| to.report(HotContent::User { user, change: UserChange::Profile }));

@@ -86,7 +86,7 @@ async fn a_connection_and_a_backend_that_flood_wait_and_nobody_is_refused() {
     const FLOOD: u64 = 100;
     // Either flood is six times the budget.
     let node = TestNode::start_with(|edge| {
-        (edge.max_command_bytes, edge.request_timeout) = (1 << 20, NEVER)
+        (edge.max_command_bytes, edge.request_timeout) = (1 << 20, NEVER);
     })
     .await;
     let large =

@@ -3,16 +3,17 @@
 //! Times are in milliseconds since the Unix epoch. An import names a message by its number in the conversation's import, from 1,
 //! and an export by its sequence.
 
+mod export;
+
 use std::collections::BTreeMap;
 
 use roost_protocol::CompactString;
-use roost_protocol::current::{
-    Attachment, ConversationKind, Profile, RelationsPage, Retention, Role, Terms,
-};
+use roost_protocol::current::{ConversationKind, Profile, RelationsPage, Retention, Role, Terms};
 use roost_protocol::schema::{Data, PageLimit};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+pub use self::export::{ExportPage, ExportQuery, ExportedFile, ExportedMessage};
 use crate::PathTemplate;
 
 pub const IMPORTS_PATH: &str = "/v1/imports";
@@ -46,6 +47,9 @@ pub struct ImportRequest {
     /// The next part of each conversation.
     #[serde(default, skip_serializing_if = "is_default")]
     pub conversations: Vec<ImportPart>,
+    /// The IDs of `unused` imports to delete first. Their files stay for a day, as unsent uploads.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub discard: Vec<String>,
 }
 
 /// A user to import.
@@ -57,6 +61,36 @@ pub struct ImportUser {
     /// Its profile.
     #[serde(default, skip_serializing_if = "is_default")]
     pub profile: Profile,
+    /// Whether the profile replaces one that is still as it was imported.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub replace: bool,
+    /// Each is imported once.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restrictions: ImportRestrictions,
+}
+
+/// What a user may not do.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ImportRestrictions {
+    /// Whether it is suspended.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub suspended: bool,
+    /// Its tokens from up to this time are revoked.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub signed_out_at_ms: Option<u64>,
+    /// The same for single devices.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub signed_out_devices: BTreeMap<String, u64>,
+    /// Its own quota for files, in bytes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub file_quota: Option<u64>,
+    /// When it was deleted.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deleted_at_ms: Option<u64>,
+    /// Whether the name only stands for that deleted user, in the messages that were kept.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub stand_in: bool,
 }
 
 /// What another user is to a user.
@@ -125,6 +159,12 @@ pub struct ImportPart {
     /// Whether these are the last members.
     #[serde(default, skip_serializing_if = "is_default")]
     pub last: bool,
+    /// With `after` 0: takes the place of an `empty` conversation, whose members and description are removed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub adopt: bool,
+    /// With the description: any hash of that and all members, as up to 32 hexadecimal digits.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub outline: String,
 }
 
 /// A message with its own time. The other fields are those of `send`.
@@ -167,9 +207,15 @@ pub struct ImportMessage {
     /// Each different reaction.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reactions: Vec<ImportReaction>,
-    /// The IDs of files that the sender owns.
+    /// The IDs of uploaded files.
     #[serde(default, skip_serializing_if = "is_default")]
     pub files: Vec<String>,
+    /// Whether it was streamed, and is incomplete.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub interrupted: bool,
+    /// Whether it was streamed and stopped, so that its sender cannot change it.
+    #[serde(default, skip_serializing_if = "is_default", rename = "final")]
+    pub is_final: bool,
 }
 
 /// A reaction to a message.
@@ -223,7 +269,7 @@ pub struct ImportMember {
     /// The newest message that it has cleared; at most `read`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cleared_to: u64,
-    /// Only in an import: the newest message from before it joined; at most `read`.
+    /// The newest message from before it joined; at most `read`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub joined_after: u64,
     /// Only in an import: its own newest 1,000 messages above `read`.
@@ -247,6 +293,12 @@ pub struct ImportMember {
     /// Whether the conversation is out of its list until the next message.
     #[serde(default, skip_serializing_if = "is_default")]
     pub hidden: bool,
+    /// Whether it has marked the conversation as unread.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub marked_unread: bool,
+    /// Whether it is no member now. Its mute and its cleared history apply if it joins again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub left: bool,
 }
 
 /// `absent`: there is no such conversation. `exists`: there is one that was not imported. `held`: it takes messages, and has no
@@ -281,6 +333,21 @@ pub struct ImportState {
     pub hash: String,
     /// What is added to a message's number to give its sequence.
     pub base: u64,
+    /// In a list: a direct conversation's users, as far as they are known.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub users: Vec<String>,
+    /// The hash of its description and members, if the import gave one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub outline: String,
+    /// Whether nobody has written in it or changed it since its import.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unused: bool,
+    /// Whether it has never had a message, so that an import can adopt it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub empty: bool,
+    /// Whether an earlier import of it was deleted, other than by cancelling.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub erased: bool,
 }
 
 /// The states of some imports.
@@ -303,6 +370,8 @@ pub struct ImportsQuery {
     /// The most elements wanted.
     #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
+    /// List the imports that have members instead.
+    pub opened: Option<bool>,
 }
 
 /// What an importer needs to know beforehand, with at most 100 entries in its lists together.
@@ -322,6 +391,9 @@ pub struct ImportLookup {
     /// The `next` of the previous page of its relations.
     #[serde(default, skip_serializing_if = "is_default")]
     pub relations_after: Option<String>,
+    /// Asks for a page of the users with restrictions: empty at first, and then the previous `restricted_next`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restricted_after: Option<String>,
 }
 
 /// What a lookup found, in the order of its lists.
@@ -339,6 +411,15 @@ pub struct ImportFacts {
     pub max_file_bytes: u64,
     /// The cluster's time.
     pub now_ms: u64,
+    /// A page of the users with restrictions. One may come several times.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restricted: Vec<String>,
+    /// Where that list continues.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restricted_next: Option<String>,
+    /// Whether a deletion of a user is in progress.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub deleting_users: bool,
 }
 
 /// What the cluster has of a user.
@@ -353,56 +434,16 @@ pub struct ImportUserFacts {
     pub picture: Option<ExportedFile>,
     /// What is left of its quota for files.
     pub free_bytes: u64,
-}
-
-/// Where an export continues.
-#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-#[non_exhaustive]
-pub struct ExportQuery {
-    /// The last message of the previous page.
-    pub after: Option<u64>,
-    /// The last member of the previous page. No messages follow it.
-    pub after_member: Option<String>,
-    /// The most messages, and the most members, wanted.
-    #[param(value_type = Option<PageLimit>)]
-    pub limit: Option<u32>,
-}
-
-/// A page of a conversation's export: first all messages, then all members.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
-pub struct ExportPage {
-    pub source: ImportSource,
-    pub description: ImportDescription,
-    /// Its picture, if that is a file.
+    /// Whether anything has named it.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub picture: Option<ExportedFile>,
-    /// Whether an import holds it.
-    pub held: bool,
-    pub messages: Vec<ExportedMessage>,
-    pub members: Vec<ImportMember>,
-    /// Whether there are more.
-    pub more: bool,
-}
-
-/// A message in an export.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
-pub struct ExportedMessage {
-    pub seq: u64,
-    /// Its fields, without `files`.
-    pub message: ImportMessage,
-    /// Its files, without removed ones.
+    pub exists: bool,
+    /// When the name's previous owner was deleted.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub files: Vec<ExportedFile>,
-}
-
-/// A file in an export.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
-pub struct ExportedFile {
-    pub file: Attachment,
+    pub reused_after_ms: Option<u64>,
+    /// Whether its profile is as an import has set it; none if no import has offered one.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub thumbnail: Option<Attachment>,
+    pub imported_profile: Option<bool>,
+    /// What it may not do.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restrictions: ImportRestrictions,
 }

@@ -21,6 +21,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     let tail = tx.live(id)?.tail;
     files::due::list_deleted(tx, id, tail)?;
     holders::set_picture(tx, files::keys::conversation_picture(id), None)?;
+    imports::corrections::note_deletion(tx, id)?;
     index::forget_conversation(tx, id)?;
     imports::record::forget(tx, id)?;
     let place = tx.conversation_slot(id)?;

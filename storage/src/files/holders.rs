@@ -8,6 +8,7 @@ use super::uploads::{no_file, put_record};
 use super::{bucket, due, keys, uploads};
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
+use crate::imports::corrections;
 use crate::members::Role;
 use crate::members::rights::{Act, check_visible, permit_revision};
 use crate::messages::Message;
@@ -56,6 +57,11 @@ pub(super) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
 
 /// Counts one less.
 pub(super) fn release(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
+    release_to(tx, id, Keeping::Over)
+}
+
+/// The same, and says what becomes of a file that has an owner and no other holder.
+fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault> {
     let removed = keys::of_file(Kind::RemovedFile, id);
     if let Some(holders) = tx.file_metadata::<u64>(&removed)? {
         return put_value(tx, removed, (holders > 1).then_some(&(holders - 1)));
@@ -63,6 +69,7 @@ pub(super) fn release(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     let record = known(tx, id)?;
     let keeping = match record.keeping {
         Keeping::Held(holders @ 2..) => Keeping::Held(holders - 1),
+        Keeping::Held(_) if record.owner.is_some() => unheld,
         Keeping::Held(_) => Keeping::Over,
         _ => return Err(Fault::invariant(format!("file {id} does not count its holder"))),
     };
@@ -85,9 +92,18 @@ pub(crate) fn check_asked(files: &Files) -> Result<(), Rejection> {
 
 /// The files that a sender asks for, as the message will have them.
 pub(crate) fn attached(tx: &Tx<'_>, sender: &UserId, files: &Files) -> Result<Files, Refusal> {
+    attached_by(tx, Some(sender), files)
+}
+
+/// The same; without a sender, they may be anybody's.
+pub(crate) fn attached_by(
+    tx: &Tx<'_>,
+    sender: Option<&UserId>,
+    files: &Files,
+) -> Result<Files, Refusal> {
     let Files::Asked(asked) = files else { return Ok(Files::None) };
     tx.ledger.state.require(version::FILES)?;
-    let files = asked.iter().map(|file| usable(tx, Some(sender), file));
+    let files = asked.iter().map(|file| usable(tx, sender, file));
     Ok(Files::Attached(files.collect::<Result<_, _>>()?))
 }
 
@@ -113,10 +129,15 @@ pub(crate) fn release_all(
     id: &ConversationId,
     message: &Message,
 ) -> Result<(), Fault> {
-    if !message.files().is_empty() {
-        metadata::put(tx, keys::message(id, message.seq), None)?;
+    if message.files().is_empty() {
+        return Ok(());
     }
-    message.files().iter().try_for_each(|file| release(tx, file.id))
+    metadata::put(tx, keys::message(id, message.seq), None)?;
+    let unheld = match corrections::is_discarded(tx, id, message.seq)? {
+        true => Keeping::Unsent(tx.now_ms().saturating_add(super::UNSENT_FILE_MS)),
+        false => Keeping::Over,
+    };
+    message.files().iter().try_for_each(|file| release_to(tx, file.id, unheld))
 }
 
 /// The same for one of a conversation's oldest messages. If it goes only because all devices have it, its files stay for

@@ -1,17 +1,21 @@
 //! Begins, continues and cancels a conversation's import.
 
-use super::model::{Import, Position, Source, Step};
+use super::model::{Details, Import, Position, Source, Step};
 use super::record::{ImportLookup as _, ImportRecord, Stage, keys};
-use super::{members, messages, record, users};
+use super::{corrections, members, messages, record, restrictions, users};
 use crate::command::{Rejection, Reply};
 use crate::conversations::create::{self, NewConversation};
 use crate::conversations::delete::delete;
 use crate::conversations::direct::Direct as _;
 use crate::conversations::{MAX_CONVERSATION_KEY_BYTES, index};
+use crate::members::query::MemberLookup as _;
 use crate::model::{ConversationId, UserId};
 use crate::store::apply::check_size;
+use crate::store::garbage::{self, Garbage};
+use crate::store::lookup::Lookup as _;
 use crate::store::metadata;
 use crate::store::tx::{Refusal, Tx};
+use crate::streams::read::StreamLookup as _;
 use crate::users::query::DeletionLookup as _;
 
 pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> {
@@ -19,9 +23,18 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
     let feed = tx.write(|to| to.active.feed.take());
     let outcome = match import {
         Import::User { user, profile, picture } => users::user(tx, &user, profile, picture),
+        Import::ReplaceProfile { user, profile, picture } => {
+            users::replace_profile(tx, &user, profile, picture)
+        }
+        Import::Restrict { user, restriction } => restrictions::restrict(tx, &user, restriction),
         Import::Relation { user, other, relation } => users::relation(tx, &user, &other, relation),
         Import::Begin(source) => begin(tx, &source),
-        Import::Continue { source, at, step } => take_step(tx, &source, at, step),
+        Import::Continue { source, at, step } => take_step(tx, &source, at, step, None),
+        Import::ContinueWith { source, at, step, details } => {
+            take_step(tx, &source, at, step, Some(&details))
+        }
+        Import::Discard(id) => corrections::discard(tx, &id),
+        Import::Adopt(source) => adopt(tx, &source),
         Import::Cancel(id) => cancel(tx, &id),
     };
     tx.write(|to| to.active.feed = feed);
@@ -60,35 +73,84 @@ fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
             id
         }
     };
-    let base = tx.live(&id)?.tail;
+    hold(tx, id)
+}
+
+fn adopt(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
+    let Some(id) = find(tx, source)? else { return begin(tx, source) };
+    if tx.is_held(&id)? {
+        return begin(tx, source);
+    }
+    let record =
+        tx.conversation(&id)?.filter(|it| it.tail == it.deleted_to()).ok_or(Rejection::Changed)?;
+    if let Source::Direct(users) = source {
+        check_users(tx, users, u64::MAX)?;
+    }
+    // Its records must all go in this step.
+    let most = tx.thresholds().stream_members;
+    let keeps_id = record.kind == source.kind()
+        && tx.stage(&id).is_none()
+        && tx.members_after(&id, None, most + 1)?.len() <= most
+        && tx.metadata_after(crate::members::keys::stays_in(&id), &[], most + 1)?.len() <= most;
+    record::forget(tx, &id)?;
+    let (Source::Group(key) | Source::Channel(key), true) = (source, keeps_id) else {
+        delete(tx, &id)?;
+        return begin(tx, source);
+    };
+    // Queued garbage would later remove the new members' records.
+    let budget = std::mem::replace(&mut tx.ledger.garbage_budget, most + 1);
+    garbage::remove_at_once(tx, &Garbage::FormerMembers(id.clone()))?;
+    create::renew(tx, &id, NewConversation::empty(source.kind()))?;
+    tx.ledger.garbage_budget = budget;
+    index::set_key(tx, &id, key)?;
+    hold(tx, id)
+}
+
+fn hold(tx: &mut Tx<'_>, id: ConversationId) -> Result<Reply, Refusal> {
+    let (base, began_ms) = (tx.live(&id)?.tail, tx.now_ms());
+    corrections::set_erased(tx, &id, false)?;
     record::put(tx, &id, ImportRecord { base, began_ms, ..ImportRecord::default() })?;
     Ok(Reply::Created { conversation: id, duplicate: false })
 }
 
-fn take_step(tx: &mut Tx<'_>, source: &Source, at: Position, step: Step) -> Result<Reply, Refusal> {
+fn take_step(
+    tx: &mut Tx<'_>,
+    source: &Source,
+    at: Position,
+    step: Step,
+    details: Option<&Details>,
+) -> Result<Reply, Refusal> {
     let id = find(tx, source)?.ok_or(Rejection::Changed)?;
     let stage = if matches!(step, Step::Members { .. }) { Stage::Opening } else { Stage::Held };
     let record = tx.import_record(&id)?.filter(|it| (it.stage, it.position) == (stage, at));
     let mut record = record.ok_or(Rejection::Changed)?;
     let next = |is_last| if is_last { Stage::Done } else { Stage::Opening };
+    let none = Details::default();
+    let more = details.unwrap_or(&none);
+    restrictions::check_former(tx, (&id, &record), &step, &more.former)?;
     match step {
         Step::Messages { messages, hash } => {
             let position = Position::new(at.messages + messages.len() as u64, hash);
-            record.newest_ms = messages::append(tx, (&id, &record), messages)?;
+            record.newest_ms = messages::append(tx, (&id, &record), messages, details)?;
+            if let (Source::Direct(users), Some(_), 0) = (source, details, at.messages) {
+                corrections::name_users(tx, &id, users)?;
+            }
             record.position = position;
         }
         Step::Open { description, members, is_last } => {
             if let Source::Direct(users) = source {
                 members::check_direct(users, &description, &members, is_last)?;
             }
-            members::open(tx, (&id, &record), description, &members)?;
+            members::open(tx, (&id, &record), description, &members, &more.unread)?;
+            corrections::open(tx, &id, more.outline)?;
             record.stage = next(is_last);
         }
         Step::Members { members, is_last } => {
-            members::add(tx, (&id, &record), &members)?;
+            members::add(tx, (&id, &record), &members, &more.unread)?;
             record.stage = next(is_last);
         }
     }
+    restrictions::add_former(tx, (&id, &record), &more.former)?;
     record::put(tx, &id, record)?;
     Ok(Reply::Done)
 }
@@ -96,6 +158,7 @@ fn take_step(tx: &mut Tx<'_>, source: &Source, at: Position, step: Step) -> Resu
 fn cancel(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     tx.live(id)?;
     require(tx.is_held(id)?, "this conversation is in use; only a held import can be cancelled")?;
+    record::forget(tx, id)?;
     delete(tx, id)
 }
 

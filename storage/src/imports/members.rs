@@ -31,7 +31,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::users::{Trace, traces};
 use crate::{Fault, conversations, files, members, messages, notifications};
 
-type Importing<'a> = (&'a ConversationId, &'a ImportRecord);
+pub(super) type Importing<'a> = (&'a ConversationId, &'a ImportRecord);
 
 pub(super) fn check_direct(
     users: &[UserId; 2],
@@ -56,6 +56,7 @@ pub(super) fn open(
     (id, record): Importing<'_>,
     description: Description,
     members: &[ImportedMember],
+    unread: &BTreeSet<UserId>,
 ) -> Result<(), Refusal> {
     check_description(tx, record, &description)?;
     let Description { created_at_ms, name, picture, data, terms, retention, pinned, banned } =
@@ -85,17 +86,18 @@ pub(super) fn open(
             it.let_go.former = it.let_go.former.or(retention.ttl_ms().map(|ms| (record.base, ms)));
         });
     });
-    Ok(join(tx, (id, record), &new)?)
+    Ok(join(tx, (id, record), &new, unread)?)
 }
 
 pub(super) fn add(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,
     members: &[ImportedMember],
+    unread: &BTreeSet<UserId>,
 ) -> Result<(), Refusal> {
     let banned = tx.banned(id)?;
     let new = admit(tx, (id, record), members, &banned)?;
-    Ok(join(tx, (id, record), &new)?)
+    Ok(join(tx, (id, record), &new, unread)?)
 }
 
 fn check_description(tx: &Tx<'_>, record: &ImportRecord, it: &Description) -> Result<(), Refusal> {
@@ -135,6 +137,14 @@ fn admit<'a>(
         let role = match member.role {
             _ if id.is_direct() => match members.iter().find(|other| other.user != *user) {
                 Some(other) if tx.is_barred(user, &other.user)? => Role::Muted,
+                // The other one stands for a deleted user, which is recorded only after its files.
+                Some(other)
+                    if other.user.may_be_successor()
+                        && member.muted_until_ms == u64::MAX
+                        && super::corrections::is_active(tx) =>
+                {
+                    Role::Muted
+                }
                 _ => Role::Member,
             },
             Role::Owner if is_opening && place == 0 => Role::Owner,
@@ -169,12 +179,13 @@ fn join(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,
     new: &[(&ImportedMember, Role)],
+    unread: &BTreeSet<UserId>,
 ) -> Result<(), Fault> {
     let place = tx.conversation_slot(id)?;
     tx.load_member_set(place)?;
     let mut users = Vec::with_capacity(new.len());
     for &(member, role) in new {
-        put_metadata(tx, (id, record), member, role)?;
+        put_metadata(tx, (id, record), member, role, unread.contains(&member.user))?;
         users.push(tx.load_membership(&member.user, id)?);
     }
     tx.write(|to| {
@@ -195,6 +206,7 @@ fn put_metadata(
     (id, record): Importing<'_>,
     member: &ImportedMember,
     role: Role,
+    is_unread: bool,
 ) -> Result<(), Fault> {
     let (user, base) = (&member.user, record.base);
     stays::put_stay(tx, id, user, Stay { after: base + member.joined_after, to: None })?;
@@ -205,7 +217,7 @@ fn put_metadata(
         is_quiet: member.is_quiet || member.mentions_only,
         is_pinned: member.is_pinned,
         hidden_at: member.is_hidden.then_some(base + record.position.messages),
-        unread_at: None,
+        unread_at: is_unread.then_some(base + member.read),
         cleared_to: if member.cleared_to == 0 { 0 } else { base + member.cleared_to },
     };
     if preferences != Preferences::default() {

@@ -1,9 +1,9 @@
 //! Appends imported messages to a held conversation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::apply::{check_users, require};
-use super::model::ImportedMessage;
+use super::model::{Details, ImportedMessage};
 use super::record::ImportRecord;
 use super::{MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
 use crate::command::Rejection;
@@ -26,23 +26,34 @@ pub(super) fn append(
     tx: &mut Tx<'_>,
     (id, record): (&ConversationId, &ImportRecord),
     mut messages: Vec<ImportedMessage>,
+    details: Option<&Details>,
 ) -> Result<u64, Refusal> {
     check_size("messages in one step", messages.len(), MAX_STEP_MESSAGES)?;
     let reactions = messages.iter().flat_map(ImportedMessage::reacting).count();
     check_size("reactions in one step", reactions, MAX_STEP_REACTIONS)?;
     require(!messages.is_empty(), "no messages")?;
-    let (mut newest_ms, mut users) = (record.newest_ms, BTreeSet::new());
+    let (mut newest_ms, mut users) = (record.newest_ms, BTreeMap::new());
     for (number, message) in (record.position.messages + 1..).zip(&mut messages) {
+        // A send could not have this progress.
+        let has_ended = details.is_some() && message.extras.progress != Progress::Streaming;
+        let progress =
+            if has_ended { std::mem::take(&mut message.extras.progress) } else { Progress::Whole };
         check(message, number, newest_ms, tx.now_ms())?;
+        message.extras.progress = progress;
         newest_ms = message.at_ms;
-        message.extras.files = holders::attached(tx, &message.sender, &message.extras.files)?;
-        users.extend(message.reacting().chain([&message.sender]).cloned());
+        let owner = details.is_none().then_some(&message.sender);
+        message.extras.files = holders::attached_by(tx, owner, &message.extras.files)?;
+        // What a name's earlier owner wrote is not the new one's.
+        let since_ms = details.map_or(record.began_ms, |_| record.began_ms.min(message.at_ms));
+        for user in message.reacting().chain([&message.sender]) {
+            users.entry(user.clone()).or_insert(since_ms);
+        }
     }
-    check_users(tx, &users, record.began_ms)?;
+    users.iter().try_for_each(|(user, since_ms)| check_users(tx, [user], *since_ms))?;
     let head = tx.live(id)?;
 
     let place = tx.conversation_slot(id)?;
-    for user in &users {
+    for user in users.keys() {
         record_outsider(tx, user, (id, place))?;
     }
     let mut new = Vec::with_capacity(messages.len());
@@ -51,6 +62,11 @@ pub(super) fn append(
         extras.reply_to = extras.reply_to.map(|number| record.base + number);
         if let Some(root) = extras.thread.map(|number| record.base + number) {
             extras.thread = starts_thread(tx, (id, &head), &new, root)?.then_some(root);
+        }
+        if extras.progress != Progress::Whole
+            && details.is_some_and(|it| it.stopped.contains(&(seq - record.base)))
+        {
+            metadata::put_value(tx, crate::messages::keys::stopped(id, seq), Some(&()))?;
         }
         new.push(prepare(tx, (id, place), seq, message)?);
     }

@@ -8,10 +8,16 @@ pub(crate) mod record;
 pub(crate) mod apply;
 mod messages;
 mod members;
-mod users;
+pub(crate) mod users;
+pub(crate) mod corrections;
+mod restrictions;
+mod coverage;
 
+pub use self::corrections::Opened;
+pub use self::coverage::never_exported;
 pub use self::model::{
-    Description, Import, ImportedMember, ImportedMessage, ImportedRelation, Position, Source, Step,
+    Description, Details, FormerMember, Import, ImportedMember, ImportedMessage, ImportedRelation,
+    Position, Restriction, Source, Step,
 };
 pub use self::record::{ImportRecord, Stage};
 

@@ -13,8 +13,9 @@ use crate::conversations::{ConversationKind, Terms};
 use crate::files::FileId;
 use crate::members::Role;
 use crate::messages::Extras;
-use crate::model::{ClientId, ConversationId, UserId};
+use crate::model::{ClientId, ConversationId, DeviceId, UserId};
 use crate::retention::Retention;
+use crate::version;
 
 /// What a `Command::Import` does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +36,72 @@ pub enum Import {
     Continue { source: Source, at: Position, step: Step },
     /// Deletes a conversation, if it is still held.
     Cancel(ConversationId),
+    /// [`Self::Continue`] with more. Its messages may have been streamed, and may have any user's files. This and the following
+    /// need [`version::IMPORT_CORRECTIONS`].
+    ContinueWith { source: Source, at: Position, step: Step, details: Details },
+    /// Deletes a conversation that is held, or that nobody has used since its import. Its files become unsent uploads.
+    Discard(ConversationId),
+    /// [`Self::Begin`] in place of a conversation that has never had a message. That keeps its ID unless it is a large one.
+    Adopt(Source),
+    /// Replaces a profile that is as an import has set it. It is rejected as `Changed` for any other.
+    ReplaceProfile {
+        user: UserId,
+        #[serde(deserialize_with = "maybe_copied")]
+        profile: Option<Bytes>,
+        picture: Option<FileId>,
+    },
+    /// Restricts a user, unless an import has done the same before.
+    Restrict { user: UserId, restriction: Restriction },
+}
+
+/// What a step has besides its released fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Details {
+    /// With [`Step::Open`]: the importer's hash of the description and all members; 0 for none.
+    pub outline: u128,
+    /// The numbers of the step's streamed messages that nobody may complete.
+    pub stopped: BTreeSet<u64>,
+    /// The step's members who have marked the conversation as unread.
+    pub unread: BTreeSet<UserId>,
+    /// Only with members, and not in a direct conversation.
+    pub former: Vec<FormerMember>,
+}
+
+/// What applies again to a user who rejoins.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FormerMember {
+    pub user: UserId,
+    pub muted_until_ms: u64,
+    pub cleared_to: u64,
+}
+
+impl FormerMember {
+    pub fn new(user: UserId, muted_until_ms: u64, cleared_to: u64) -> Self {
+        Self { user, muted_until_ms, cleared_to }
+    }
+}
+
+/// A limit on a user.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Restriction {
+    Suspension,
+    /// Of one device, or of all.
+    SignOut {
+        device: Option<DeviceId>,
+        at_ms: u64,
+    },
+    FileQuota(u64),
+    /// The name is that of a deleted user. It is rejected for a user who exists: an import deletes nobody.
+    Deletion {
+        at_ms: u64,
+    },
+    /// The name stands for a user who was deleted at this time.
+    StandIn {
+        at_ms: u64,
+    },
 }
 
 /// Names a conversation before it has an ID, so that its steps need not wait for each other.
@@ -204,9 +271,25 @@ pub enum ImportedRelation {
 }
 
 impl Import {
+    pub(crate) fn version(&self) -> u32 {
+        match self {
+            Self::User { .. }
+            | Self::Relation { .. }
+            | Self::Begin(_)
+            | Self::Continue { .. }
+            | Self::Cancel(_) => version::IMPORTS,
+            _ => version::IMPORT_CORRECTIONS,
+        }
+    }
+
     /// About how many records it writes.
     pub(crate) fn work(&self) -> usize {
-        let Self::Continue { step, .. } = self else { return 2 };
+        let step = match self {
+            Self::Continue { step, .. } | Self::ContinueWith { step, .. } => step,
+            // Each member is told.
+            Self::Discard(_) | Self::Adopt(_) => return super::MAX_STEP_MEMBERS,
+            _ => return 2,
+        };
         match step {
             Step::Messages { messages, .. } => {
                 messages.iter().map(|it| 1 + it.reacting().count()).sum()

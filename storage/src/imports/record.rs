@@ -97,6 +97,7 @@ pub(super) fn put(tx: &mut Tx<'_>, id: &ConversationId, record: ImportRecord) ->
 /// Removes the record of a conversation that is being deleted.
 pub(crate) fn forget(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
     metadata::put(tx, keys::unfinished(id.as_str()), None)?;
+    metadata::put(tx, keys::opened(id.as_str()), None)?;
     metadata::put(tx, keys::finished(id), None)
 }
 
@@ -143,6 +144,22 @@ pub(crate) mod keys {
 
     pub(crate) fn finished(id: &ConversationId) -> Vec<u8> {
         key_for(Kind::FinishedImport, "", id.as_str())
+    }
+
+    pub(crate) fn opened(conversation: &str) -> Vec<u8> {
+        key_for(Kind::OpenedImport, "", conversation)
+    }
+
+    pub(crate) fn discarded(id: &ConversationId) -> Vec<u8> {
+        key_for(Kind::DiscardedImport, "", id.as_str())
+    }
+
+    /// By the hash of a group's or channel's key, or of a direct conversation's ID.
+    pub(crate) fn erased(is_direct: bool, name: &str) -> Vec<u8> {
+        let mut key = key_for(Kind::ErasedImport, "", "");
+        key.push(u8::from(is_direct));
+        key.extend(&blake3::hash(name.as_bytes()).as_bytes()[..16]);
+        key
     }
 
     pub(crate) fn restart(id: &ConversationId) -> Vec<u8> {

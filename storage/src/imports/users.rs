@@ -5,18 +5,19 @@ use bytes::Bytes;
 use super::apply::require;
 use super::model::ImportedRelation;
 use super::record::keys;
-use crate::command::Reply;
+use crate::command::{Rejection, Reply};
 use crate::conversations::MAX_NAME_BYTES;
+use crate::conversations::direct::Direct as _;
 use crate::files::FileId;
 use crate::limits::MAX_NOTE_BYTES;
 use crate::model::UserId;
 use crate::relations::{MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate_telling};
 use crate::store::apply::check_size;
-use crate::store::lookup::Lookup as _;
+use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
-use crate::store::{MetadataKey, metadata};
+use crate::store::{MetadataKey, View, metadata};
 use crate::users::delete::check_not_deleted;
-use crate::{profiles, store};
+use crate::{Fault, profiles, store, version};
 
 // The kinds of imported facts, as their keys have them.
 const PROFILE: u8 = 0;
@@ -24,6 +25,11 @@ const CONTACT: u8 = 1;
 const REQUEST: u8 = 2;
 const REMARK: u8 = 3;
 const BLOCK: u8 = 4;
+/// That the profile is still the imported one.
+const UNCHANGED_PROFILE: u8 = 5;
+pub(super) const SUSPENSION: u8 = 6;
+pub(super) const FILE_QUOTA: u8 = 7;
+pub(super) const DELETION: u8 = 8;
 
 pub(super) fn user(
     tx: &mut Tx<'_>,
@@ -38,15 +44,61 @@ pub(super) fn user(
         if tx.metadata_at(&fact)?.is_none()
             && tx.metadata_at(&store::keys::metadata(&about))?.is_none()
         {
-            match picture {
-                Some(picture) => profiles::set_with_picture(tx, user, profile, picture)?,
-                None => metadata::set(tx, about, Some(profile))?,
-            };
+            set_profile(tx, user, Some(profile), picture)?;
         }
         metadata::put_value(tx, fact, Some(&()))?;
     }
     let _slot = tx.user_slot(user)?;
     Ok(Reply::Done)
+}
+
+pub(super) fn replace_profile(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    profile: Option<Bytes>,
+    picture: Option<FileId>,
+) -> Result<Reply, Refusal> {
+    if !has_imported_profile(tx, user)? {
+        return Err(Rejection::Changed.into());
+    }
+    set_profile(tx, user, profile, picture)
+}
+
+fn set_profile(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    profile: Option<Bytes>,
+    picture: Option<FileId>,
+) -> Result<Reply, Refusal> {
+    match (profile, picture) {
+        (Some(profile), Some(picture)) => profiles::set_with_picture(tx, user, profile, picture)?,
+        (profile, _) => metadata::set(tx, MetadataKey::User(user.clone()), profile)?,
+    };
+    mark_profile(tx, user, true)?;
+    Ok(Reply::Done)
+}
+
+/// Records whether it is an import that sets a profile.
+pub(crate) fn mark_profile(tx: &mut Tx<'_>, user: &UserId, is_imported: bool) -> Result<(), Fault> {
+    let is_marked = is_imported && tx.ledger.state.since(version::IMPORT_CORRECTIONS);
+    metadata::put_value(tx, keys::fact(user, user, UNCHANGED_PROFILE), is_marked.then_some(&()))
+}
+
+fn has_imported_profile(store: &impl Lookup, user: &UserId) -> Result<bool, Fault> {
+    Ok(store.metadata_at(&keys::fact(user, user, UNCHANGED_PROFILE))?.is_some()
+        && store.reuse(user)?.is_none())
+}
+
+impl View<'_> {
+    /// Whether a profile is as an import has set it; `None` if no import has offered one.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn has_imported_profile(&self, user: &UserId) -> Result<Option<bool>, Fault> {
+        self.metadata_at(&keys::fact(user, user, PROFILE))?
+            .map(|_| has_imported_profile(self, user))
+            .transpose()
+    }
 }
 
 pub(super) fn relation(

@@ -8,7 +8,7 @@ pub(crate) mod keys;
 pub(crate) mod send;
 pub(crate) mod edit;
 pub(crate) mod revise;
-mod stops;
+pub(crate) mod stops;
 mod mentions;
 mod history;
 pub(crate) mod segments;

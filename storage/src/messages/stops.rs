@@ -42,7 +42,7 @@ pub(super) fn was_stopped() -> Rejection {
     Rejection::Forbidden("this reply was stopped".to_owned())
 }
 
-pub(super) fn is_stopped(
+pub(crate) fn is_stopped(
     store: &impl Lookup,
     id: &ConversationId,
     message: &Message,

@@ -305,7 +305,7 @@ mod tests {
         bytes[0] = LAYOUT + 1;
         let found = State::decode(&bytes);
         assert!(
-            matches!(found, Err(Fault::Version { found: 19, supported: LAYOUT, .. })),
+            matches!(found, Err(Fault::Version { found: 21, supported: LAYOUT, .. })),
             "{found:?}"
         );
     }

@@ -82,7 +82,7 @@ pub(crate) struct Ledger {
     /// Whether some user is being deleted, once that was looked up.
     pub(crate) is_deleting: Option<bool>,
     /// How many more records of [garbage](crate::store::garbage) the running batch may remove.
-    pub(super) garbage_budget: usize,
+    pub(crate) garbage_budget: usize,
 }
 
 impl Ledger {

@@ -6,7 +6,7 @@ use crate::model::{DeviceId, UserId};
 use crate::store::keys::key_for;
 
 /// That a user was deleted.
-pub(super) fn deletion(user: &UserId) -> Vec<u8> {
+pub(crate) fn deletion(user: &UserId) -> Vec<u8> {
     key_for(Kind::Deletion, "", user.as_str())
 }
 
@@ -46,7 +46,7 @@ pub(super) fn access(user: &UserId) -> Vec<u8> {
 }
 
 /// When a device was signed out.
-pub(super) fn signed_out(user: &UserId, device: &DeviceId) -> Vec<u8> {
+pub(crate) fn signed_out(user: &UserId, device: &DeviceId) -> Vec<u8> {
     key_for(Kind::SignOut, user.as_str(), device.as_str())
 }
 

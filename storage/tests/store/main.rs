@@ -74,6 +74,7 @@ mod costs;
 mod background_costs;
 #[cfg(test)]
 mod forwarded;
+mod import_corrections;
 #[cfg(test)]
 mod restored;
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod erasing;
 mod feed;
 mod files;
 mod file_lifecycle;
+mod import_corrections;
 mod imports;
 mod links;
 mod members;
@@ -128,42 +129,6 @@ struct Conversation {
     deleted_to: usize,
 }
 
-impl Conversation {
-    fn new(
-        kind: ConversationKind,
-        retention: Retention,
-        members: BTreeMap<UserId, (Role, u64)>,
-    ) -> Self {
-        Self {
-            kind,
-            retention,
-            former: None,
-            members,
-            messages: Vec::new(),
-            deleted: false,
-            gone: 0,
-            emptied: BTreeSet::new(),
-            released: 0,
-            changes: BTreeMap::new(),
-            departures: BTreeMap::new(),
-            unnoted: BTreeSet::new(),
-            reacted: BTreeSet::new(),
-            name: None,
-            card: Card::default(),
-            terms: Terms::default(),
-            muted: BTreeMap::new(),
-            banned: BTreeSet::new(),
-            wishes: BTreeMap::new(),
-            joined: BTreeMap::new(),
-            former_members: BTreeSet::new(),
-            left_after: BTreeMap::new(),
-            cleared: BTreeMap::new(),
-            introduced: BTreeMap::new(),
-            deleted_to: 0,
-        }
-    }
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct Model {
     pub(crate) now_ms: u64,
@@ -193,6 +158,7 @@ pub(crate) struct Model {
     directory: directory::Directory,
     links: links::Links,
     pub(crate) imports: imports::Imports,
+    corrections: import_corrections::Corrections,
     batches: batches::Batches,
 }
 
@@ -234,7 +200,9 @@ impl Model {
 
     /// A command with all that follows from it.
     fn settled(&mut self, command: Command) -> Outcome {
+        let used = import_corrections::used_by(&command);
         let outcome = self.command(command);
+        self.corrections.unchanged.retain(|id| outcome.is_err() || used.as_ref() != Some(id));
         self.end_events();
         self.forget_notes();
         self.forget_reach();
@@ -369,6 +337,7 @@ impl Model {
                 self.batches.is_known |= version >= version::FORWARDED_BATCHES;
                 self.batches.knows_pipelining |= version >= version::PIPELINING;
                 self.imports.is_known |= version >= version::IMPORTS;
+                self.corrections.are_known |= version >= version::IMPORT_CORRECTIONS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 self.raise_for_files(version);

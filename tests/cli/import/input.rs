@@ -44,8 +44,9 @@ fn other_spellings_and_orders_read_like_the_clean_form() {
 fn every_problem_is_reported_and_nothing_is_imported() {
     let (node, outside) = (start(&[]), tempfile::NamedTempFile::new().unwrap());
     std::os::unix::fs::symlink(outside.path(), node.folder.path().join("link")).unwrap();
+    let id = std::cell::Cell::new(99);
     let message = |field: &str, value| {
-        let mut it = json!({ "conversation": 7, "id": 99, "sender": "cy", "at_ms": 1_500_000_099_000_u64, "body": "" });
+        let mut it = json!({ "conversation": 7, "id": id.replace(id.get() + 1), "sender": "cy", "at_ms": 1_500_000_099_000_u64, "body": "" });
         it[field] = value;
         json!({ "message": it }).to_string()
     };
@@ -104,8 +105,8 @@ fn every_problem_is_reported_and_nothing_is_imported() {
         "BLOB",
     );
     assert_eq!(list(&node, "bob"), json!([]));
-    import(&node, &input, &["--skip-invalid"]).unwrap();
-    import(&node, HISTORY, &["--verify"]).unwrap();
+    has(&import(&node, &input, &["--skip-invalid"]).unwrap(), "messages left out: 8");
+    import(&node, &input, &["--skip-invalid", "--verify"]).unwrap();
 }
 
 #[test]

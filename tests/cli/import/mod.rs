@@ -136,7 +136,8 @@ fn a_held_import_is_invisible_and_is_continued_reloaded_or_cancelled() {
     import(&node, &edited, &["--reload"]).unwrap();
     import(&node, &edited, &["--verify"]).unwrap();
     assert_eq!(column(&list(&node, "bob"), "unread"), json!([1, 1]));
-    has(&node.failure(&["import", "cancel", "7"]), "no import holds");
+    node.lines(&["send", "--as", "ann", "--to", "bob", "hi"]);
+    has(&node.failure(&["import", "cancel", "8"]), "no import holds");
     has(&import(&node, HISTORY, &["--reload"]).unwrap_err(), "is in use");
 }
 
@@ -147,7 +148,10 @@ fn a_user_who_is_deleted_during_the_hold_does_not_come_back() {
     node.lines(&["user", "delete", "gone", "--messages", "remove"]);
     has(&import(&node, HISTORY, &[]).unwrap_err(), "line 7: `sender` names the deleted user gone");
     import(&node, HISTORY, &["--skip-invalid", "--reload"]).unwrap();
-    let exported = node.lines(&["export"]).concat();
+    let mut lines = node.lines(&["export"]);
+    let is_deletion = |line: &mut String| line.contains("deleted_at_ms") && line.contains("gone");
+    assert_eq!(lines.extract_if(.., is_deletion).count(), 1);
+    let exported = lines.concat();
     assert!(exported.contains("noodles") && !exported.contains("gone"), "{exported}");
 }
 
@@ -248,9 +252,9 @@ fn a_partial_dump_does_not_replace_what_is_held() {
     let node = start(&[]);
     import(&node, HISTORY, &["--hold"]).unwrap();
     let first = |lines| String::from_iter(HISTORY.split_inclusive('\n').take(lines));
-    has(&import(&node, first(6), &["--reload"]).unwrap_err(), "more than twice");
+    has(&import(&node, first(6), &["--reload"]).unwrap_err(), "--allow-loss");
     import(&node, HISTORY, &["--hold", "--verify"]).unwrap();
-    let said = import(&node, first(7), &["--reload"]).unwrap();
+    let said = import(&node, first(7), &["--reload"]).unwrap_err();
     has(&said, "to reload: 7, with 2 messages in place of 4");
     has(&said, "still unfinished");
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use compact_str::CompactString;
-use roost_storage::Fault;
 use roost_storage::command::{Command, Reply, Target};
 use roost_storage::imports::{
-    Description, Import, ImportRecord, ImportedMember, ImportedMessage, ImportedRelation,
-    MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACTIONS, Position, Source, Stage, Step,
+    Description, Details, FormerMember, Import, ImportRecord, ImportedMember, ImportedMessage,
+    ImportedRelation, MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACTIONS, Position,
+    Restriction, Source, Stage, Step,
 };
 use roost_storage::limits::{
     MAX_BANNED, MAX_GREETING_BYTES, MAX_MENTIONS_KEPT, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
@@ -16,6 +16,7 @@ use roost_storage::limits::{
 use roost_storage::messages::MAX_OWN_UNREAD;
 use roost_storage::model::{ConversationId, Files, Progress, Retention, Role, UserId};
 use roost_storage::store::Store;
+use roost_storage::{Fault, version};
 
 use crate::Generator;
 use crate::known::Known;
@@ -33,11 +34,19 @@ impl Known {
     }
 
     pub(crate) fn learn_import(&mut self, import: &Import, reply: &Reply) {
-        if let (Import::Begin(source), Reply::Created { conversation, .. }) = (import, reply) {
+        if let (
+            Import::Begin(source) | Import::Adopt(source),
+            Reply::Created { conversation, .. },
+        ) = (import, reply)
+        {
             self.meet(conversation, matches!(source, Source::Direct(_)));
             self.imports.insert(conversation.clone(), (source.clone(), ImportRecord::default()));
         }
-        let Import::Continue { source, step, .. } = import else { return };
+        let (Import::Continue { source, step, .. } | Import::ContinueWith { source, step, .. }) =
+            import
+        else {
+            return;
+        };
         let known = self.imports.iter().find(|(_, (known, _))| known == source);
         let Some(chat) = known.and_then(|(id, _)| self.chats.get_mut(id)) else { return };
         if let Step::Messages { messages, .. } = step {
@@ -53,7 +62,19 @@ impl Known {
 impl Generator {
     pub(crate) fn import(&mut self, now_ms: u64) -> Command {
         let known = self.rng.any(self.known.imports.clone().into_iter());
+        let corrects =
+            self.rng.chance(if self.known.rules >= version::IMPORT_CORRECTIONS { 50 } else { 0 })
+                || self.errs(4);
         Command::Import(Box::new(match (self.rng.below(25), known) {
+            (0, _) if corrects => {
+                let user = self.user();
+                let picture = self.maybe(25, |this| this.own_file(&user));
+                Import::ReplaceProfile { user, profile: self.maybe(80, Self::profile), picture }
+            }
+            (2 | 3, _) if corrects => self.restriction(now_ms),
+            (4, _) if corrects => Import::Discard(self.conversation()),
+            (5, Some((id, _))) if corrects => Import::Discard(id),
+            (6, _) | (7.., None) if corrects => Import::Adopt(self.source()),
             (0 | 1, _) => {
                 let user = self.user();
                 let picture = self.maybe(25, |this| this.own_file(&user));
@@ -71,16 +92,60 @@ impl Generator {
             (5, known) => Import::Cancel(known.map_or_else(|| self.conversation(), |(id, _)| id)),
             (6, _) | (_, None) => Import::Begin(self.source()),
             (_, Some((id, (source, record)))) => {
-                let step = self.import_step(&id, (&source, &record), now_ms);
+                let mut step = self.import_step(&id, (&source, &record), now_ms);
                 let at =
                     if self.errs(4) { Position::new(self.number(3), 0) } else { record.position };
-                Import::Continue {
-                    source: if self.errs(2) { self.source() } else { source },
-                    at,
-                    step,
+                let source = if self.errs(2) { self.source() } else { source };
+                if corrects {
+                    Import::ContinueWith {
+                        details: self.import_details(&source, record.position.messages, &mut step),
+                        source,
+                        at,
+                        step,
+                    }
+                } else {
+                    Import::Continue { source, at, step }
                 }
             }
         }))
+    }
+
+    fn restriction(&mut self, now_ms: u64) -> Import {
+        let (mut user, at_ms) = (self.user(), self.past_ms(0, now_ms).min(now_ms));
+        let restriction = match self.rng.below(5) {
+            0 => Restriction::Suspension,
+            1 => Restriction::FileQuota(self.number(100_000)),
+            2 => Restriction::SignOut { device: self.maybe(50, |this| this.fresh("d")), at_ms },
+            3 => Restriction::Deletion { at_ms },
+            _ => Restriction::StandIn { at_ms },
+        };
+        if matches!(restriction, Restriction::Deletion { .. } | Restriction::StandIn { .. })
+            && !self.errs(40)
+        {
+            user = format!("deleted-ffff{}", self.rng.below(9)).parse().unwrap_or(user);
+        }
+        Import::Restrict { user, restriction }
+    }
+
+    fn import_details(&mut self, source: &Source, before: u64, step: &mut Step) -> Details {
+        let mut it = Details::default();
+        (it.outline, it.unread) = (self.rng.number().into(), [self.user()].into());
+        if let Step::Messages { messages, .. } = step {
+            if let Some(first) = messages.first_mut().filter(|_| self.rng.chance(30)) {
+                let at_ms = first.at_ms;
+                first.extras.progress =
+                    self.rng.pick(&[Progress::Finished { at_ms }, Progress::Interrupted { at_ms }]);
+                it.stopped.extend(self.rng.chance(50).then_some(before + 1));
+            }
+        } else if !matches!(source, Source::Direct(_)) || self.errs(5) {
+            let cleared_to = self.rng.below(before + 1) + u64::from(self.errs(4));
+            it.former.push(FormerMember::new(
+                self.user(),
+                self.rng.pick(&[0, u64::MAX]),
+                cleared_to,
+            ));
+        }
+        it
     }
 
     fn source(&mut self) -> Source {

@@ -2,20 +2,21 @@
 
 use roost_api::imports::{
     ImportDescription, ImportMember, ImportMessage, ImportPart, ImportRelation, ImportSource,
-    ImportUser,
+    ImportUser, MAX_IMPORT_ENTRIES,
 };
 use roost_protocol::current::{ConversationKind, FileRef, Profile};
 use roost_protocol::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_protocol::{ErrorBody, build};
 use roost_storage::imports::{
-    Description, Import, ImportedMember, ImportedMessage, ImportedRelation, Position, Source, Step,
+    Description, Details, FormerMember, Import, ImportedMember, ImportedMessage, ImportedRelation,
+    Position, Restriction, Source, Step,
 };
-use roost_storage::model::{Extras, FileId, UserId};
+use roost_storage::model::{Extras, FileId, Progress, UserId};
 
 use crate::conversations::terms;
-use crate::convert::{client_id, user_id};
+use crate::convert::{client_id, device_id, user_id};
 use crate::errors::{bad_request, field};
-use crate::limits::{check_data, check_text};
+use crate::limits::{check_count, check_data, check_text};
 use crate::messages::message_body;
 use crate::messages::send::tone;
 use crate::profiles::stored::encode_profile;
@@ -25,15 +26,41 @@ pub(super) fn users<T: FromIterator<UserId>>(name: &str, ids: &[String]) -> Resu
     field(name, ids.iter().map(|id| user_id(id)).collect())
 }
 
-pub(super) fn user(ImportUser { id, profile, .. }: &ImportUser) -> Result<Import, ErrorBody> {
+pub(super) fn user(
+    ImportUser { id, profile, replace, restrictions: it, .. }: &ImportUser,
+) -> Result<Vec<Import>, ErrorBody> {
     check_text("name", profile.name.as_deref(), MAX_NAME_BYTES)?;
     check_text("picture", profile.picture.as_deref(), MAX_PICTURE_BYTES)?;
     check_data(&profile.data)?;
-    Ok(Import::User {
-        user: user_id(id)?,
-        profile: (*profile != Profile::default()).then(|| encode_profile(profile)),
-        picture: profile.picture.as_deref().and_then(FileId::of_picture),
-    })
+    check_count("signed_out_devices", it.signed_out_devices.len(), MAX_IMPORT_ENTRIES)?;
+    let (user, picture) = (user_id(id)?, profile.picture.as_deref().and_then(FileId::of_picture));
+    let profile = (*profile != Profile::default()).then(|| encode_profile(profile));
+    let mut restrictions = Vec::from_iter(
+        it.signed_out_at_ms.map(|at_ms| Restriction::SignOut { device: None, at_ms }),
+    );
+    for (device, &at_ms) in &it.signed_out_devices {
+        restrictions.push(Restriction::SignOut { device: Some(device_id(device)?), at_ms });
+    }
+    restrictions.extend(it.suspended.then_some(Restriction::Suspension));
+    restrictions.extend(it.file_quota.map(Restriction::FileQuota));
+    restrictions.extend(it.deleted_at_ms.map(|at_ms| {
+        if it.stand_in { Restriction::StandIn { at_ms } } else { Restriction::Deletion { at_ms } }
+    }));
+    let mut steps: Vec<_> = restrictions
+        .into_iter()
+        .map(|restriction| Import::Restrict { user: user.clone(), restriction })
+        .collect();
+    if it.deleted_at_ms.is_none() {
+        steps.insert(
+            0,
+            if *replace {
+                Import::ReplaceProfile { user, profile, picture }
+            } else {
+                Import::User { user, profile, picture }
+            },
+        );
+    }
+    Ok(steps)
 }
 
 pub(super) fn relation(it: ImportRelation) -> Result<Vec<Import>, ErrorBody> {
@@ -58,21 +85,53 @@ pub(super) fn source(it: &ImportSource) -> Result<Source, ErrorBody> {
     }
 }
 
-pub(super) fn part(source: &Source, part: ImportPart) -> Result<Vec<Import>, ErrorBody> {
+/// Unless the active version `has_details`, a step that needs them is refused.
+pub(super) fn part(
+    source: &Source,
+    mut part: ImportPart,
+    has_details: bool,
+) -> Result<Vec<Import>, ErrorBody> {
     let mut at = Position::new(part.after, field("after_hash", hash(&part.after_hash))?);
-    let mut steps = Vec::from_iter((part.after == 0).then(|| Import::Begin(source.clone())));
-    let mut take = |at, step| steps.push(Import::Continue { source: source.clone(), at, step });
+    let begin = if part.adopt { Import::Adopt } else { Import::Begin };
+    let mut steps = Vec::from_iter((part.after == 0).then(|| begin(source.clone())));
+    let outline = field("outline", hash(&part.outline))?;
+    let mut take = |at, step, mut details: Details| {
+        let (source, is_plain) = (source.clone(), !has_details && details == Details::default());
+        details.outline = outline;
+        steps.push(if is_plain {
+            Import::Continue { source, at, step }
+        } else {
+            Import::ContinueWith { source, at, step, details }
+        });
+    };
     if !part.messages.is_empty() {
         let (count, hash) = (part.messages.len() as u64, field("hash", hash(&part.hash))?);
+        let stopped = (1..)
+            .zip(&part.messages)
+            .filter(|(_, it)| it.is_final)
+            .map(|(n, _)| part.after.saturating_add(n))
+            .collect();
         let messages = field("messages", part.messages.into_iter().map(message).collect())?;
-        take(at, Step::Messages { messages, hash });
+        take(at, Step::Messages { messages, hash }, build!(Details { stopped }));
         at = Position::new(part.after.saturating_add(count), hash);
     }
-    let members: Vec<_> = field("members", part.members.into_iter().map(member).collect())?;
-    let is_last = part.last;
+    let (is_last, has_members, mut details) =
+        (part.last, !part.members.is_empty(), Details::default());
+    for it in part.members.extract_if(.., |it| it.left) {
+        details.former.push(FormerMember::new(
+            field("members", user_id(&it.user))?,
+            it.muted_until_ms.unwrap_or(0),
+            it.cleared_to,
+        ));
+    }
+    details.unread = field(
+        "members",
+        part.members.iter().filter(|it| it.marked_unread).map(|it| user_id(&it.user)).collect(),
+    )?;
+    let members = field("members", part.members.into_iter().map(member).collect())?;
     match part.description.map(description).transpose()? {
-        Some(description) => take(at, Step::Open { description, members, is_last }),
-        None if is_last || !members.is_empty() => take(at, Step::Members { members, is_last }),
+        Some(description) => take(at, Step::Open { description, members, is_last }, details),
+        None if is_last || has_members => take(at, Step::Members { members, is_last }, details),
         None => {}
     }
     Ok(steps)
@@ -99,6 +158,11 @@ fn message(it: ImportMessage) -> Result<ImportedMessage, ErrorBody> {
         tone: tone(it.system, it.notify, it.silent),
         files: files::asked(&files)?,
         thread: it.thread,
+        progress: match (it.interrupted, it.is_final) {
+            (true, _) => Progress::Interrupted { at_ms: it.at_ms },
+            (_, true) => Progress::Finished { at_ms: it.at_ms },
+            _ => Progress::Whole,
+        },
         ..Extras::default()
     };
     for one in it.reactions {

@@ -44,7 +44,14 @@ impl Service {
         let clock_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
             let Some(record) = view.conversation(&id)? else { return Ok(None) };
-            let export = Export { view, id, record, limit, now_ms: shown_ms(view, clock_ms) };
+            let export = Export {
+                view,
+                id,
+                record,
+                limit,
+                has_restrictions: query.restrictions == Some(true),
+                now_ms: shown_ms(view, clock_ms),
+            };
             let mut page = export.head()?;
             page.more = after_member.is_none()
                 && export.messages(query.after.unwrap_or(0), &mut page.messages)?
@@ -60,6 +67,8 @@ struct Export<'a, 'b> {
     id: ConversationId,
     record: ConversationRecord,
     limit: usize,
+    /// Older clients would take former members for members.
+    has_restrictions: bool,
     now_ms: u64,
 }
 
@@ -119,7 +128,9 @@ impl Export<'_, '_> {
 
     fn message(&self, stored: Message) -> Result<ExportedMessage, Fault> {
         let files = stored.files().iter().filter_map(|it| file(self.view, it.id).transpose());
-        let (files, reactions) = (files.collect::<Result<_, _>>()?, self.reactions(&stored)?);
+        let (files, reactions) = (files.collect::<Result<Vec<_>, _>>()?, self.reactions(&stored)?);
+        let (is_final, has_removed_files) =
+            (self.view.is_stopped(&self.id, &stored)?, files.len() < stored.files().len());
         let it = message_out(stored);
         let kept_until_ms =
             self.record.retention.ttl_ms().map(|ttl_ms| it.at_ms.saturating_add(ttl_ms));
@@ -140,8 +151,10 @@ impl Export<'_, '_> {
             edited_at_ms: it.edited_at_ms,
             expires_at_ms: it.expires_at_ms.filter(|ends_ms| Some(*ends_ms) != kept_until_ms),
             reactions,
+            interrupted: it.interrupted || it.streaming,
+            is_final,
         });
-        Ok(build!(ExportedMessage { seq: it.seq, message, files }))
+        Ok(build!(ExportedMessage { seq: it.seq, message, files, has_removed_files }))
     }
 
     fn reactions(&self, message: &Message) -> Result<Vec<ImportReaction>, Fault> {
@@ -166,14 +179,17 @@ impl Export<'_, '_> {
     fn members(&self, after: Option<&UserId>, out: &mut Vec<ImportMember>) -> Result<bool, Fault> {
         let Self { view, id, record, .. } = self;
         let members = view.members_after(id, after, self.limit + 1)?;
-        for (user, member) in members.iter().take(self.limit) {
+        for (user, member) in &members {
+            let read = view.read_up_to(user, id)?.unwrap_or(0);
             let preferences = view.preferences_of(id, user)?;
             let is_direct = record.kind == ConversationKind::Direct;
             out.push(build!(ImportMember {
                 user: user.to_string(),
                 role: role_out(if is_direct { Role::Member } else { member.role }),
                 joined_at_ms: member.joined_at_ms,
-                read: view.read_up_to(user, id)?.unwrap_or(0),
+                read,
+                marked_unread: preferences.unread_at == Some(read),
+                joined_after: if self.has_restrictions { view.joined_after(id, user)? } else { 0 },
                 cleared_to: preferences.cleared_to,
                 muted_until_ms: view.shown_mute(id, (user, member.role), self.now_ms)?,
                 quiet: preferences.is_quiet,
@@ -182,7 +198,23 @@ impl Export<'_, '_> {
                 hidden: preferences.hidden_at == Some(record.tail),
             }));
         }
-        Ok(members.len() > self.limit)
+        if self.has_restrictions && record.kind != ConversationKind::Direct {
+            for it in view.restricted_members(id, after, self.limit + 1)? {
+                let muted_until_ms = Some(it.muted_until_ms).filter(|ms| *ms > self.now_ms);
+                out.push(build!(ImportMember {
+                    user: it.user.to_string(),
+                    left: true,
+                    muted_until_ms,
+                    cleared_to: it.cleared_to
+                }));
+            }
+            // The sort is stable, so a member's own entry stays.
+            out.sort_by(|a, b| a.user.cmp(&b.user));
+            out.dedup_by(|a, b| a.user == b.user);
+        }
+        let has_more = out.len() > self.limit;
+        out.truncate(self.limit);
+        Ok(has_more)
     }
 }
 
@@ -198,5 +230,9 @@ fn file(view: &View<'_>, id: FileId) -> Result<Option<ExportedFile>, Fault> {
     let Some(record) = view.file(id)? else { return Ok(None) };
     let thumbnail = record.upload.file.thumbnail.map_or(Ok(None), |id| view.file(id))?;
     let thumbnail = thumbnail.map(|it| attachment_out(&it.upload.file));
-    Ok(Some(build!(ExportedFile { file: attachment_out(&record.upload.file), thumbnail })))
+    Ok(Some(build!(ExportedFile {
+        file: attachment_out(&record.upload.file),
+        thumbnail,
+        owner: record.owner.map(|it| it.to_string())
+    })))
 }

@@ -3,10 +3,14 @@
 mod encode;
 mod export;
 
+use std::collections::BTreeSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use roost_api::Deleted;
 use roost_api::imports::{
-    ImportFacts, ImportLookup, ImportRequest, ImportStage, ImportState, ImportStates,
-    ImportUserFacts, ImportsQuery, MAX_IMPORT_ENTRIES, export_key,
+    ImportFacts, ImportLookup, ImportRequest, ImportRestrictions, ImportStage, ImportState,
+    ImportStates, ImportUserFacts, ImportsQuery, MAX_IMPORT_ENTRIES, export_key,
 };
 use roost_cluster::SubmitError;
 use roost_protocol::current::Relations;
@@ -15,13 +19,13 @@ use roost_storage::command::{Command, Rejection};
 use roost_storage::imports::{Import, Source, Stage};
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{MetadataKey, View};
+use roost_storage::store::{HistoryRange, MetadataKey, View};
 use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::conversations::conversation_kind_out;
 use crate::convert::{conversation_id, user_id};
-use crate::errors::{field, submit_error};
+use crate::errors::{bad_request, field, submit_error};
 use crate::limits::check_count;
 use crate::profiles::stored::decode_profile;
 use crate::reads::page_limit;
@@ -36,19 +40,26 @@ impl Service {
         _: &Admin,
         request: ImportRequest,
     ) -> Result<ImportStates, ErrorBody> {
-        let ImportRequest { users, relations, conversations, .. } = request;
-        let entries = users.len() + relations.len() + conversations.len();
+        let ImportRequest { users, relations, conversations, discard, .. } = request;
+        let entries = users.len() + relations.len() + conversations.len() + discard.len();
         check_count("users, relations and conversations", entries, MAX_IMPORT_ENTRIES)?;
         let (mut steps, mut sources) = (Vec::new(), Vec::new());
+        for id in &discard {
+            steps.push(Import::Discard(field("discard", conversation_id(id))?));
+        }
         for user in &users {
-            steps.push(field("users", encode::user(user))?);
+            steps.extend(field("users", encode::user(user))?);
         }
         for relation in relations {
             steps.extend(field("relations", encode::relation(relation))?);
         }
         for part in conversations {
             let source = encode::source(&part.source)?;
-            steps.extend(encode::part(&source, part)?);
+            steps.extend(encode::part(
+                &source,
+                part,
+                self.version() >= version::IMPORT_CORRECTIONS,
+            )?);
             sources.push(source);
         }
         let mut started = Vec::new();
@@ -95,8 +106,11 @@ impl Service {
         let limit = page_limit(query.limit)?;
         self.refreshed(false).await?;
         let found = self.reads.view(move |view| {
-            let ids = view.unfinished_imports(after.as_ref(), limit + 1)?;
-            let imports = ids.iter().take(limit).map(|id| state(view, id));
+            let ids = match query.opened {
+                Some(true) => view.opened_imports(after.as_ref(), limit + 1)?,
+                _ => view.unfinished_imports(after.as_ref(), limit + 1)?,
+            };
+            let imports = ids.iter().take(limit).map(|id| listed_state(view, id));
             let next = (ids.len() > limit).then(|| ids[limit - 1].to_string());
             Ok(build!(ImportStates { imports: imports.collect::<Result<_, _>>()?, next }))
         });
@@ -132,6 +146,24 @@ impl Service {
             Ok((users.collect::<Result<_, _>>()?, states(view, &sources)?))
         });
         let (users, conversations) = found.await?;
+        let after = lookup
+            .restricted_after
+            .map(|it| URL_SAFE_NO_PAD.decode(it))
+            .transpose()
+            .map_err(|_| bad_request("`restricted_after` is no cursor"))?;
+        let (restricted, deleting_users) = match after {
+            Some(after) => {
+                self.reads
+                    .view(move |view| {
+                        Ok((
+                            view.restricted_users(&after, MAX_PAGE)?,
+                            !view.being_deleted(1)?.is_empty(),
+                        ))
+                    })
+                    .await?
+            }
+            None => Default::default(),
+        };
         let mut relations = None;
         if let Some(user) = &lookup.relations_of {
             let page = build!(Relations {
@@ -142,6 +174,11 @@ impl Service {
                 Some(self.reads.relations(field("relations_of", user_id(user))?, page).await?);
         }
         Ok(build!(ImportFacts {
+            restricted: restricted.iter().map(|(user, _)| user.to_string()).collect(),
+            restricted_next: restricted
+                .get(MAX_PAGE - 1)
+                .map(|(_, cursor)| URL_SAFE_NO_PAD.encode(cursor)),
+            deleting_users,
             relations,
             users,
             conversations,
@@ -155,9 +192,15 @@ impl Service {
 /// What an error calls the subject of a step.
 fn subject(step: &Import) -> String {
     match step {
-        Import::User { user, .. } => user.to_string(),
+        Import::User { user, .. }
+        | Import::ReplaceProfile { user, .. }
+        | Import::Restrict { user, .. } => user.to_string(),
+        Import::Discard(id) => id.to_string(),
         Import::Relation { user, other, .. } => format!("{user}, {other}"),
-        Import::Begin(source) | Import::Continue { source, .. } => match source {
+        Import::Begin(source)
+        | Import::Adopt(source)
+        | Import::ContinueWith { source, .. }
+        | Import::Continue { source, .. } => match source {
             Source::Direct([user, other]) => format!("{user}, {other}"),
             Source::Group(key) | Source::Channel(key) => key.to_string(),
             _ => String::new(),
@@ -172,7 +215,10 @@ fn states(view: &View<'_>, sources: &[Source]) -> Result<Vec<ImportState>, Fault
             (None, Source::Group(key) | Source::Channel(key)) => exported_as(view, key)?,
             (id, _) => id,
         };
-        id.map_or_else(|| Ok(ImportState::default()), |id| state(view, &id))
+        let mut found = id.map_or_else(|| Ok(ImportState::default()), |id| state(view, &id))?;
+        found.erased = matches!(found.stage, ImportStage::Absent | ImportStage::Exists)
+            && view.is_erased_import(source)?;
+        Ok(found)
     };
     sources.iter().map(of_source).collect()
 }
@@ -196,24 +242,77 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
         Some(Stage::Opening) => ImportStage::Opening,
         Some(_) => ImportStage::Done,
     };
-    let import = import.unwrap_or_default();
+    let (import, key) = (import.unwrap_or_default(), view.key_of(id)?);
+    let outline = view.opened_import(id)?.filter(|it| it.outline > 0);
     Ok(build!(ImportState {
         stage,
         id: id.to_string(),
         kind: conversation_kind_out(record.kind),
-        key: view.key_of(id)?.map(Into::into),
+        outline: outline.map(|it| format!("{:x}", it.outline)).unwrap_or_default(),
+        unused: view.is_unused_import(id)?,
+        empty: import.position.messages == 0
+            && (key.is_some() || record.kind == roost_storage::model::ConversationKind::Direct)
+            && view.is_unwritten(id)?,
+        key: key.map(Into::into),
         messages: import.position.messages,
         hash: format!("{:x}", import.position.hash),
         base: import.base,
     }))
 }
 
+/// The same with a direct conversation's users. An earlier version recorded none during a hold, so its senders stand for them.
+fn listed_state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
+    let mut found = state(view, id)?;
+    if found.key.is_none() {
+        let mut users = BTreeSet::from_iter(view.held_users(id)?);
+        users.extend(view.members(id)?.keys().cloned());
+        if users.is_empty() {
+            users.extend(
+                view.history(id, None, HistoryRange::After(0), 20, 0)?
+                    .messages
+                    .into_iter()
+                    .map(|it| it.sender),
+            );
+        }
+        found.users = users.iter().map(UserId::to_string).collect();
+    }
+    Ok(found)
+}
+
 fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFacts, Fault> {
     let profile = view.note(&MetadataKey::User(user.clone()))?;
     let profile = profile.and_then(|note| decode_profile(&note)).unwrap_or_default();
-    let quota = view.file_quota(user)?.unwrap_or(quota);
+    let (access, file_quota, deletion) =
+        (view.access(user)?, view.file_quota(user)?, view.deletion(user)?.map(|(it, _)| it));
+    let (quota, reused_after_ms) =
+        (file_quota.unwrap_or(quota), view.deleted_to_ms(user)?.filter(|_| deletion.is_none()));
+    let (mut signed_out_at_ms, mut devices) =
+        (access.signed_out_ms.max(reused_after_ms), Vec::new());
+    if access.device_signed_out_ms.is_some() {
+        devices = view.signed_out_devices(user, MAX_IMPORT_ENTRIES + 1)?;
+    }
+    // Too many to list: one sign-out of all devices covers them.
+    if devices.len() > MAX_IMPORT_ENTRIES {
+        signed_out_at_ms = signed_out_at_ms.max(access.device_signed_out_ms);
+    }
+    devices.retain(|(_, at_ms)| Some(*at_ms) > signed_out_at_ms);
+    let stand_in = deletion.as_ref().is_some_and(|it| it.successor == *user);
     Ok(build!(ImportUserFacts {
-        deleted: view.deletion(user)?.is_some_and(|(it, _)| it.successor != *user),
+        deleted: deletion.is_some() && !stand_in,
+        exists: view.has_user(user)?,
+        reused_after_ms,
+        imported_profile: view.has_imported_profile(user)?,
+        restrictions: build!(ImportRestrictions {
+            suspended: access.suspended_at_ms.is_some(),
+            signed_out_at_ms,
+            signed_out_devices: devices
+                .into_iter()
+                .map(|(device, at_ms)| (device.to_string(), at_ms))
+                .collect(),
+            file_quota,
+            deleted_at_ms: deletion.map(|it| it.at_ms),
+            stand_in
+        }),
         picture: export::picture(view, profile.picture.as_deref())?,
         profile,
         free_bytes: quota.saturating_sub(view.file_usage(Some(user))?.charged()),

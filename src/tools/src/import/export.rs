@@ -1,5 +1,7 @@
 //! `roost export`. Its lines have nothing that only one cluster knows, so they are the same after an import into another.
 
+mod numbers;
+
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -12,21 +14,25 @@ use futures_util::stream::{self, StreamExt as _};
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::directory::{ConversationEntries, ConversationEntry, USERS_PATH, UserEntries};
 use roost_api::imports::{
-    ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, MAX_IMPORT_ENTRIES,
-    export_key,
+    ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, ImportRestrictions,
+    MAX_IMPORT_ENTRIES, export_key,
 };
 use roost_config::path_parser;
 use roost_protocol::build;
 use roost_protocol::current::{Contact, ConversationKind, Retention};
+use roost_storage::imports::never_exported;
 use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::model::{ConversationId, FileId};
 use serde_json::{Value, json};
 
+use self::numbers::Numbers;
 use super::files::LocalFile;
 use super::findings::Findings;
 use super::folder_of;
+use super::format::read_only;
 use super::nodes::Nodes;
 use super::plan::Counts;
+use super::reactions::limit_reactions;
 use super::spool::Sorter;
 use crate::exit::{Cause, Failure};
 use crate::output::{self, name, note};
@@ -92,6 +98,7 @@ impl Export {
 
     async fn write(&self, out: &mut dyn Write, folder: &Path) -> anyhow::Result<()> {
         let nodes = &Nodes::connect(&self.target).await?;
+        let restricted = nodes.restricted_users().await?;
         let (mut sorter, messages) = self.list(nodes).await?;
         let mut exporter = Exporter {
             nodes,
@@ -102,18 +109,24 @@ impl Export {
             findings: Findings::default(),
             progress: Progress::new("exporting", messages),
         };
-        let mut sorted = sorter.sorted()?;
+        let (mut sorted, mut previous) = (sorter.sorted()?, String::new());
         while let Some((id, key)) = sorted.next::<(String, String)>(&[])? {
-            exporter.conversation(&id, &key).await.with_context(|| format!("conversation {id}"))?;
+            let is_second = std::mem::replace(&mut previous, key.clone()) == key;
+            let key = if is_second { format!("second-{id}") } else { key };
+            exporter
+                .conversation(&id, &key, is_second)
+                .await
+                .with_context(|| format!("conversation {id}"))?;
         }
         match exporter.named.take() {
             Some(users) => exporter.profiles(&Vec::from_iter(users)).await?,
-            None => exporter.all_users().await?,
+            None => exporter.all_users(&restricted).await?,
         }
         exporter.out.flush().context(UNWRITABLE)?;
         exporter.progress.finish();
         note!("exported {}", exporter.counts);
         exporter.findings.remarks().for_each(|line| note!("{line}"));
+        note!("no export has: {}", Vec::from_iter(never_exported()).join("; "));
         Ok(())
     }
 
@@ -175,30 +188,6 @@ async fn exported_id(nodes: &Nodes, entry: &ConversationEntry) -> anyhow::Result
     }
 }
 
-/// Numbers a conversation's messages without gaps. Each entry is the last sequence of a run, and its number.
-#[derive(Default)]
-struct Numbers(Vec<(u64, u64)>);
-
-impl Numbers {
-    fn add(&mut self, seq: u64) -> u64 {
-        let number = self.0.last().map_or(1, |(_, number)| number + 1);
-        self.0.pop_if(|(last, _)| *last + 1 == seq);
-        self.0.push((seq, number));
-        number
-    }
-
-    /// The number of the last message up to a sequence; 0 for none.
-    fn up_to(&self, seq: u64) -> u64 {
-        let (before, rest) = self.0.split_at(self.0.partition_point(|(last, _)| *last < seq));
-        let within = rest.first().map_or(0, |(last, number)| number.saturating_sub(last - seq));
-        within.max(before.last().map_or(0, |(_, number)| *number))
-    }
-
-    fn of(&self, seq: u64) -> Option<u64> {
-        Some(self.up_to(seq)).filter(|number| *number > self.up_to(seq.saturating_sub(1)))
-    }
-}
-
 struct Exporter<'a> {
     nodes: &'a Nodes,
     out: BufWriter<&'a mut dyn Write>,
@@ -223,11 +212,21 @@ impl Exporter<'_> {
         writeln!(self.out, "{{\"{kind}\":{}}}", output::json(&fields)?).context(UNWRITABLE)
     }
 
-    async fn save(&mut self, files: &[ExportedFile]) -> anyhow::Result<Vec<LocalFile>> {
+    /// A file names its owner unless that is the `usual` one.
+    async fn save(
+        &mut self,
+        files: &[ExportedFile],
+        usual: &str,
+    ) -> anyhow::Result<Vec<LocalFile>> {
         let mut saved = Vec::new();
         for file in files {
             match self.folder {
-                Some(folder) => saved.extend(LocalFile::save(&self.nodes.api, folder, file).await?),
+                Some(folder) => {
+                    if let Some(mut local) = LocalFile::save(&self.nodes.api, folder, file).await? {
+                        local.owner = file.owner.clone().filter(|owner| owner != usual);
+                        saved.push(local);
+                    }
+                }
                 None => self.findings.count("files left out"),
             }
         }
@@ -238,27 +237,47 @@ impl Exporter<'_> {
         &mut self,
         address: Option<&str>,
         file: &[ExportedFile],
+        usual: &str,
     ) -> anyhow::Result<Value> {
         let address = address.filter(|it| !it.is_empty() && FileId::of_picture(it).is_none());
-        Ok(self.save(file).await?.pop().map_or_else(|| json!(address), |file| json!(file)))
+        Ok(self.save(file, usual).await?.pop().map_or_else(|| json!(address), |file| json!(file)))
     }
 
-    async fn conversation(&mut self, id: &str, key: &str) -> anyhow::Result<()> {
+    /// An earlier version could merge two deleted users, so that a direct conversation `is_second` of its pair.
+    async fn conversation(&mut self, id: &str, key: &str, is_second: bool) -> anyhow::Result<()> {
         let mut page = match self.nodes.export(id, None).await {
             Err(why) if why.is_not_found() => return Ok(()),
             page => page?,
         };
         if page.held || page.source.kind == ConversationKind::Direct && page.source.users.is_empty()
         {
-            self.findings.count(
+            self.findings.mention(
                 "conversations left out, since an import holds them or their only user was deleted",
+                format_args!("left out: {key}"),
             );
             return Ok(());
         }
+        if is_second && page.source.kind == ConversationKind::Direct {
+            self.findings.mention(
+                "direct conversations exported as read-only groups",
+                format_args!("{id} has the same users as another"),
+            );
+            (page.source.kind, page.source.users, page.description.terms) =
+                (ConversationKind::Group, Vec::new(), read_only());
+        }
         self.head(key, &page).await?;
-        let mut numbers = Numbers::default();
+        let (mut numbers, mut newest_ms) = (Numbers::default(), 0);
         loop {
-            for message in &page.messages {
+            for message in &mut page.messages {
+                let it = &mut message.message;
+                // An import orders by time, and the cluster's may have gone back.
+                newest_ms = newest_ms.max(it.at_ms);
+                (it.at_ms, it.expires_at_ms) =
+                    (newest_ms, it.expires_at_ms.map(|ms| ms.max(newest_ms + 1)));
+                self.findings.add(
+                    "reactions past the limit of an import, left out",
+                    limit_reactions(&mut it.reactions) as u64,
+                );
                 self.message(key, message, &mut numbers, &page.description.pins).await?;
             }
             for member in &page.members {
@@ -278,7 +297,8 @@ impl Exporter<'_> {
             self.findings
                 .count("conversations whose `until_delivered` became a retention of 30 days");
         }
-        let picture = self.picture(description.picture.as_deref(), page.picture.as_slice()).await?;
+        let picture =
+            self.picture(description.picture.as_deref(), page.picture.as_slice(), "").await?;
         self.counts.conversations += 1;
         let own = json!({ "id": key, "key": null, "pins": null, "picture": picture });
         self.line("conversation", [json!(page.source), json!(description), own])
@@ -291,7 +311,7 @@ impl Exporter<'_> {
         numbers: &mut Numbers,
         pins: &[u64],
     ) -> anyhow::Result<()> {
-        let (message, files) = (&it.message, self.save(&it.files).await?);
+        let (message, files) = (&it.message, self.save(&it.files, &it.message.sender).await?);
         if let Some(named) = &mut self.named {
             named.extend(
                 message.reactions.iter().flat_map(|it| &it.users).chain([&message.sender]).cloned(),
@@ -307,6 +327,7 @@ impl Exporter<'_> {
             "thread": message.thread.and_then(|seq| numbers.of(seq)),
             "files": (!files.is_empty()).then_some(files),
             "pinned": pins.contains(&it.seq).then_some(true),
+            "pin_order": pins.iter().position(|seq| *seq == it.seq).filter(|_| !pins.is_sorted()),
         });
         self.line("message", [json!(message), own])
     }
@@ -320,28 +341,38 @@ impl Exporter<'_> {
         if let Some(named) = &mut self.named {
             named.insert(member.user.clone());
         }
-        self.counts.members += 1;
         let cleared_to = Some(numbers.up_to(member.cleared_to)).filter(|number| *number > 0);
-        let own = json!({ "conversation": key, "read": numbers.up_to(member.read), "cleared_to": cleared_to });
+        if member.left && cleared_to.is_none() && member.muted_until_ms.is_none() {
+            return Ok(());
+        }
+        self.counts.members += 1;
+        let [read, joined_after] = [member.read, member.joined_after]
+            .map(|seq| (!member.left).then(|| numbers.up_to(seq)));
+        let own = json!({ "conversation": key, "read": read, "cleared_to": cleared_to, "joined_after": joined_after });
         self.line("member", [json!(member), own])
     }
 
-    /// A user without a profile needs no line: it exists once it is named.
+    /// A user without a profile or a restriction needs no line: it exists once it is named.
     async fn profiles(&mut self, users: &[String]) -> anyhow::Result<()> {
         for users in users.chunks(MAX_IMPORT_ENTRIES) {
             for (id, mut it) in users.iter().zip(self.nodes.users(users).await?) {
                 let picture =
-                    self.picture(it.profile.picture.as_deref(), it.picture.as_slice()).await?;
+                    self.picture(it.profile.picture.as_deref(), it.picture.as_slice(), id).await?;
                 it.profile.name.take_if(|name| name.is_empty());
-                if !it.deleted
-                    && (it.profile.name.is_some()
-                        || !it.profile.data.is_empty()
-                        || !picture.is_null())
+                if it.restrictions != ImportRestrictions::default()
+                    || !it.deleted
+                        && (it.profile.name.is_some()
+                            || !it.profile.data.is_empty()
+                            || !picture.is_null())
                 {
                     self.counts.users += 1;
                     self.line(
                         "user",
-                        [json!(it.profile), json!({ "id": id, "picture": picture })],
+                        [
+                            json!(it.profile),
+                            json!(it.restrictions),
+                            json!({ "id": id, "picture": picture }),
+                        ],
                     )?;
                 }
             }
@@ -350,14 +381,17 @@ impl Exporter<'_> {
     }
 
     /// All profiles and then all relations, so that the order does not depend on where pages end.
-    async fn all_users(&mut self) -> anyhow::Result<()> {
+    async fn all_users(&mut self, restricted: &BTreeSet<String>) -> anyhow::Result<()> {
+        self.profiles(&Vec::from_iter(restricted.iter().cloned())).await?;
         for are_profiles in [true, false] {
             let mut after: Option<String> = None;
             loop {
                 let page: UserEntries =
                     self.nodes.page(USERS_PATH, &[("after", after.as_deref())]).await?;
-                let users: Vec<String> = page.users.into_iter().map(|it| it.id.into()).collect();
+                let mut users: Vec<String> =
+                    page.users.into_iter().map(|it| it.id.into()).collect();
                 if are_profiles {
+                    users.retain(|user| !restricted.contains(user));
                     self.profiles(&users).await?;
                 } else {
                     self.relations(&users).await?;
@@ -395,23 +429,5 @@ impl Exporter<'_> {
             }
         }
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_close_the_gaps_between_sequences() {
-        let (mut numbers, seqs) = (Numbers::default(), [3, 4, 5, 9, 11, 12]);
-        assert_eq!(seqs.map(|seq| numbers.add(seq)), [1, 2, 3, 4, 5, 6]);
-        for seq in 0..15 {
-            let count = seqs.iter().filter(|it| **it <= seq).count() as u64;
-            assert_eq!(
-                (numbers.up_to(seq), numbers.of(seq)),
-                (count, seqs.contains(&seq).then_some(count))
-            );
-        }
     }
 }

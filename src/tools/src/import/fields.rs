@@ -17,6 +17,8 @@ const EARLIEST_MS: u64 = 100_000_000_000;
 
 /// A value, or what is wrong with it.
 pub(super) type Parsed<T> = Result<T, String>;
+/// What is usable of a value, and what is wrong with the rest.
+pub(super) type Partial<T> = (Option<T>, Vec<String>);
 
 /// An object's fields as they are written, so that no digit of a long number and no repeated name is lost.
 pub(super) struct Object<'a>(pub(super) Vec<(CompactString, &'a str)>);
@@ -46,6 +48,10 @@ impl<'de> Visitor<'de> for Object<'de> {
 pub(super) struct Fields<'a> {
     rest: Vec<(CompactString, &'a str)>,
     problems: Vec<String>,
+    /// The names of the fields with a problem.
+    bad: Vec<String>,
+    /// Whether the object is of no use without one of them.
+    is_refused: bool,
 }
 
 impl Fields<'_> {
@@ -89,36 +95,98 @@ impl Fields<'_> {
         read: impl FnOnce(&str) -> Parsed<T>,
     ) -> T {
         self.check(self.has(name), name, "is missing");
-        self.exact(name, read).unwrap_or_default()
+        let value = self.exact(name, read);
+        self.refuse_if_bad(name);
+        value.unwrap_or_default()
+    }
+
+    /// An optional list or object, without its bad parts.
+    pub(super) fn partial<T>(
+        &mut self,
+        name: &str,
+        read: impl FnOnce(&str) -> Partial<T>,
+    ) -> Option<T> {
+        let (value, problems) = self.optional(name, |json| Ok(read(json)))?;
+        problems.iter().for_each(|why| self.check(false, name, why));
+        value
+    }
+
+    pub(super) fn users(&mut self, name: &str, most: usize) -> Vec<String> {
+        self.partial(name, |json| list(json, most, |json| entire(user(json)))).unwrap_or_default()
+    }
+
+    /// After all fields are read: whether one with such a stem in its name is bad, or is unknown and so perhaps misspelled.
+    pub(super) fn doubts(&self, stems: &[&str]) -> bool {
+        let unknown =
+            self.rest.iter().filter(|(_, json)| !matches!(*json, "null" | "false" | "0" | "\"\""));
+        let mut names =
+            unknown.map(|(name, _)| name.as_str()).chain(self.bad.iter().map(String::as_str));
+        names.any(|name| stems.iter().any(|stem| corrected(name).contains(stem)))
+    }
+
+    /// Refuses the whole object if such a field is [in doubt](Self::doubts).
+    pub(super) fn depends_on(&mut self, stems: &[&str]) {
+        self.is_refused |= self.doubts(stems);
+    }
+
+    pub(super) fn has_unknown(&self) -> bool {
+        !self.rest.is_empty()
+    }
+
+    /// Whether this field has a problem.
+    pub(super) fn is_bad(&self, name: &str) -> bool {
+        self.bad.iter().any(|bad| bad == name)
+    }
+
+    pub(super) fn refuse_if_bad(&mut self, name: &str) {
+        self.is_refused |= self.is_bad(name);
     }
 
     pub(super) fn check(&mut self, holds: bool, name: &str, otherwise: impl Display) {
         if !holds {
+            self.bad.push(name.to_owned());
             self.problems.push(format!("`{name}` {otherwise}"));
         }
     }
 }
 
-/// Reads an object, or returns all of its problems.
-pub(super) fn fields<T>(
-    json: &str,
-    read: impl FnOnce(&mut Fields<'_>) -> T,
-) -> Result<T, Vec<String>> {
+/// Reads an object, and returns all of its problems.
+pub(super) fn fields<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> Partial<T> {
     let quoted = unquoted(json);
     let Ok(Object(rest)) = serde_json::from_str(quoted.as_deref().unwrap_or(json)) else {
-        return Err(vec!["a JSON object is expected".to_owned()]);
+        return (None, vec!["a JSON object is expected".to_owned()]);
     };
-    let mut fields = Fields { rest, problems: Vec::new() };
+    let mut fields = Fields { rest, problems: Vec::new(), bad: Vec::new(), is_refused: false };
     let value = read(&mut fields);
     for (name, _) in std::mem::take(&mut fields.rest) {
         fields.check(false, &excerpt(&name), "is an unknown field");
     }
-    if fields.problems.is_empty() { Ok(value) } else { Err(fields.problems) }
+    ((!fields.is_refused).then_some(value), fields.problems)
+}
+
+/// A field's name in lower case, or the restricting field that it is a typo away from.
+fn corrected(name: &str) -> String {
+    const RESTRICTING: &str = "left blocked suspended banned terms history retention cleared_to muted_until_ms joined_at_ms joined_after \
+        expires_at_ms deleted_at_ms signed_out_at_ms signed_out_devices stand_in file_quota";
+    let name = name.to_ascii_lowercase();
+    let is_near = |known: &&str| strsim::osa_distance(&name, known) <= 1 + known.len() / 9;
+    RESTRICTING.split(' ').find(is_near).map_or_else(|| name.clone(), str::to_owned)
 }
 
 /// An object inside another.
-pub(super) fn object<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> Parsed<T> {
-    fields(json, read).map_err(|problems| format!("is invalid: {}", problems.join("; ")))
+pub(super) fn object<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> Partial<T> {
+    let (value, problems) = fields(json, read);
+    (
+        value,
+        Vec::from_iter(
+            (!problems.is_empty()).then(|| format!("is invalid: {}", problems.join("; "))),
+        ),
+    )
+}
+
+/// A value that has no usable parts.
+pub(super) fn entire<T>(parsed: Parsed<T>) -> Partial<T> {
+    parsed.map_or_else(|why| (None, vec![why]), |value| (Some(value), Vec::new()))
 }
 
 /// The content of a JSON string. SQL gives a JSON column as one.
@@ -135,13 +203,26 @@ fn is_no_row(json: &str) -> bool {
             })
 }
 
-pub(super) fn list<T>(json: &str, most: usize, read: impl Fn(&str) -> Parsed<T>) -> Parsed<Vec<T>> {
+/// The usable entries of a list, up to its limit.
+pub(super) fn list<T>(
+    json: &str,
+    most: usize,
+    read: impl Fn(&str) -> Partial<T>,
+) -> Partial<Vec<T>> {
     let quoted = unquoted(json);
-    let mut all: Vec<&RawValue> =
-        serde_json::from_str(quoted.as_deref().unwrap_or(json)).map_err(|_| "is not a list")?;
+    let Ok(mut all) = serde_json::from_str::<Vec<&RawValue>>(quoted.as_deref().unwrap_or(json))
+    else {
+        return entire(Err("is not a list".to_owned()));
+    };
     all.retain(|element| !is_no_row(element.get()));
-    within(all.len(), most, "entries")?;
-    (1..).zip(all).map(|(n, it)| read(it.get()).map_err(|why| format!("entry {n} {why}"))).collect()
+    let (mut values, mut problems) =
+        (Vec::new(), Vec::from_iter(within(all.len(), most, "entries").err()));
+    for (number, element) in (1..=most).zip(all) {
+        let (value, wrong) = read(element.get());
+        values.extend(value);
+        problems.extend(wrong.iter().map(|why| format!("entry {number} {why}")));
+    }
+    (Some(values), problems)
 }
 
 pub(super) fn within(count: usize, most: usize, unit: &str) -> Parsed<()> {
@@ -157,14 +238,39 @@ fn scalar(json: &str) -> Parsed<String> {
     }
 }
 
+/// JSON in which U+FFFD replaces each half of a surrogate pair that stands alone, as in a live send.
+pub(super) fn whole_characters(json: &str) -> String {
+    let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
+    let (mut out, mut rest) = (String::new(), json);
+    while let Some(start) = rest.find('\\') {
+        out += &rest[..start];
+        rest = &rest[start..];
+        let (kept, len) = match unit(rest) {
+            Some(0xd800..0xdc00) if matches!(unit(&rest[6..]), Some(0xdc00..0xe000)) => {
+                (&rest[..12], 12)
+            }
+            Some(0xd800..0xe000) => ("\\ufffd", 6),
+            _ if rest.starts_with("\\\\") => ("\\\\", 2),
+            _ => ("\\", 1),
+        };
+        out += kept;
+        rest = &rest[len..];
+    }
+    out + rest
+}
+
 pub(super) fn text(most: usize) -> impl Fn(&str) -> Parsed<String> {
-    move |json| scalar(json).and_then(|text| within(text.len(), most, "bytes").map(|()| text))
+    move |json| {
+        let text = scalar(json).or_else(|_| scalar(&whole_characters(json)))?;
+        within(text.len(), most, "bytes").map(|()| text)
+    }
 }
 
 /// An ID of up to so many bytes. A data frame turns 7 into 7.0, and rounds long numbers.
 pub(super) fn key(json: &str, most: usize) -> Parsed<String> {
     let whole = json.strip_suffix(".0");
-    let id = text(most)(whole.unwrap_or(json))?;
+    let id = scalar(whole.unwrap_or(json))?;
+    within(id.len(), most, "bytes")?;
     if !json.starts_with('"') && (json.contains(['e', 'E']) || whole.is_some() && id.len() > 15) {
         return Err(
             "is a floating-point number, which may have lost digits; write it as text".to_owned()
@@ -253,7 +359,7 @@ pub(super) fn data(json: &str) -> Parsed<BTreeMap<CompactString, CompactString>>
     }
     let Object(all) = serde_json::from_str(json).map_err(|_| "is not an object")?;
     for (name, json) in all.into_iter().filter(|(_, json)| *json != "null") {
-        let text = if json.starts_with('"') { scalar(json)? } else { json.to_owned() };
+        let text = if json.starts_with('"') { text(usize::MAX)(json)? } else { json.to_owned() };
         bytes += name.len() + text.len();
         if data.insert(name, text.into()).is_some() {
             return Err("has a name twice".to_owned());

@@ -14,7 +14,8 @@ use roost_storage::model::{FileId, PICTURE_PREFIX};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::fields::{Fields, Parsed, object, text, whole};
+use super::fields::{Fields, Parsed, Partial, object, text, user, whole};
+use super::fingerprint;
 use super::format::Context;
 use crate::api::{Api, ApiError};
 use crate::files::Outgoing;
@@ -37,6 +38,9 @@ pub(super) struct LocalFile {
     duration_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     thumbnail: Option<Box<LocalFile>>,
+    /// Whose quota it takes, if it was forwarded or is a picture.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) owner: Option<String>,
 }
 
 /// The real path of a regular file inside a folder.
@@ -60,11 +64,14 @@ fn locate(folder: &Path, path: &str) -> Parsed<PathBuf> {
 }
 
 impl LocalFile {
-    pub(super) fn parse(json: &str, context: &Context) -> Parsed<Self> {
+    pub(super) fn parse(json: &str, context: &Context) -> Partial<Self> {
         object(json, |f| {
-            let thumbnail =
-                f.optional("thumbnail", |json| object(json, |f| Self::read(f, context)));
-            Self { thumbnail: thumbnail.map(Box::new), ..Self::read(f, context) }
+            let thumbnail = f.partial("thumbnail", |json| object(json, |f| Self::read(f, context)));
+            Self {
+                thumbnail: thumbnail.map(Box::new),
+                owner: f.optional("owner", user),
+                ..Self::read(f, context)
+            }
         })
     }
 
@@ -85,6 +92,9 @@ impl LocalFile {
         let is_whole =
             f.optional("size", whole::<u64>).is_none_or(|it| it == size || path.is_empty());
         f.check(is_whole, "size", format_args!("differs from the file's {size} bytes"));
+        if !is_whole {
+            f.refuse_if_bad("size");
+        }
         let name = f.exact("name", text(MAX_FILE_NAME_BYTES));
         let name = name.unwrap_or_else(|| path.rsplit('/').next().unwrap_or_default().to_owned());
         let guessed = || mime_guess::from_path(&name).first_or_octet_stream().to_string();
@@ -93,6 +103,7 @@ impl LocalFile {
         let [width, height, duration_ms] =
             ["width", "height", "duration_ms"].map(|name| f.optional(name, whole::<u32>));
         f.check(width.is_some() == height.is_some(), "width", "and `height` are given together");
+        let (width, height) = width.zip(height).unzip();
         Self {
             path,
             name,
@@ -102,18 +113,45 @@ impl LocalFile {
             height,
             duration_ms: duration_ms.map(Into::into),
             thumbnail: None,
+            owner: None,
         }
     }
 
     fn of(path: String, file: &Attachment) -> Self {
         let Attachment { size, width, height, duration_ms, .. } = *file;
         let (name, content_type) = (file.name.to_string(), file.content_type.to_string());
-        Self { path, name, content_type, size, width, height, duration_ms, thumbnail: None }
+        Self {
+            path,
+            name,
+            content_type,
+            size,
+            width,
+            height,
+            duration_ms,
+            thumbnail: None,
+            owner: None,
+        }
     }
 
-    /// What it counts in a quota.
-    pub(super) fn charged(&self) -> u64 {
-        self.size + FILE_OVERHEAD_BYTES + self.thumbnail.as_deref().map_or(0, Self::charged)
+    /// The uploads that it takes: for each, what tells it from others, its [`likeness`], and what it counts in a quota.
+    pub(super) fn uploads(&self, place: usize) -> impl Iterator<Item = (u64, (u64, u64))> {
+        let both = [(self, place)].into_iter().chain(self.thumbnail.as_deref().map(|it| (it, 0)));
+        both.map(|(it, place)| {
+            (
+                fingerprint((&it.path, &it.name, &it.content_type, place)),
+                (likeness(&it.name, it.size), it.size + FILE_OVERHEAD_BYTES),
+            )
+        })
+    }
+
+    /// A message's files, each with what tells it from an equal one. Earlier imports used the position. An exported file must be one
+    /// upload wherever it stands, or it would take more quota than it did.
+    pub(super) fn placed(files: &[Self]) -> impl Iterator<Item = (usize, &Self)> {
+        files.iter().enumerate().map(|(position, file)| {
+            let is_rival =
+                |other: &&Self| !file.path.starts_with(EXPORTED) || other.path == file.path;
+            (files[..position].iter().filter(is_rival).count(), file)
+        })
     }
 
     /// Its real path, and the hash of its bytes.
@@ -206,6 +244,11 @@ impl LocalFile {
             .into_iter()
             .reduce(|file, small| Self { thumbnail: Some(Box::new(small)), ..file }))
     }
+}
+
+/// What a list of stored files shows of a local one.
+pub(super) fn likeness(name: &str, size: u64) -> u64 {
+    fingerprint((name, size))
 }
 
 fn short(hash: Sha256) -> String {

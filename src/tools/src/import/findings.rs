@@ -6,12 +6,22 @@ use std::fmt::Display;
 use crate::exit::{Cause, Failure};
 use crate::output::{note, number, text};
 
+pub(super) const SKIPPED_USERS: &str = "users left out";
+pub(super) const SKIPPED_RELATIONS: &str = "relations left out";
+pub(super) const SKIPPED_CONVERSATIONS: &str = "conversations left out";
+pub(super) const SKIPPED_MEMBERS: &str = "members left out";
+pub(super) const SKIPPED_MESSAGES: &str = "messages left out";
+pub(super) const SKIPPED_LINES: &str = "unreadable lines left out";
+pub(super) const SKIPPED_FIELDS: &str = "fields left out, or given their strictest value";
+
 #[derive(Default)]
 pub(super) struct Findings {
     pub(super) problems: u64,
     /// Whether one of them cannot be skipped.
     is_fatal: bool,
     remarks: BTreeMap<&'static str, u64>,
+    /// The times of refused messages, by the fingerprint of conversation and ID. A member may have cleared its history up to one.
+    pub(super) refused_at_ms: BTreeMap<u64, u64>,
     /// In an archive: each file, after how many entries.
     files: Vec<(u64, String)>,
 }
@@ -42,11 +52,34 @@ impl Findings {
 
     /// Counts something that is no problem, but worth knowing.
     pub(super) fn count(&mut self, what: &'static str) {
-        *self.remarks.entry(what).or_default() += 1;
+        self.add(what, 1);
     }
 
-    pub(super) fn remarks(&self) -> impl Iterator<Item = String> {
-        self.remarks.iter().map(|(what, count)| format!("{what}: {}", number(*count)))
+    pub(super) fn add(&mut self, what: &'static str, count: u64) {
+        if count > 0 {
+            *self.remarks.entry(what).or_default() += count;
+        }
+    }
+
+    /// Counts it, and says which one it is.
+    pub(super) fn mention(&mut self, what: &'static str, which: impl Display) {
+        self.count(what);
+        note!("{}", text(&which.to_string()));
+    }
+
+    /// Reports a line that cannot be skipped, since somebody would get more access.
+    pub(super) fn restricting(&mut self, line: u64) {
+        self.fatal(&format!(
+            "{}: it may restrict somebody, so it cannot be skipped",
+            self.place(line)
+        ));
+    }
+
+    /// Those since the last call.
+    pub(super) fn remarks(&mut self) -> impl Iterator<Item = String> + use<> {
+        std::mem::take(&mut self.remarks)
+            .into_iter()
+            .map(|(what, count)| format!("{what}: {}", number(count)))
     }
 
     pub(super) fn verdict(&self, skips: bool) -> anyhow::Result<()> {
@@ -56,7 +89,7 @@ impl Findings {
             count => format!("{} problems", number(count)),
         };
         if skips && !self.is_fatal {
-            note!("skipping the lines of {problems}");
+            note!("skipping the fields or lines of {problems}");
             return Ok(());
         }
         let hint = if self.is_fatal { "" } else { "; correct the input, or use --skip-invalid" };

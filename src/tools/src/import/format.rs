@@ -1,4 +1,6 @@
 //! The lines of an import, as `docs/import-format.md` describes them. Everything that one line alone can get wrong is found here.
+//!
+//! A bad optional field is left out. If it may restrict somebody, it gets its strictest value instead, or its line is refused.
 
 use std::path::{Path, PathBuf};
 use std::time::{Instant, UNIX_EPOCH};
@@ -6,27 +8,35 @@ use std::time::{Instant, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use roost_api::imports::{
-    ImportDescription, ImportFacts, ImportMember, ImportMessage, ImportReaction, ImportRelation,
-    ImportSource, ImportUser,
+    ImportDescription, ImportFacts, ImportMember, ImportMessage, ImportRelation,
+    ImportRestrictions, ImportSource, ImportUser, MAX_IMPORT_ENTRIES,
 };
 use roost_config::quote::excerpt;
 use roost_protocol::build;
-use roost_protocol::current::{ConversationKind, Profile, Retention, Terms};
-use roost_storage::imports::MAX_STEP_REACTIONS;
+use roost_protocol::current::{ConversationKind, Past, Profile, Retention, Terms, Who};
 use roost_storage::limits::{
     MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_CONVERSATION_KEY_BYTES,
     MAX_FILES_PER_MESSAGE, MAX_GREETING_BYTES, MAX_MENTIONS, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
-    MAX_REACTION_BYTES, MAX_REACTIONS, MAX_TTL_MS,
+    MAX_TTL_MS,
 };
-use roost_storage::model::FileId;
+use roost_storage::model::{DeviceId, FileId};
 use serde::{Deserialize, Serialize};
 
 use super::fields::{
-    Fields, Object, Parsed, data, fields, flag, id, key, list, object, text, time, user, whole,
-    within, word,
+    Fields, Object, Parsed, Partial, data, entire, fields, flag, id, key, list, object, text, time,
+    user, whole, within, word,
 };
 use super::files::LocalFile;
+use super::findings::{
+    SKIPPED_CONVERSATIONS, SKIPPED_LINES, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_RELATIONS,
+    SKIPPED_USERS,
+};
+use super::reactions::reactions;
+use super::unreadable::not_json;
 
+/// The year 9999.
+const FOR_EVER_MS: u64 = 253_402_300_799_000;
+pub(super) const STAND_IN_PREFIX: &str = "deleted-";
 const KINDS: &str = "`user`, `relation`, `conversation`, `member` or `message`";
 
 pub(super) enum Line {
@@ -49,7 +59,24 @@ pub(super) struct UserLine {
 pub(super) struct ConversationLine {
     pub(super) source: ImportSource,
     pub(super) description: ImportDescription,
+    /// The users of a direct conversation that has become a group.
+    pub(super) readers: Option<Vec<String>>,
     pub(super) picture: Option<LocalFile>,
+}
+
+impl ConversationLine {
+    /// Keeps the history of a direct conversation that lacks a user, or repeats a pair, as a group in which nobody writes.
+    pub(super) fn archive(&mut self, key: String) {
+        self.readers = Some(std::mem::take(&mut self.source.users));
+        (self.source.kind, self.source.key, self.description.terms) =
+            (ConversationKind::Group, Some(key), read_only());
+    }
+}
+
+/// The terms under which plain members only read.
+pub(super) fn read_only() -> Terms {
+    let admins = Some(Who::Admins);
+    build!(Terms { write: admins, add: admins, change: admins })
 }
 
 /// Its time is 0 if none is given.
@@ -59,6 +86,10 @@ pub(super) struct MemberLine {
     pub(super) read: Option<String>,
     pub(super) read_at_ms: Option<u64>,
     pub(super) cleared_to: Option<String>,
+    pub(super) joined_after: Option<String>,
+    /// Whether what it has cleared, or when it joined, is not known.
+    pub(super) clears_all: bool,
+    pub(super) joins_last: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -68,7 +99,8 @@ pub(super) struct MessageLine {
     pub(super) reply_to: Option<String>,
     pub(super) thread: Option<String>,
     pub(super) files: Vec<LocalFile>,
-    pub(super) pinned: bool,
+    /// Its place among the pins, if it is pinned.
+    pub(super) pin: Option<u64>,
 }
 
 /// What lines are checked against.
@@ -76,7 +108,7 @@ pub(super) struct MessageLine {
 pub(super) struct Context {
     pub(super) folder: PathBuf,
     pub(super) max_file_bytes: u64,
-    prefix: String,
+    pub(super) prefix: String,
     /// The time in milliseconds since the Unix epoch, at some instant.
     clock: (u64, Instant),
 }
@@ -100,34 +132,45 @@ impl Context {
         self.clock.0 + self.clock.1.elapsed().as_millis() as u64
     }
 
-    /// Reads a line, or returns all of its problems.
-    pub(super) fn parse(&self, line: &str) -> Result<Line, Vec<String>> {
-        let shape = || vec![format!("a line is an object with one field: {KINDS}")];
-        let Object(mut outer) = serde_json::from_str(line).map_err(|why| match why.is_data() {
-            true => shape(),
-            false => vec![not_json(line, &why)],
-        })?;
+    /// Reads a line. Also returns what it counts as if it is left out.
+    pub(super) fn parse(&self, line: &str) -> (&'static str, Partial<Line>) {
+        let unreadable = |why| (SKIPPED_LINES, entire(Err(why)));
+        let shape = || unreadable(format!("a line is an object with one field: {KINDS}"));
+        let mut outer = match serde_json::from_str(line) {
+            Ok(Object(outer)) => outer,
+            Err(why) if why.is_data() => return shape(),
+            Err(why) => return unreadable(not_json(line, &why)),
+        };
         outer.retain(|(_, json)| *json != "null");
-        let [(kind, json)] = &outer[..] else { return Err(shape()) };
+        let [(kind, json)] = &outer[..] else { return shape() };
         let conversation = |f: &mut Fields<'_>, name| {
             f.required(name, |json| {
                 key(json, MAX_CONVERSATION_KEY_BYTES.saturating_sub(self.prefix.len()))
             })
         };
         match kind.as_str() {
-            "user" => fields(json, |f| Line::User(self.user(f))),
-            "relation" => fields(json, |f| Line::Relation(relation(f))),
-            "conversation" => fields(json, |f| {
-                let id = conversation(f, "id");
-                Line::Conversation(id.clone(), self.conversation(f, &id))
-            }),
-            "member" => {
-                fields(json, |f| Line::Member(conversation(f, "conversation"), self.member(f)))
-            }
-            "message" => {
-                fields(json, |f| Line::Message(conversation(f, "conversation"), self.message(f)))
-            }
-            _ => Err(vec![format!("`{}` is an unknown kind of line; use {KINDS}", excerpt(kind))]),
+            "user" => (SKIPPED_USERS, fields(json, |f| Line::User(self.user(f)))),
+            "relation" => (SKIPPED_RELATIONS, fields(json, |f| Line::Relation(relation(f)))),
+            "conversation" => (
+                SKIPPED_CONVERSATIONS,
+                fields(json, |f| {
+                    let id = conversation(f, "id");
+                    Line::Conversation(id.clone(), self.conversation(f, &id))
+                }),
+            ),
+            "member" => (
+                SKIPPED_MEMBERS,
+                fields(json, |f| Line::Member(conversation(f, "conversation"), self.member(f))),
+            ),
+            "message" => (
+                SKIPPED_MESSAGES,
+                fields(json, |f| {
+                    let line = Line::Message(conversation(f, "conversation"), self.message(f));
+                    f.depends_on(&["expir", "ttl", "delet", "recall"]);
+                    line
+                }),
+            ),
+            _ => unreadable(format!("`{}` is an unknown kind of line; use {KINDS}", excerpt(kind))),
         }
     }
 
@@ -146,18 +189,22 @@ impl Context {
 
     /// An address or a file.
     fn picture(&self, f: &mut Fields<'_>) -> (Option<String>, Option<LocalFile>) {
-        f.or_default("picture", |json| {
+        let read = |json: &str| {
             if json.starts_with('{') {
-                return Ok((None, Some(LocalFile::parse(json, self)?)));
+                let (file, problems) = LocalFile::parse(json, self);
+                return (Some((None, file)), problems);
             }
-            let address = text(MAX_PICTURE_BYTES)(json)?;
-            match FileId::of_picture(&address) {
-                Some(_) => {
-                    Err("names a file of some cluster; give an object with its `path`".to_owned())
+            entire(text(MAX_PICTURE_BYTES)(json).and_then(|address| {
+                match FileId::of_picture(&address) {
+                    Some(_) => {
+                        Err("names a file of some cluster; give an object with its `path`"
+                            .to_owned())
+                    }
+                    None => Ok((Some(address), None)),
                 }
-                None => Ok((Some(address), None)),
-            }
-        })
+            }))
+        };
+        f.partial("picture", read).unwrap_or_default()
     }
 
     fn user(&self, f: &mut Fields<'_>) -> UserLine {
@@ -167,24 +214,66 @@ impl Context {
             picture: address.map(Into::into),
             data: f.or_default("data", data),
         });
-        UserLine { user: build!(ImportUser { id, profile }), picture }
+        let moment = |json: &str| self.past(json).map(|ms| (ms > 0).then_some(ms));
+        let devices = |json: &str| {
+            let Object(all) = serde_json::from_str(json).map_err(|_| "is not an object")?;
+            within(all.len(), MAX_IMPORT_ENTRIES, "entries")?;
+            all.into_iter()
+                .map(|(device, json)| {
+                    Ok((
+                        DeviceId::new(&device).map_err(|_| "has an invalid device ID")?.to_string(),
+                        self.past(json)?,
+                    ))
+                })
+                .collect()
+        };
+        let mut it = build!(ImportRestrictions {
+            suspended: f.or_default("suspended", flag),
+            signed_out_at_ms: f.or_default("signed_out_at_ms", moment),
+            signed_out_devices: f.or_default("signed_out_devices", devices),
+            file_quota: f
+                .optional("file_quota", whole)
+                .or_else(|| f.doubts(&["quota"]).then_some(0)),
+            deleted_at_ms: f.or_default("deleted_at_ms", moment),
+            stand_in: f.or_default("stand_in", flag)
+        });
+        let may_stand_in = it.deleted_at_ms.is_some() && id.starts_with(STAND_IN_PREFIX);
+        f.check(
+            !it.stand_in || may_stand_in,
+            "stand_in",
+            "needs `deleted_at_ms`, and an ID such as deleted-1",
+        );
+        it.stand_in &= may_stand_in;
+        it.suspended |= f.doubts(&["susp", "delet", "signed_out", "stand_in"]);
+        it.file_quota.take_if(|_| it.deleted_at_ms.is_some());
+        UserLine { user: build!(ImportUser { id, profile, restrictions: it }), picture }
     }
 
     fn conversation(&self, f: &mut Fields<'_>, id: &str) -> ConversationLine {
         let kind =
             f.required("kind", |json| word("`direct`, `group` or `channel`")(json).map(Some));
-        let mut users = f.or_default("users", |json| list(json, 2, user));
+        let mut users = f.users("users", MAX_IMPORT_ENTRIES);
         users.sort();
-        let (address, picture) = self.picture(f);
+        let ((address, mut picture), terms) =
+            (self.picture(f), f.partial("terms", |json| object(json, terms)));
         let mut it = build!(ImportDescription {
             created_at_ms: f.or_default("created_at_ms", |json| self.past(json)),
             name: f.optional("name", text(MAX_NAME_BYTES)),
             picture: address,
             data: f.or_default("data", data),
-            terms: f.or_default("terms", |json| object(json, terms)),
+            terms: terms.unwrap_or_default(),
             retention: f.or_default("retention", retention),
-            banned: f.or_default("banned", |json| list(json, MAX_BANNED, user)),
+            banned: f.users("banned", MAX_BANNED),
         });
+        if terms.is_none() && f.doubts(&["term", "histor"]) {
+            it.terms = read_only();
+            it.terms.history = Some(Past::Joined);
+        }
+        // Somebody unknown is banned, so only admins let anybody in.
+        if f.doubts(&["banned", "baned", "bans"]) {
+            (it.terms.join, it.terms.add) = (None, Some(Who::Admins));
+        }
+        f.depends_on(&["reten", "ttl", "delet"]);
         it.banned.sort();
         it.banned.dedup();
         let is_direct = kind == Some(ConversationKind::Direct);
@@ -198,21 +287,27 @@ impl Context {
             ] {
                 f.check(is_absent, name, "is only for groups and channels");
             }
+            (it.picture, picture, it.data, it.terms, it.banned) = Default::default();
         } else if kind.is_some() {
             f.check(
                 users.is_empty(),
                 "users",
                 "is only for direct conversations; use `member` lines",
             );
+            users.clear();
         }
         let key = (!is_direct).then(|| format!("{}{id}", self.prefix));
         let source = build!(ImportSource { kind: kind.unwrap_or_default(), key, users });
-        ConversationLine { source, description: it, picture }
+        let mut line = ConversationLine { source, description: it, picture, readers: None };
+        if is_direct && line.source.users.len() != 2 {
+            line.archive(format!("{}{id}", self.prefix));
+        }
+        line
     }
 
     fn member(&self, f: &mut Fields<'_>) -> MemberLine {
         let mentions_only = f.or_default("mentions_only", flag);
-        let member = build!(ImportMember {
+        let mut member = build!(ImportMember {
             user: f.required("user", user),
             role: f.or_default("role", word("`owner`, `admin` or `member`")),
             joined_at_ms: f.or_default("joined_at_ms", |json| self.past(json)),
@@ -221,6 +316,8 @@ impl Context {
             mentions_only,
             pinned: f.or_default("pinned", flag),
             hidden: f.or_default("hidden", flag),
+            marked_unread: f.or_default("marked_unread", flag),
+            left: f.or_default("left", flag),
         });
         let (read, read_at_ms) =
             (f.optional("read", id), f.optional("read_at_ms", |json| self.past(json)));
@@ -229,7 +326,14 @@ impl Context {
             "read",
             "and `read_at_ms` are mutually exclusive",
         );
-        MemberLine { member, read, read_at_ms, cleared_to: f.optional("cleared_to", id) }
+        let [cleared_to, joined_after] =
+            ["cleared_to", "joined_after"].map(|name| f.optional(name, id));
+        if f.doubts(&["mute"]) {
+            member.muted_until_ms = Some(FOR_EVER_MS);
+        }
+        member.left |= f.doubts(&["left", "delet", "remov"]);
+        let (clears_all, joins_last) = (f.doubts(&["clear"]), f.doubts(&["join"]));
+        MemberLine { member, read, read_at_ms, cleared_to, joined_after, clears_all, joins_last }
     }
 
     fn message(&self, f: &mut Fields<'_>) -> MessageLine {
@@ -253,14 +357,16 @@ impl Context {
             body,
             body_base64,
             content_type: f.optional("content_type", text(MAX_CONTENT_TYPE_BYTES)),
-            mentions: f.or_default("mentions", |json| list(json, MAX_MENTIONS, user)),
+            mentions: f.users("mentions", MAX_MENTIONS),
             data: f.or_default("data", data),
             silent: silent && !system,
             system,
-            notify,
+            notify: notify && system && !silent,
+            interrupted: f.or_default("interrupted", flag),
+            is_final: f.or_default("final", flag) || f.is_bad("final"),
             edited_at_ms: f.optional("edited_at_ms", |json| self.past(json)).filter(|ms| *ms > 0),
             expires_at_ms: f.optional("expires_at_ms", time).filter(|ms| *ms > 0),
-            reactions: f.or_default("reactions", reactions),
+            reactions: f.partial("reactions", reactions).unwrap_or_default(),
         });
         if let Some(ends_ms) = message.expires_at_ms.filter(|_| message.at_ms > 0) {
             let fits = (1..=MAX_TTL_MS).contains(&ends_ms.saturating_sub(message.at_ms));
@@ -270,39 +376,19 @@ impl Context {
             reply_to: f.optional("reply_to", id),
             // Some systems have a thread's first message name itself.
             thread: f.optional("thread", id).filter(|root| *root != own),
-            files: f.or_default("files", |json| {
-                list(json, MAX_FILES_PER_MESSAGE, |json| LocalFile::parse(json, self))
-            }),
-            pinned: f.or_default("pinned", flag),
+            files: f
+                .partial("files", |json| {
+                    list(json, MAX_FILES_PER_MESSAGE, |json| LocalFile::parse(json, self))
+                })
+                .unwrap_or_default(),
+            pin: {
+                let order = f.optional("pin_order", whole);
+                f.or_default("pinned", flag).then_some(order.unwrap_or(0))
+            },
             id: own,
             message,
         }
     }
-}
-
-fn not_json(line: &str, why: &serde_json::Error) -> String {
-    let (before, rest) = line.split_at_checked(why.column().saturating_sub(1)).unwrap_or_default();
-    let is_at = |starts: &[&str]| starts.iter().any(|start| rest.starts_with(start));
-    let hint = match () {
-        () if is_at(&["```"]) => "; remove the Markdown code fence",
-        () if is_at(&["//", "/*", "#"]) => "; JSON has no comments",
-        () if is_at(&["NaN", "Infinity"]) => {
-            "; JSON has no NaN or Infinity, so write a number or null"
-        }
-        () if is_at(&["'"]) => "; JSON has double quotes, not single ones",
-        () if !why.is_eof()
-            && (rest == "," || is_at(&["}", "]"]) && before.trim_end().ends_with(',')) =>
-        {
-            "; remove the trailing comma"
-        }
-        () if why.is_eof() => "; it ends early, but each record must be on one line",
-        () if line.starts_with("JSON_OBJECT") => "; run the SQL client with --skip-column-names",
-        () if line.contains("\\\\\"") => {
-            "; if an SQL client doubled its backslashes, run that with --raw"
-        }
-        () => "",
-    };
-    format!("invalid JSON at column {}{hint}", why.column())
 }
 
 fn relation(f: &mut Fields<'_>) -> ImportRelation {
@@ -313,23 +399,27 @@ fn relation(f: &mut Fields<'_>) -> ImportRelation {
         asked: f.or_default("asked", flag),
         text: f.optional("text", text(MAX_GREETING_BYTES)),
         remark: f.optional("remark", text(MAX_NAME_BYTES)),
-        blocked: f.or_default("blocked", flag),
+        blocked: f.or_default("blocked", flag) || f.doubts(&["block"]),
     });
     f.check(it.user != it.other || it.user.is_empty(), "other", "is the user itself");
+    f.refuse_if_bad("other");
     it
 }
 
 fn terms(f: &mut Fields<'_>) -> Terms {
-    let [write, add, change] =
-        ["write", "add", "change"].map(|name| f.optional(name, word("`members` or `admins`")));
-    let history = f.optional("history", word("`all` or `joined`"));
-    build!(Terms {
-        write,
-        add,
-        change,
-        history,
-        join: f.optional("join", word("`added` or `anyone`"))
-    })
+    let names = ["write", "add", "change"];
+    let given = names.map(|name| (name, f.optional(name, word("`members` or `admins`"))));
+    let (history, join) = (
+        f.optional("history", word("`all` or `joined`")),
+        f.optional("join", word("`added` or `anyone`")),
+    );
+    // An unknown term may be any of those that are absent.
+    let is_unsure = |name, is_absent: bool| f.is_bad(name) || is_absent && f.has_unknown();
+    let [write, add, change] = given
+        .map(|(name, who)| if is_unsure(name, who.is_none()) { Some(Who::Admins) } else { who });
+    let history =
+        if is_unsure("history", history.is_none()) { Some(Past::Joined) } else { history };
+    build!(Terms { write, add, change, history, join: join.filter(|_| !f.is_bad("join")) })
 }
 
 fn retention(json: &str) -> Parsed<Retention> {
@@ -338,8 +428,9 @@ fn retention(json: &str) -> Parsed<Retention> {
         "\"until_delivered\"" => {
             Err("cannot be `until_delivered`, which would delete the history at once".to_owned())
         }
-        _ => match object(json, |f| f.required("ttl_ms", whole))? {
-            ttl_ms @ 1..=MAX_TTL_MS => Ok(Retention::Ttl { ttl_ms }),
+        _ => match object(json, |f| f.required("ttl_ms", whole)) {
+            (_, problems) if !problems.is_empty() => Err(problems.concat()),
+            (Some(ttl_ms @ 1..=MAX_TTL_MS), _) => Ok(Retention::Ttl { ttl_ms }),
             _ => Err(format!("must have a `ttl_ms` from 1 to {MAX_TTL_MS}")),
         },
     }
@@ -357,34 +448,12 @@ fn body(f: &mut Fields<'_>) -> (Option<String>, Option<String>) {
         within(bytes.len(), MAX_BODY_BYTES, "bytes").map(|()| bytes)
     });
     f.check(body.is_empty() || bytes.is_none(), "body", "and `body_base64` are mutually exclusive");
+    f.refuse_if_bad("body");
+    if body.is_empty() {
+        f.refuse_if_bad("body_base64");
+    }
     match bytes.map_or(Ok(body), String::from_utf8) {
         Ok(text) => (Some(text), None),
         Err(binary) => (None, Some(STANDARD.encode(binary.as_bytes()))),
     }
-}
-
-/// Entries with the same reaction are merged, so a table's rows can be listed as they are.
-fn reactions(json: &str) -> Parsed<Vec<ImportReaction>> {
-    let entry = |f: &mut Fields<'_>| {
-        f.check(f.has("user") || f.has("users"), "users", "is missing");
-        let mut users = f.or_default("users", |json| list(json, MAX_STEP_REACTIONS, user));
-        users.extend(f.optional("user", user));
-        build!(ImportReaction {
-            reaction: f.required("reaction", |json| key(json, MAX_REACTION_BYTES)),
-            users
-        })
-    };
-    let mut all: Vec<ImportReaction> = Vec::new();
-    for one in list(json, MAX_STEP_REACTIONS, |json| object(json, entry))? {
-        match all.iter_mut().find(|known| known.reaction == one.reaction) {
-            Some(known) => known.users.extend(one.users),
-            None => all.push(one),
-        }
-    }
-    for one in &mut all {
-        one.users.sort();
-        one.users.dedup();
-    }
-    within(all.len(), MAX_REACTIONS, "different ones")?;
-    within(all.iter().map(|it| it.users.len()).sum(), MAX_STEP_REACTIONS, "users").map(|()| all)
 }

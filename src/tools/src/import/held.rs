@@ -1,43 +1,145 @@
-//! `roost import status` and `roost import cancel`.
+//! `roost import status` and `roost import cancel`, and the imports that an input leaves behind.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
+use std::io::{self, IsTerminal as _};
 
 use clap::Args;
-use roost_api::imports::{IMPORTS_PATH, ImportStage, ImportState, ImportStates};
+use roost_api::imports::{IMPORTS_PATH, ImportStage, ImportState};
 
+use super::findings::Findings;
+use super::fingerprint;
 use super::nodes::Nodes;
 use crate::directory::{Listing, cell};
 use crate::exit::{Cause, Failure};
-use crate::output::{name, note, say};
+use crate::output::{name, note, number, say};
 use crate::target::Target;
 
 pub(super) async fn status(listing: &Listing) -> anyhow::Result<()> {
     let row = |it: ImportState| {
+        let users = it.users.join(", ");
         let stage = if it.stage == ImportStage::Held { "held" } else { "opening" };
-        [Some(&*it.id), it.key.as_deref(), Some(stage), Some(&it.messages.to_string())].map(cell)
+        [
+            Some(&*it.id),
+            it.key.as_deref(),
+            Some(stage),
+            Some(&it.messages.to_string()),
+            (!users.is_empty()).then_some(&users),
+        ]
+        .map(cell)
     };
-    listing.print((IMPORTS_PATH, "imports"), &[], ["id", "key", "stage", "messages"], row).await
+    listing
+        .print((IMPORTS_PATH, "imports"), &[], ["id", "key", "stage", "messages", "users"], row)
+        .await
 }
 
-/// Says so if a cutover has left conversations behind. Nobody can write in a held one.
-pub(super) async fn mention(nodes: &Nodes) -> anyhow::Result<()> {
-    if !nodes.page::<ImportStates>(IMPORTS_PATH, &[]).await?.imports.is_empty() {
-        note!("other conversations are still unfinished; see `roost import status`");
+fn described(it: &ImportState) -> String {
+    match (&it.key, &it.users[..]) {
+        (Some(key), _) => name(key).to_string(),
+        (None, []) => it.id.clone(),
+        (None, users) => format!(
+            "{} ({})",
+            it.id,
+            Vec::from_iter(users.iter().map(|user| name(user).to_string())).join(" and ")
+        ),
     }
-    Ok(())
 }
 
-/// Delete held conversations, with their messages
+/// Names the unfinished imports that are not among these IDs' fingerprints, and returns how many.
+pub(super) async fn left_behind(
+    nodes: &Nodes,
+    planned: &HashSet<u64>,
+    prefix: &str,
+    findings: &mut Findings,
+) -> anyhow::Result<u64> {
+    let mut count = 0;
+    let visit = |it: ImportState| {
+        if !planned.contains(&fingerprint(&it.id))
+            && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
+        {
+            count += 1;
+            findings.mention(
+                "conversations left held",
+                format_args!(
+                    "left held: {}, with {} messages",
+                    described(&it),
+                    number(it.messages)
+                ),
+            );
+        }
+    };
+    nodes.each_import(false, visit).await?;
+    Ok(count)
+}
+
+/// Names the finished and unused imports that are not among them. They may be another input's, so they stay.
+pub(super) async fn mention_others(
+    nodes: &Nodes,
+    planned: &HashSet<u64>,
+    prefix: &str,
+    findings: &mut Findings,
+) -> anyhow::Result<()> {
+    let visit = |it: ImportState| {
+        if it.stage == ImportStage::Done
+            && it.unused
+            && !planned.contains(&fingerprint(&it.id))
+            && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
+        {
+            findings.mention(
+                "imported conversations that the input lacks, which stay",
+                format_args!(
+                    "not in the input: {}; if it is a mistake, use `roost import cancel {}`",
+                    described(&it),
+                    it.id
+                ),
+            );
+        }
+    };
+    nodes.each_import(true, visit).await
+}
+
+/// Fails if there are any, since nobody can write in them.
+pub(super) fn check_none_left(count: u64) -> anyhow::Result<()> {
+    if count == 0 {
+        return Ok(());
+    }
+    let why = format!(
+        "{} conversations are still unfinished, and nobody can write in a held one; import them, or delete them with `roost import cancel`",
+        number(count)
+    );
+    Err(Failure::new(Cause::Refused, why).into())
+}
+
+/// Asks before a deletion. Without a terminal, or unless it `may_ask`, it refuses.
+pub(super) fn confirm(what: &str, may_ask: bool) -> anyhow::Result<()> {
+    let mut answer = String::new();
+    if may_ask && io::stdin().is_terminal() {
+        note!("This deletes {what}. Type yes to continue:");
+        io::stdin().read_line(&mut answer)?;
+    }
+    if matches!(answer.trim(), "y" | "yes") {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Cause::Refused,
+        format!("this would delete {what}; if that is right, confirm with --allow-loss"),
+    )
+    .into())
+}
+
+/// Delete imported conversations, with their messages
 ///
-/// A conversation that has got its members is never deleted by this.
+/// One that somebody has written in or changed is never deleted by this.
 #[derive(Debug, Args)]
 pub(super) struct Cancel {
     /// Their IDs or keys, as `roost import status` lists them
     #[arg(value_name = "CONVERSATION", required_unless_present = "all")]
     conversations: Vec<String>,
-    /// All that are held
+    /// All that are held; if none is, all finished ones, after a confirmation
     #[arg(long, conflicts_with = "conversations")]
     all: bool,
+    /// With --all, also delete the finished ones, without asking
+    #[arg(long)]
+    allow_loss: bool,
     #[command(flatten)]
     target: Target,
 }
@@ -46,24 +148,45 @@ impl Cancel {
     pub(super) async fn run(self) -> anyhow::Result<()> {
         let (nodes, mut wanted) =
             (Nodes::connect(&self.target).await?, BTreeSet::from_iter(self.conversations));
-        let mut page = ImportStates::default();
-        loop {
-            page = nodes.page(IMPORTS_PATH, &[("after", page.next.as_deref())]).await?;
-            for it in page.imports.iter().filter(|it| it.stage == ImportStage::Held) {
-                if self.all
-                    || wanted.remove(&it.id)
-                    || it.key.as_ref().is_some_and(|key| wanted.remove(key))
-                {
-                    nodes.cancel(&it.id).await?;
-                    say!("the import of {} is cancelled", name(it.key.as_ref().unwrap_or(&it.id)));
-                }
-            }
-            if page.next.is_none() {
+        let mut chosen = Vec::new();
+        for opened in [false, true] {
+            if opened && wanted.is_empty() && !self.allow_loss && !chosen.is_empty() {
                 break;
             }
+            let mut in_use = 0;
+            let choose = |it: ImportState| {
+                in_use += u64::from(opened && self.all && !it.unused);
+                if it.unused
+                    && opened != (it.stage == ImportStage::Held)
+                    && (self.all
+                        || wanted.remove(&it.id)
+                        || it.key.as_ref().is_some_and(|key| wanted.remove(key)))
+                {
+                    chosen.push(it);
+                }
+            };
+            nodes.each_import(opened, choose).await?;
+            if in_use > 0 {
+                note!("imported conversations that are in use, and stay: {}", number(in_use));
+            }
+            if opened && self.all && !self.allow_loss && !chosen.is_empty() {
+                let [conversations, messages] =
+                    [chosen.len() as u64, chosen.iter().map(|it| it.messages).sum()].map(number);
+                confirm(
+                    &format!("{conversations} finished conversations with {messages} messages"),
+                    true,
+                )?;
+            }
+        }
+        for it in &chosen {
+            nodes.cancel(&it.id).await?;
+            say!("the import of {} is cancelled", described(it));
         }
         let Some(unknown) = wanted.first() else { return Ok(()) };
-        let why = format!("no import holds {}; see `roost import status`", name(unknown));
+        let why = format!(
+            "no import holds {}, or it is in use; see `roost import status`",
+            name(unknown)
+        );
         Err(Failure::new(Cause::Refused, why).into())
     }
 }

@@ -10,9 +10,10 @@ use anyhow::{Context as _, ensure};
 use roost_api::imports::ImportRelation;
 use roost_protocol::build;
 
-use super::findings::Findings;
+use super::findings::{Findings, SKIPPED_FIELDS, SKIPPED_LINES, SKIPPED_MEMBERS, SKIPPED_MESSAGES};
 use super::format::{Context, Line, MessageLine};
 use super::spool::Sorter;
+use super::unreadable::{may_restrict, message_time};
 use crate::exit::{Cause, Failure};
 use crate::limits::MAX_IMPORT_LINE_BYTES;
 use crate::lines::{self, Lines};
@@ -65,11 +66,22 @@ fn tiebreaker(id: &str) -> (u8, &str) {
     }
 }
 
+fn leave_out(findings: &mut Findings, line: u64, text: &str, kind: &'static str) {
+    findings.count(kind);
+    if kind == SKIPPED_MESSAGES {
+        findings.refused_at_ms.extend(message_time(text));
+    }
+    // The users of a direct conversation join without a line.
+    if [SKIPPED_LINES, SKIPPED_MEMBERS].contains(&kind) && may_restrict(text) {
+        findings.restricting(line);
+    }
+}
+
 pub(super) struct Input {
     pub(super) sorter: Sorter,
     pub(super) messages: u64,
     pub(super) progress: Progress,
-    context: Context,
+    pub(super) context: Context,
     named: HashSet<String>,
 }
 
@@ -106,8 +118,13 @@ impl Input {
                     return Err(Failure::new(Cause::Refused, why).into());
                 }
                 Ok(text) => self.add(findings, number, text)?,
-                Err(_) => findings
-                    .problem(number, "it is not UTF-8; in MySQL, use the character set utf8mb4"),
+                Err(_) => {
+                    findings.problem(
+                        number,
+                        "it is not UTF-8; in MySQL, use the character set utf8mb4",
+                    );
+                    leave_out(findings, number, &String::from_utf8_lossy(&line), SKIPPED_LINES);
+                }
             }
             is_empty = false;
         }
@@ -123,14 +140,19 @@ impl Input {
         text: &str,
     ) -> anyhow::Result<()> {
         self.progress.add(1);
-        match self.context.parse(text) {
-            Err(problems) => problems.iter().for_each(|why| findings.problem(line, why)),
-            Ok(Line::User(it)) => {
+        let (kind, (parsed, problems)) = self.context.parse(text);
+        problems.iter().for_each(|why| findings.problem(line, why));
+        if parsed.is_some() {
+            findings.add(SKIPPED_FIELDS, problems.len() as u64);
+        }
+        match parsed {
+            None => leave_out(findings, line, text, kind),
+            Some(Line::User(it)) => {
                 self.name([&it.user.id])?;
                 self.sorter
                     .push(&[&[Section::Users as u8], it.user.id.as_bytes()], &(line, &it))?;
             }
-            Ok(Line::Relation(mut it)) => {
+            Some(Line::Relation(mut it)) => {
                 self.name([&it.user, &it.other])?;
                 if std::mem::take(&mut it.blocked) {
                     let block = build!(ImportRelation {
@@ -146,8 +168,14 @@ impl Input {
                 self.sorter
                     .push(&[&[Section::Relations as u8, 0], it.user.as_bytes()], &(line, &it))?;
             }
-            Ok(Line::Conversation(id, it)) => {
-                self.name(it.source.users.iter().chain(&it.description.banned))?;
+            Some(Line::Conversation(id, it)) => {
+                self.name(
+                    it.source
+                        .users
+                        .iter()
+                        .chain(it.readers.iter().flatten())
+                        .chain(&it.description.banned),
+                )?;
                 if let [a, b] = &it.source.users[..] {
                     let key =
                         [&[Section::Pairs as u8, a.len() as u8][..], a.as_bytes(), b.as_bytes()];
@@ -155,12 +183,12 @@ impl Input {
                 }
                 self.sorter.push(&[&prefix(&id, Part::Head)], &(line, it))?;
             }
-            Ok(Line::Member(id, it)) => {
+            Some(Line::Member(id, it)) => {
                 self.name([&it.member.user])?;
-                self.refer(&id, line, [&it.read, &it.cleared_to])?;
+                self.refer(&id, line, [&it.read, &it.cleared_to, &it.joined_after])?;
                 self.sorter.push(&[&prefix(&id, Part::Members)], &(line, it))?;
             }
-            Ok(Line::Message(id, it)) => self.message(&id, line, &it)?,
+            Some(Line::Message(id, it)) => self.message(&id, line, &it)?,
         }
         Ok(())
     }
@@ -179,11 +207,11 @@ impl Input {
         )
     }
 
-    fn refer(
+    fn refer<const N: usize>(
         &mut self,
         conversation: &str,
         line: u64,
-        ids: [&Option<String>; 2],
+        ids: [&Option<String>; N],
     ) -> anyhow::Result<()> {
         let mut ids = ids.into_iter().flatten();
         ids.try_for_each(|id| {

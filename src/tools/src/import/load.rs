@@ -1,6 +1,6 @@
 //! Sends what is pending, one small request at a time, so that live writes never wait long. Small conversations share a request.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::time::Duration;
 
@@ -13,10 +13,12 @@ use roost_storage::imports::{MAX_STEP_MEMBERS, MAX_STEP_MESSAGES, MAX_STEP_REACT
 use tokio::time::{Instant, sleep_until};
 
 use super::Options;
+use super::files::LocalFile;
 use super::format::UserLine;
 use super::nodes::Nodes;
-use super::pending::{Pending, Start};
+use super::pending::Pending;
 use super::plan::{Head, Plan, PlannedMessage};
+use super::replace::Start;
 use crate::progress::Progress;
 
 /// The JSON of a request, unless one record alone is longer.
@@ -47,7 +49,14 @@ pub(super) async fn all(
         options,
         progress,
         request,
-        owners: HashSet::new(),
+        owners: HashMap::new(),
+        stand_ins: pending
+            .last
+            .iter()
+            .filter(|it| it.restrictions.stand_in)
+            .map(|it| &it.id)
+            .collect(),
+        adopted: None,
         weight: 0,
         bytes: 0,
         began: Instant::now(),
@@ -63,8 +72,11 @@ struct Loader<'a> {
     options: &'a Options,
     progress: Progress,
     request: ImportRequest,
-    /// The owners of files who are known to exist.
-    owners: HashSet<String>,
+    /// Who uploads for each owner of files so far.
+    owners: HashMap<String, String>,
+    stand_ins: HashSet<&'a String>,
+    /// The line of the conversation that was adopted last. Doing that again would drop its first members.
+    adopted: Option<u64>,
     weight: usize,
     bytes: u64,
     began: Instant,
@@ -76,7 +88,7 @@ impl Loader<'_> {
             (pending.users.read(0), plan.relations.read(0), pending.tasks.read(0));
         while let (offset, Some(UserLine { mut user, picture })) = (users.offset, users.next()?) {
             if let Some(picture) = picture {
-                self.create_owner(&user.id).await?;
+                self.uploader(&user.id).await?;
                 user.profile.picture = Some(
                     picture.upload_picture(&self.nodes.api, self.folder, &user.id).await?.into(),
                 );
@@ -93,6 +105,10 @@ impl Loader<'_> {
             self.progress.add(u64::from(!it.blocked));
             self.request.relations.push(it);
         }
+        // Uploads need the quotas.
+        if !self.request.users.is_empty() {
+            self.send().await?;
+        }
         while let Some((head, mut at)) = tasks.next::<(Head, Start)>()? {
             if let Some(id) = &at.replaces {
                 self.nodes.cancel(id).await?;
@@ -104,25 +120,35 @@ impl Loader<'_> {
                 self.members(plan, &head, &at).await?;
             }
         }
-        self.send().await
-    }
-
-    /// An upload would create its owner too, but with an event in the feed.
-    async fn create_owner(&mut self, user: &str) -> anyhow::Result<()> {
-        if self.owners.insert(user.to_owned()) {
-            let users = vec![build!(ImportUser { id: user.to_owned() })];
-            self.nodes.post::<ImportStates>(IMPORTS_PATH, &build!(ImportRequest { users })).await?;
+        self.send().await?;
+        for users in pending.last.chunks(MAX_IMPORT_ENTRIES) {
+            self.request.users = users.to_vec();
+            self.send().await?;
         }
         Ok(())
+    }
+
+    /// Creates a file's owner: an upload would too, but with an event in the feed. `system` uploads for a deleted one.
+    async fn uploader(&mut self, owner: &str) -> anyhow::Result<String> {
+        if let Some(known) = self.owners.get(owner) {
+            return Ok(known.clone());
+        }
+        let is_deleted =
+            self.nodes.users(&[owner.to_owned()]).await?[0].restrictions.deleted_at_ms.is_some();
+        let id = if is_deleted { "system" } else { owner }.to_owned();
+        let users = vec![build!(ImportUser { id: id.clone() })];
+        self.nodes.post::<ImportStates>(IMPORTS_PATH, &build!(ImportRequest { users })).await?;
+        self.owners.insert(owner.to_owned(), id.clone());
+        Ok(id)
     }
 
     async fn messages(&mut self, plan: &Plan, head: &Head, at: &mut Start) -> anyhow::Result<()> {
         let mut body = plan.bodies.read(at.offset);
         while at.messages < head.messages {
             let PlannedMessage { hash, mut message, files, .. } = body.expect()?;
-            for (place, file) in files.iter().enumerate() {
-                self.create_owner(&message.sender).await?;
-                let id = file.upload(&self.nodes.api, self.folder, &message.sender, place).await?;
+            for (place, file) in LocalFile::placed(&files) {
+                let owner = self.uploader(file.owner.as_ref().unwrap_or(&message.sender)).await?;
+                let id = file.upload(&self.nodes.api, self.folder, &owner, place).await?;
                 message.files.push(id.to_string());
             }
             let reactions: usize = message.reactions.iter().map(|it| it.users.len()).sum();
@@ -141,19 +167,25 @@ impl Loader<'_> {
         if let Some((description, picture)) =
             description.as_mut().zip(head.conversation.picture.as_ref())
         {
-            self.create_owner(&head.uploader).await?;
+            let owner = self.uploader(picture.owner.as_ref().unwrap_or(&head.uploader)).await?;
             description.picture =
-                Some(picture.upload_picture(&self.nodes.api, self.folder, &head.uploader).await?);
+                Some(picture.upload_picture(&self.nodes.api, self.folder, &owner).await?);
         }
         let (mut body, mut left) = (plan.bodies.read(head.members_offset), head.members);
         loop {
             // In pairs, so that a direct conversation gets both with its description.
             let (offset, count) = (body.offset, left.min(2));
-            let pair = body.chunk::<(u64, ImportMember)>(count as usize)?.unwrap_or_default();
+            let mut pair = body.chunk::<(u64, ImportMember)>(count as usize)?.unwrap_or_default();
+            // Nobody writes or edits in a direct conversation with a deleted user.
+            if head.conversation.source.users.iter().any(|user| self.stand_ins.contains(user)) {
+                pair.iter_mut().for_each(|(_, it)| it.muted_until_ms = Some(u64::MAX));
+            }
             let bytes = body.offset - offset + serde_json::to_vec(&description)?.len() as u64;
             let part = self.part(head, at, 2 * MEMBER_WEIGHT, bytes).await?;
             part.members.extend(pair.into_iter().map(|(_, member)| member));
-            part.description = part.description.take().or(description.take());
+            if description.is_some() {
+                (part.description, part.outline) = (description.take(), head.outline.clone());
+            }
             left -= count;
             part.last = left == 0;
             self.progress.add(count);
@@ -178,6 +210,7 @@ impl Loader<'_> {
             parts.push(build!(ImportPart {
                 source: source.clone(),
                 after: at.messages,
+                adopt: at.adopts && self.adopted.replace(head.line) != Some(head.line),
                 after_hash: hash.clone(),
                 hash
             }));

@@ -6,6 +6,8 @@
 mod spool;
 mod findings;
 mod fields;
+mod unreadable;
+mod reactions;
 mod format;
 mod files;
 mod input;
@@ -13,6 +15,7 @@ mod slack;
 mod nodes;
 mod plan;
 mod resolve;
+mod replace;
 mod pending;
 mod load;
 mod verify;
@@ -20,6 +23,7 @@ mod held;
 mod export;
 
 use std::fs::File;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::io::{BufWriter, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -99,12 +103,18 @@ struct Options {
     /// Compare the cluster with the input, and change nothing
     #[arg(long)]
     verify: bool,
-    /// List the lines that are refused, and import the others
+    /// List the fields and lines that are refused, and import the rest
     #[arg(long)]
     skip_invalid: bool,
-    /// Delete and reload held conversations whose messages differ from the input
+    /// Replace imported conversations and profiles that differ from the input, unless they are in use
     #[arg(long, conflicts_with = "verify")]
     reload: bool,
+    /// Accept that --reload deletes more than a tenth of the imported messages
+    #[arg(long)]
+    allow_loss: bool,
+    /// Import conversations again that were deleted after their import
+    #[arg(long, conflicts_with = "verify")]
+    reimport_deleted: bool,
     /// Accept that a conversation's retention deletes some of its imported messages
     #[arg(long)]
     allow_expired: bool,
@@ -157,6 +167,11 @@ impl Import {
     }
 }
 
+/// Stands for a value in a large set.
+fn fingerprint(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
 fn folder_of(file: &Path) -> &Path {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
@@ -186,35 +201,38 @@ impl Options {
         let plan = Plan::of(input, nodes.as_ref(), context.now_ms(), &mut findings).await?;
         say!("read {}", plan.counts);
         findings.remarks().for_each(|line| say!("{line}"));
-        let Some(nodes) = &nodes else { return self.conclude_check(&findings) };
-        if self.verify {
+        let Some(nodes) = &nodes else {
+            findings.verdict(self.skip_invalid)?;
+            say!("the input can be imported");
+            return Ok(());
+        };
+        let left_held = if self.verify {
             findings.verdict(self.skip_invalid)?;
             verify::all(nodes, &plan, &context, self.hold, &mut findings).await?;
+            0
         } else {
-            self.load(nodes, &plan, folder, &mut findings).await?;
+            self.load(nodes, &plan, folder, &mut findings).await?
+        };
+        if let Some(path) = &self.map {
+            write_map(nodes, &plan, path)
+                .await
+                .with_context(|| format!("cannot write {}", path.display()))?;
         }
-        let Some(path) = &self.map else { return Ok(()) };
-        write_map(nodes, &plan, path)
-            .await
-            .with_context(|| format!("cannot write {}", path.display()))
+        held::check_none_left(left_held)
     }
 
-    fn conclude_check(&self, findings: &Findings) -> anyhow::Result<()> {
-        findings.verdict(self.skip_invalid)?;
-        say!("the input can be imported");
-        Ok(())
-    }
-
+    /// Returns how many other conversations stay held.
     async fn load(
         &self,
         nodes: &Nodes,
         plan: &Plan,
         folder: &Path,
         findings: &mut Findings,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<u64> {
         let mut totals = None;
         for _ in 0..ATTEMPTS {
-            let pending = pending::find(nodes, plan, self, findings).await?;
+            let pending = pending::find(nodes, plan, (folder, self), findings).await?;
+            findings.remarks().for_each(|line| say!("{line}"));
             let [messages, conversations, unchanged] = totals
                 .get_or_insert([pending.messages, pending.conversations, pending.unchanged])
                 .map(number);
@@ -223,16 +241,23 @@ impl Options {
             );
             if self.check {
                 say!("to import: {summary}");
-                return self.conclude_check(findings);
             }
             findings.verdict(self.skip_invalid)?;
+            if pending.loses_much() && !self.allow_loss {
+                let [lost, loaded] = [pending.lost, pending.loaded].map(number);
+                held::confirm(
+                    &format!("{lost} of {loaded} imported messages, which the input lacks"),
+                    !self.check,
+                )?;
+            }
+            if self.check {
+                say!("the input can be imported");
+                return Ok(pending.left_held);
+            }
             let loaded = load::all(nodes, (plan, &pending), folder, self).await;
             if loaded.context("the import is unfinished; run it again to resume")? {
                 say!("{} {summary}", if self.hold { "held" } else { "imported" });
-                if !self.hold {
-                    held::mention(nodes).await?;
-                }
-                return Ok(());
+                return Ok(pending.left_held);
             }
         }
         bail!(

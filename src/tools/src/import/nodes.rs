@@ -1,6 +1,7 @@
 //! The calls of imports and exports. All can be repeated, and each begins at the node that answered last.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -8,8 +9,9 @@ use bytes::Bytes;
 use reqwest::Method;
 use roost_api::escape;
 use roost_api::imports::{
-    CONVERSATION_EXPORT_PATH, ExportPage, IMPORT_LOOKUP_PATH, IMPORT_PATH, ImportFacts,
-    ImportLookup, ImportSource, ImportState, ImportUserFacts, MAX_IMPORT_ENTRIES,
+    CONVERSATION_EXPORT_PATH, ExportPage, IMPORT_LOOKUP_PATH, IMPORTS_PATH, ImportFacts,
+    ImportLookup, ImportRequest, ImportSource, ImportState, ImportStates, ImportUserFacts,
+    MAX_IMPORT_ENTRIES,
 };
 use roost_protocol::build;
 use roost_protocol::current::Relation;
@@ -119,11 +121,72 @@ impl Nodes {
         Ok(Some(heads.into_iter().zip(states).collect()))
     }
 
+    /// Deletes an import that nobody has used.
     pub(super) async fn cancel(&self, id: &str) -> anyhow::Result<()> {
-        match self.call::<IgnoredAny>(Method::DELETE, &IMPORT_PATH.fill([&id]), None).await {
-            Err(why) if !why.is_not_found() => Err(why.into()),
+        let request = build!(ImportRequest { discard: vec![id.to_owned()] });
+        match self.post::<IgnoredAny>(IMPORTS_PATH, &request).await {
+            Err(why) if !why.downcast_ref().is_some_and(ApiError::is_not_found) => Err(why),
             _ => Ok(()),
         }
+    }
+
+    /// Visits the unfinished imports, or those that are `opened`.
+    pub(super) async fn each_import(
+        &self,
+        opened: bool,
+        mut visit: impl FnMut(ImportState),
+    ) -> anyhow::Result<()> {
+        let mut after: Option<String> = None;
+        loop {
+            let page: ImportStates = self
+                .page(
+                    IMPORTS_PATH,
+                    &[("after", after.as_deref()), ("opened", opened.then_some("true"))],
+                )
+                .await?;
+            page.imports.into_iter().for_each(&mut visit);
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Visits all pages of a conversation.
+    pub(super) async fn each_page(
+        &self,
+        id: &str,
+        mut visit: impl FnMut(&ExportPage),
+    ) -> anyhow::Result<()> {
+        let mut page = self.export(id, None).await?;
+        loop {
+            visit(&page);
+            if !page.more {
+                return Ok(());
+            }
+            page = self.export(id, Some(&page)).await?;
+        }
+    }
+
+    /// The users with restrictions. It waits for deletions in progress, whose users are still named in conversations.
+    pub(super) async fn restricted_users(&self) -> anyhow::Result<BTreeSet<String>> {
+        let (mut all, mut after, deadline) =
+            (BTreeSet::new(), Some(String::new()), Instant::now() + OUTAGE);
+        while after.is_some() {
+            let page =
+                self.look_up(build!(ImportLookup { restricted_after: after.clone() })).await?;
+            if page.deleting_users {
+                ensure!(
+                    Instant::now() < deadline,
+                    "users are still being deleted; export once that has ended"
+                );
+                tokio::time::sleep(Duration::from_millis(200)).await;
+                continue;
+            }
+            all.extend(page.restricted);
+            after = page.restricted_next;
+        }
+        Ok(all)
     }
 
     /// The first page of a conversation, or the one after a page that has more.
@@ -136,7 +199,11 @@ impl Nodes {
         let member = previous.and_then(|page| Some(&*page.members.last()?.user));
         self.page(
             &CONVERSATION_EXPORT_PATH.fill([&id]),
-            &[("after", after.as_deref()), ("after_member", member)],
+            &[
+                ("after", after.as_deref()),
+                ("after_member", member),
+                ("restrictions", Some("true")),
+            ],
         )
         .await
     }

@@ -1,19 +1,27 @@
 //! Compares a plan with the cluster: what is left to do, and what would be refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::Path;
 
-use roost_api::imports::{ImportStage, ImportState, MAX_IMPORT_ENTRIES};
-use roost_protocol::current::Profile;
-use serde::{Deserialize, Serialize};
+use roost_api::files::{FILES_PATH, FilesPage};
+use roost_api::imports::{
+    ImportRelation, ImportRestrictions, ImportStage, ImportUser, ImportUserFacts,
+    MAX_IMPORT_ENTRIES,
+};
+use roost_protocol::build;
+use roost_protocol::current::{Profile, Relation};
 
-use super::Options;
-use super::files::LocalFile;
-use super::findings::Findings;
+use super::files::{LocalFile, likeness};
+use super::findings::{
+    Findings, SKIPPED_CONVERSATIONS, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_USERS,
+};
 use super::format::UserLine;
 use super::nodes::Nodes;
 use super::plan::{Head, Plan, PlannedMessage};
+use super::replace::{self, Start, Surplus};
 use super::spool::Spool;
-use crate::output::{name, note, number};
+use super::{Options, fingerprint, held};
+use crate::output::{name, number};
 
 pub(super) struct Pending {
     pub(super) users: Spool,
@@ -26,28 +34,31 @@ pub(super) struct Pending {
     pub(super) unchanged: u64,
     /// About the disk space of the messages: their JSON is longer than the log's and the store's copies together.
     bytes: u64,
-    /// What each user's new files count in its quota.
-    files: BTreeMap<String, u64>,
-}
-
-/// Where a conversation continues.
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct Start {
-    pub(super) messages: u64,
-    pub(super) hash: u128,
-    pub(super) offset: u64,
-    pub(super) is_open: bool,
-    /// The held conversation that is deleted first.
-    pub(super) replaces: Option<String>,
+    /// Each user's [uploads](LocalFile::uploads).
+    files: BTreeMap<String, HashMap<u64, (u64, u64)>>,
+    /// The quotas that the input sets.
+    quotas: HashMap<String, u64>,
+    /// What comes after the uploads, which it would prevent: stand-ins, and lowered quotas.
+    pub(super) last: Vec<ImportUser>,
+    /// The messages that the cluster has of the input's conversations, and how many of them the input lacks.
+    pub(super) loaded: u64,
+    pub(super) lost: u64,
+    /// The unfinished imports that this one does not finish.
+    pub(super) left_held: u64,
 }
 
 pub(super) async fn find(
     nodes: &Nodes,
     plan: &Plan,
-    options: &Options,
+    (folder, options): (&Path, &Options),
     findings: &mut Findings,
 ) -> anyhow::Result<Pending> {
-    let (conversations, messages, records, unchanged, bytes, files) = Default::default();
+    let (
+        [conversations, messages, records, unchanged, bytes, loaded, lost, left_held],
+        files,
+        quotas,
+        last,
+    ) = <([u64; 8], _, _, _)>::default();
     let mut pending = Pending {
         users: Spool::new()?,
         tasks: Spool::new()?,
@@ -57,34 +68,95 @@ pub(super) async fn find(
         unchanged,
         bytes,
         files,
+        quotas,
+        last,
+        loaded,
+        lost,
+        left_held,
     };
-    if !options.hold {
-        pending.add_users(nodes, plan).await?;
-    }
-    let mut heads = plan.heads.read(0);
+    pending.add_users(nodes, plan, (folder, options), findings).await?;
+    let (mut heads, mut finished) = (plan.heads.read(0), HashSet::new());
+    let (mut named, mut is_cutover) = (HashSet::new(), options.reload);
     while let Some(chunk) = nodes.next_states(&mut heads).await? {
         for (head, state) in chunk {
             let id = name(&head.id);
-            if head.is_loaded(&state) && (options.hold || state.stage == ImportStage::Done) {
+            named.extend((state.stage == ImportStage::Done).then(|| fingerprint(&state.id)));
+            pending.loaded += state.messages;
+            is_cutover |= !replace::is_from_release(&state);
+            if state.erased && !options.reimport_deleted {
+                findings.mention(
+                    "conversations deleted since their import, left out",
+                    format_args!(
+                        "{id} was deleted after its import; only --reimport-deleted brings it back"
+                    ),
+                );
+                findings.add(SKIPPED_MESSAGES, head.messages);
+                continue;
+            }
+            let is_done = state.stage == ImportStage::Done && replace::has_outline(&head, &state);
+            if head.is_loaded(&state) && (options.hold || is_done) {
+                if !options.hold && state.outline.is_empty() {
+                    findings.count("conversations from an earlier version, whose members only --reload and --verify compare");
+                    if options.reload
+                        && Surplus::of(nodes, plan, &head, &state.id).await?.has_other_members()
+                    {
+                        findings.problem(head.line, format_args!("conversation {id} has other members, and may be in use; change them with `roost group`"));
+                    }
+                }
                 pending.unchanged += 1;
+                continue;
+            }
+            // Holding it would only keep its users from writing.
+            if options.hold && head.messages + state.messages == 0 {
+                continue;
+            }
+            if options.hold && replace::waits_for_cutover(&state) {
+                findings.mention(
+                    "empty groups that only the cutover fills",
+                    format_args!("not held: {id}, which exists"),
+                );
                 continue;
             }
             if head.expired > 0 && !options.allow_expired {
                 let (place, count) = (findings.place(head.line), number(head.expired));
                 findings.fatal(&format!("{place}: `retention` of {id} would delete {count} messages; confirm with --allow-expired"));
             }
-            match start(plan, &head, &state, options.reload)? {
+            findings.add("messages that their conversation's retention deletes", head.expired);
+            match replace::start(nodes, plan, (&head, &state), options.reload, findings).await? {
                 Ok(start) => {
-                    if start.replaces.is_some() {
-                        let [held, given] = [state.messages, head.messages].map(number);
-                        note!("to reload: {id}, with {given} messages in place of {held}");
-                    }
+                    finished.insert(fingerprint(&state.id));
                     pending.add(plan, &head, &start, options.hold)?;
                 }
-                Err(why) => findings
-                    .problem(head.line, format_args!("conversation {id} ({}) {why}", state.id)),
+                Err(why) => {
+                    findings
+                        .problem(head.line, format_args!("conversation {id} ({}) {why}", state.id));
+                    findings.count(SKIPPED_CONVERSATIONS);
+                    findings.add(SKIPPED_MEMBERS, head.members);
+                    findings.add(SKIPPED_MESSAGES, head.messages);
+                }
             }
         }
+    }
+    if !options.hold {
+        pending.records += plan.counts.relations;
+        mention_kept_remarks(nodes, plan, findings).await?;
+        if options.reload {
+            held::mention_others(
+                nodes,
+                &named,
+                options.prefix.as_deref().unwrap_or_default(),
+                findings,
+            )
+            .await?;
+        }
+        pending.left_held = held::left_behind(
+            nodes,
+            &finished,
+            options.prefix.as_deref().unwrap_or_default(),
+            findings,
+        )
+        .await?
+            * u64::from(is_cutover);
     }
     pending.check_space(nodes, findings).await?;
     pending.users.flush()?;
@@ -92,68 +164,163 @@ pub(super) async fn find(
     Ok(pending)
 }
 
-/// Where a conversation continues, or why it cannot.
-fn start(
+async fn mention_kept_remarks(
+    nodes: &Nodes,
     plan: &Plan,
-    head: &Head,
-    state: &ImportState,
-    reloads: bool,
-) -> anyhow::Result<Result<Start, &'static str>> {
-    let anew = Start { offset: head.offset, ..Start::default() };
-    if head.is_loaded(state) {
-        let is_open = state.stage != ImportStage::Held;
-        return Ok(Ok(Start {
-            messages: head.messages,
-            hash: head.hash,
-            offset: head.members_offset,
-            is_open,
-            replaces: None,
-        }));
-    }
-    match state.stage {
-        ImportStage::Absent => return Ok(Ok(anew)),
-        ImportStage::Held => {}
-        ImportStage::Exists => return Ok(Err("exists already, and history cannot be added to it")),
-        _ => return Ok(Err("was imported with other messages, and is in use")),
-    }
-    if state.messages < head.messages && state.kind == head.conversation.source.kind {
-        let Some(before) = state.messages.checked_sub(1) else { return Ok(Ok(anew)) };
-        let mut body = plan.bodies.read(head.offset);
-        body.skip(before)?;
-        let hash = body.expect::<PlannedMessage>()?.hash;
-        if state.hash == format!("{hash:x}") {
-            return Ok(Ok(Start { messages: state.messages, hash, offset: body.offset, ..anew }));
+    findings: &mut Findings,
+) -> anyhow::Result<()> {
+    let (mut relations, mut user, mut all) =
+        (plan.relations.read(0), String::new(), Vec::<Relation>::new());
+    while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
+        let Some(remark) = &due.remark else { continue };
+        if user != due.user {
+            (all, user) = (nodes.relations(&due.user).await?, due.user);
+        }
+        let found = all
+            .binary_search_by(|it| it.user.as_str().cmp(&due.other))
+            .ok()
+            .and_then(|place| all[place].remark.as_ref());
+        if found.is_some_and(|found| found != remark) {
+            findings.mention(
+                "remarks left out, since the user has another",
+                format!("{}: {} keeps another `remark`", findings.place(line), name(&user)),
+            );
         }
     }
-    Ok(match reloads {
-        // A dump that broke off, or one of only the newest messages, must not replace the bulk.
-        _ if 2 * head.messages < state.messages => Err(
-            "is held with more than twice the input's messages; if the input is complete, use `roost import cancel` first",
-        ),
-        true => Ok(Start { replaces: Some(state.id.clone()), ..anew }),
-        false => Err(
-            "is held with messages that differ from the input; if the input is complete, use --reload",
-        ),
-    })
+    Ok(())
+}
+
+async fn has_profile(
+    nodes: &Nodes,
+    folder: &Path,
+    due: &UserLine,
+    found: &ImportUserFacts,
+) -> anyhow::Result<bool> {
+    let mut profile = found.profile.clone();
+    profile.picture.take_if(|_| found.picture.is_some());
+    Ok(profile == due.user.profile
+        && match (&due.picture, &found.picture) {
+            (Some(due), Some(found)) => due.equals(&nodes.api, folder, found).await?,
+            (due, found) => due.is_none() && found.is_none(),
+        })
+}
+
+/// Drops the uploads that a user seems to have, from a hold, a cancelled import or an interrupted one.
+async fn without_uploaded(
+    nodes: &Nodes,
+    user: &str,
+    uploads: &mut HashMap<u64, (u64, u64)>,
+) -> anyhow::Result<()> {
+    let (mut stored, mut after) = (HashSet::new(), None::<String>);
+    loop {
+        let page: FilesPage =
+            nodes.page(FILES_PATH, &[("user", Some(user)), ("after", after.as_deref())]).await?;
+        stored.extend(page.files.iter().map(|it| likeness(&it.file.name, it.file.size)));
+        after = page.next;
+        if after.is_none() {
+            uploads.retain(|_, (likeness, _)| !stored.contains(likeness));
+            return Ok(());
+        }
+    }
 }
 
 impl Pending {
-    fn charge<'a>(&mut self, user: &str, files: impl IntoIterator<Item = &'a LocalFile>) {
-        for file in files {
-            *self.files.entry(user.to_owned()).or_default() += file.charged();
+    /// Whether the input lacks more than a tenth of what is loaded. In a tiny import that is an ordinary deletion.
+    pub(super) fn loses_much(&self) -> bool {
+        10 * self.lost > self.loaded && (self.lost >= 10 || 2 * self.lost > self.loaded)
+    }
+
+    fn charge(&mut self, user: &str, files: &[LocalFile]) {
+        for (place, file) in LocalFile::placed(files) {
+            self.files
+                .entry(file.owner.as_deref().unwrap_or(user).to_owned())
+                .or_default()
+                .extend(file.uploads(place));
         }
     }
 
-    async fn add_users(&mut self, nodes: &Nodes, plan: &Plan) -> anyhow::Result<()> {
-        self.records += plan.counts.relations;
+    async fn add_users(
+        &mut self,
+        nodes: &Nodes,
+        plan: &Plan,
+        (folder, options): (&Path, &Options),
+        findings: &mut Findings,
+    ) -> anyhow::Result<()> {
         let mut users = plan.users.read(0);
-        while let Some(chunk) = users.chunk::<(u64, UserLine)>(MAX_IMPORT_ENTRIES)? {
+        while let Some(mut chunk) = users.chunk::<(u64, UserLine)>(MAX_IMPORT_ENTRIES)? {
+            chunk.retain(|(_, it)| !options.hold || it.user.restrictions.file_quota.is_some());
             let ids: Vec<_> = chunk.iter().map(|(_, it)| it.user.id.clone()).collect();
-            for ((_, it), facts) in chunk.iter().zip(nodes.users(&ids).await?) {
-                if facts.profile == Profile::default() {
-                    self.charge(&it.user.id, &it.picture);
+            for ((line, mut it), facts) in chunk.into_iter().zip(nodes.users(&ids).await?) {
+                let (id, ImportRestrictions { file_quota, deleted_at_ms, stand_in, .. }) =
+                    (name(&it.user.id).to_string(), it.user.restrictions.clone());
+                self.quotas.extend(
+                    file_quota
+                        .filter(|_| facts.restrictions.file_quota.is_none())
+                        .map(|bytes| (it.user.id.clone(), bytes)),
+                );
+                let ImportRestrictions { suspended, file_quota: quota, .. } = facts.restrictions;
+                if suspended && !it.user.restrictions.suspended
+                    || file_quota.zip(quota).is_some_and(|(due, found)| due != found)
+                {
+                    findings.mention(
+                        "users with other restrictions, which a repeat does not change",
+                        format_args!("{id} has another quota or suspension"),
+                    );
+                }
+                let has_none =
+                    facts.profile == Profile::default() && facts.imported_profile.is_none();
+                let sets_profile = if options.hold {
+                    it.user.restrictions = build!(ImportRestrictions { file_quota });
+                    false
+                } else if stand_in {
+                    self.last.push(it.user);
+                    continue;
+                } else if deleted_at_ms.is_some() {
+                    if facts.deleted || facts.reused_after_ms >= deleted_at_ms {
+                        continue;
+                    }
+                    if facts.exists {
+                        findings.problem(line, format_args!("user {id} is deleted in the input, but exists here; delete it with `roost user delete`"));
+                        findings.count(SKIPPED_USERS);
+                        continue;
+                    }
+                    false
+                } else if has_none || has_profile(nodes, folder, &it, &facts).await? {
+                    has_none
+                } else if facts.imported_profile != Some(true) {
+                    findings.mention(
+                        "profiles left out, since the user has set another",
+                        format_args!("{id} keeps its own profile"),
+                    );
+                    false
+                } else if options.reload {
+                    findings.mention(
+                        "profiles to replace",
+                        format_args!("to replace: the profile of {id}"),
+                    );
+                    it.user.replace = true;
+                    true
+                } else {
+                    findings.problem(line, format_args!("user {id} was imported with another profile; if the input is right, use --reload"));
+                    findings.count("profiles left out");
+                    false
+                };
+                if let Some(bytes) =
+                    it.user.restrictions.file_quota.take_if(|bytes| *bytes < facts.free_bytes)
+                    && !options.hold
+                {
+                    let restrictions = build!(ImportRestrictions { file_quota: Some(bytes) });
+                    self.last.push(build!(ImportUser { id: it.user.id.clone(), restrictions }));
+                }
+                if !sets_profile {
+                    (it.user.profile, it.picture) = Default::default();
+                }
+                if sets_profile || it.user.restrictions != ImportRestrictions::default() {
+                    // A profile's picture must be the user's own.
+                    it.picture.iter_mut().for_each(|file| file.owner = None);
+                    self.charge(&it.user.id, it.picture.as_slice());
                     self.records += 1;
-                    self.users.push(it)?;
+                    self.users.push(&it)?;
                 }
             }
         }
@@ -166,9 +333,11 @@ impl Pending {
         self.messages += messages;
         self.records += messages + if holds { 0 } else { head.members };
         self.bytes += head.members_offset - start.offset;
-        self.charge(&head.uploader, head.conversation.picture.as_ref().filter(|_| !start.is_open));
-        // A reload finds most of its files uploaded.
-        if head.has_files && start.replaces.is_none() {
+        self.lost += start.lost;
+        if !start.is_open {
+            self.charge(&head.uploader, head.conversation.picture.as_slice());
+        }
+        if head.has_files {
             let mut body = plan.bodies.read(start.offset);
             for _ in 0..messages {
                 let it: PlannedMessage = body.expect()?;
@@ -178,12 +347,20 @@ impl Pending {
         self.tasks.push(&(head, start))
     }
 
-    async fn check_space(&self, nodes: &Nodes, findings: &mut Findings) -> anyhow::Result<()> {
-        for users in Vec::from_iter(self.files.keys().cloned()).chunks(MAX_IMPORT_ENTRIES) {
-            for (user, facts) in users.iter().zip(nodes.users(users).await?) {
-                if self.files[user] > facts.free_bytes {
-                    let ([needed, free], user) =
-                        ([self.files[user], facts.free_bytes].map(number), name(user));
+    async fn check_space(&mut self, nodes: &Nodes, findings: &mut Findings) -> anyhow::Result<()> {
+        let mut bytes = self.bytes;
+        for chunk in Vec::from_iter(std::mem::take(&mut self.files)).chunks_mut(MAX_IMPORT_ENTRIES)
+        {
+            let users: Vec<_> = chunk.iter().map(|(user, _)| user.clone()).collect();
+            for ((user, uploads), facts) in chunk.iter_mut().zip(nodes.users(&users).await?) {
+                if facts.exists && !facts.deleted && !facts.restrictions.stand_in {
+                    without_uploaded(nodes, user, uploads).await?;
+                }
+                let needed = uploads.values().map(|(_, bytes)| bytes).sum();
+                let free = facts.free_bytes.max(self.quotas.get(user).copied().unwrap_or(0));
+                bytes += needed;
+                if needed > free {
+                    let ([needed, free], user) = ([needed, free].map(number), name(user));
                     findings.fatal(&format!(
                         "the files of {user} need {needed} bytes, and {free} of its quota are free; raise the setting file_quota, \
                          or use `roost file quota`"
@@ -191,7 +368,6 @@ impl Pending {
                 }
             }
         }
-        let bytes = self.bytes + self.files.values().sum::<u64>();
         if bytes > 0 && !nodes.space_for(bytes).await?.has_space {
             findings.fatal(&format!(
                 "a node lacks the disk space for about {} more bytes; see `roost status`",

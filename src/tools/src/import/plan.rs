@@ -1,16 +1,19 @@
 //! The valid part of an input, in temporary files and in the form in which it is sent.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
 
 use roost_api::imports::{
-    ImportMessage, ImportRelation, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
+    ImportMessage, ImportRelation, ImportRestrictions, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
 };
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::files::LocalFile;
-use super::findings::Findings;
+use super::findings::{
+    Findings, SKIPPED_CONVERSATIONS, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_RELATIONS,
+    SKIPPED_USERS,
+};
 use super::format::{ConversationLine, UserLine};
 use super::input::{Input, Part, Section, conversation_in, prefix};
 use super::nodes::Nodes;
@@ -42,6 +45,8 @@ pub(super) struct Head {
     pub(super) members: u64,
     /// That of its last message.
     pub(super) hash: u128,
+    /// The hash of its description and members, in hexadecimal digits.
+    pub(super) outline: String,
     /// How many messages are older than its retention.
     pub(super) expired: u64,
     pub(super) has_files: bool,
@@ -101,7 +106,8 @@ pub(super) struct Planner<'a> {
     pub(super) plan: Plan,
     pub(super) sorted: Merge<'a>,
     pub(super) findings: &'a mut Findings,
-    pub(super) deleted: HashSet<String>,
+    pub(super) deleted: Deleted,
+    prefix: String,
     pub(super) now_ms: u64,
     pub(super) progress: Progress,
 }
@@ -124,7 +130,15 @@ impl Plan {
             counts: Counts::default(),
         };
         let progress = Progress::new("checking", input.messages);
-        let mut planner = Planner { plan, sorted, findings, deleted, now_ms, progress };
+        let mut planner = Planner {
+            plan,
+            sorted,
+            findings,
+            deleted,
+            now_ms,
+            progress,
+            prefix: input.context.prefix,
+        };
         let pairs = planner.repeated::<[String; 2]>(&[Section::Pairs as u8])?;
         planner.users()?;
         planner.relations()?;
@@ -140,11 +154,34 @@ impl Plan {
     }
 }
 
-async fn deleted_users(
-    sorted: &mut Merge<'_>,
-    nodes: Option<&Nodes>,
-) -> anyhow::Result<HashSet<String>> {
-    let mut deleted = HashSet::new();
+/// The deleted users among those whom the input names.
+#[derive(Default)]
+pub(super) struct Deleted {
+    /// Up to when a name was a deleted user's.
+    until_ms: HashMap<String, u64>,
+    /// The cluster's stand-ins, with the times of the deletions.
+    stand_ins: HashMap<String, u64>,
+    /// The new names of the input's stand-ins, where the cluster's are for other people.
+    renamed: HashMap<String, String>,
+}
+
+impl Deleted {
+    /// Whether the user who had a name at this time was deleted. 0 is an unknown time.
+    pub(super) fn has(&self, user: &str, at_ms: u64) -> bool {
+        self.until_ms.get(user) >= Some(&at_ms)
+    }
+
+    pub(super) fn rename<'a>(&self, users: impl IntoIterator<Item = &'a mut String>) {
+        for user in users {
+            if let Some(new) = self.renamed.get(user) {
+                user.clone_from(new);
+            }
+        }
+    }
+}
+
+async fn deleted_users(sorted: &mut Merge<'_>, nodes: Option<&Nodes>) -> anyhow::Result<Deleted> {
+    let mut deleted = Deleted::default();
     loop {
         let mut users = Vec::new();
         while users.len() < MAX_IMPORT_ENTRIES
@@ -159,9 +196,14 @@ async fn deleted_users(
         }
         if let Some(nodes) = nodes {
             let facts = nodes.users(&users).await?;
-            deleted.extend(
-                users.into_iter().zip(facts).filter_map(|(user, it)| it.deleted.then_some(user)),
-            );
+            for (user, it) in users.into_iter().zip(facts) {
+                match it.restrictions.deleted_at_ms.filter(|_| it.restrictions.stand_in) {
+                    Some(at_ms) => drop(deleted.stand_ins.insert(user, at_ms)),
+                    None => deleted.until_ms.extend(
+                        it.deleted.then_some(u64::MAX).or(it.reused_after_ms).map(|ms| (user, ms)),
+                    ),
+                }
+            }
         }
     }
 }
@@ -191,8 +233,8 @@ impl Planner<'_> {
     }
 
     /// Refuses a line that names a deleted user. Returns whether it is accepted.
-    pub(super) fn is_there(&mut self, line: u64, field: &str, user: &str) -> bool {
-        let is_deleted = self.deleted.contains(user);
+    pub(super) fn is_there(&mut self, line: u64, field: &str, user: &str, at_ms: u64) -> bool {
+        let is_deleted = self.deleted.has(user, at_ms);
         if is_deleted {
             self.findings
                 .problem(line, format_args!("`{field}` names the deleted user {}", name(user)));
@@ -201,16 +243,38 @@ impl Planner<'_> {
     }
 
     fn users(&mut self) -> anyhow::Result<()> {
-        let mut previous = (0, String::new());
-        while let Some((line, it)) = self.sorted.next::<(u64, UserLine)>(&[Section::Users as u8])? {
-            let id = &it.user.id;
-            if self.is_first(line, "id", (previous.1 == *id).then_some(previous.0))
-                && self.is_there(line, "id", id)
-            {
-                previous = (line, id.clone());
-                self.plan.counts.users += 1;
-                self.plan.users.push(&(line, it))?;
+        let mut previous = (0, String::new(), ImportRestrictions::default());
+        while let Some((line, mut it)) =
+            self.sorted.next::<(u64, UserLine)>(&[Section::Users as u8])?
+        {
+            let (id, limits) = (&mut it.user.id, &it.user.restrictions);
+            let is_first = self.is_first(line, "id", (previous.1 == *id).then_some(previous.0));
+            if !is_first && ![&previous.2, &ImportRestrictions::default()].contains(&limits) {
+                self.findings.restricting(line);
             }
+            if !is_first || limits.deleted_at_ms.is_none() && !self.is_there(line, "id", id, 0) {
+                self.findings.count(SKIPPED_USERS);
+                continue;
+            }
+            previous = (line, id.clone(), limits.clone());
+            match limits.deleted_at_ms {
+                Some(_) if !limits.stand_in => {
+                    self.deleted.until_ms.insert(id.clone(), u64::MAX);
+                }
+                Some(at_ms)
+                    if self.deleted.stand_ins.get(id).is_some_and(|known| *known != at_ms) =>
+                {
+                    let new = format!("{id:.32}-{at_ms:x}");
+                    self.findings.mention(
+                        "stand-ins of deleted users, renamed",
+                        format_args!("{id} is somebody else here, and becomes {new}"),
+                    );
+                    self.deleted.renamed.insert(std::mem::replace(id, new.clone()), new);
+                }
+                _ => {}
+            }
+            self.plan.counts.users += 1;
+            self.plan.users.push(&(line, it))?;
         }
         Ok(())
     }
@@ -221,14 +285,17 @@ impl Planner<'_> {
         {
             // A block is the second record of its line.
             let is_valid = match it.blocked {
-                true => !self.deleted.contains(&it.user) && !self.deleted.contains(&it.other),
+                true => !self.deleted.has(&it.user, 0) && !self.deleted.has(&it.other, 0),
                 false => {
-                    self.is_there(line, "user", &it.user) & self.is_there(line, "other", &it.other)
+                    self.is_there(line, "user", &it.user, 0)
+                        & self.is_there(line, "other", &it.other, 0)
                 }
             };
             if is_valid {
                 self.plan.counts.relations += u64::from(!it.blocked);
                 self.plan.relations.push(&(line, it))?;
+            } else if !it.blocked {
+                self.findings.count(SKIPPED_RELATIONS);
             }
         }
         Ok(())
@@ -236,15 +303,36 @@ impl Planner<'_> {
 
     fn conversation(&mut self, id: String, pairs: &HashMap<u64, u64>) -> anyhow::Result<()> {
         let mut head: Option<(u64, ConversationLine)> = None;
-        while let Some((line, it)) =
+        while let Some((line, mut it)) =
             self.sorted.next::<(u64, ConversationLine)>(&prefix(&id, Part::Head))?
         {
-            if self.is_first(line, "id", head.as_ref().map(|(first, _)| *first))
-                && self.is_first(line, "users", pairs.get(&line).copied())
-                && it.source.users.iter().all(|user| self.is_there(line, "users", user))
-            {
-                head = Some((line, it));
+            let (new, at_ms) = (&it.description, it.description.created_at_ms);
+            if let Some((first, ConversationLine { description: old, .. })) = &head {
+                self.is_first(line, "id", Some(*first));
+                if (new.terms, new.retention, &new.banned)
+                    != (old.terms, old.retention, &old.banned)
+                {
+                    self.findings.restricting(line);
+                }
             }
+            if head.is_some()
+                || !it
+                    .source
+                    .users
+                    .iter()
+                    .chain(it.readers.iter().flatten())
+                    .all(|user| self.is_there(line, "users", user, at_ms))
+            {
+                self.findings.count(SKIPPED_CONVERSATIONS);
+                continue;
+            }
+            self.deleted.rename(it.source.users.iter_mut().chain(it.readers.iter_mut().flatten()));
+            if !self.is_first(line, "users", pairs.get(&line).copied()) {
+                it.archive(format!("{}{id}", self.prefix));
+            }
+            self.findings
+                .add("direct conversations kept as read-only groups", it.readers.is_some().into());
+            head = Some((line, it));
         }
         let Some((line, conversation)) = head else { return self.refuse_all(&id) };
         let head = Resolver::resolve(self, line, id, conversation)?;
@@ -261,7 +349,12 @@ impl Planner<'_> {
         for part in [Part::Members, Part::References, Part::Ids, Part::Messages] {
             while let Some((line, IgnoredAny)) = self.sorted.next(&prefix(id, part))? {
                 first = first.min(line);
-                count += u64::from(matches!(part, Part::Members | Part::Messages));
+                match part {
+                    Part::Members => self.findings.count(SKIPPED_MEMBERS),
+                    Part::Messages => self.findings.count(SKIPPED_MESSAGES),
+                    _ => continue,
+                }
+                count += 1;
             }
         }
         if count > 0 {

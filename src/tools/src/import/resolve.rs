@@ -2,7 +2,7 @@
 //!
 //! Messages pass through once. Memory holds only the members, and the IDs that some line refers to.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use roost_api::imports::{ImportMember, ImportMessage};
 use roost_protocol::current::{Past, Retention, Role};
@@ -12,6 +12,7 @@ use roost_storage::messages::MAX_OWN_UNREAD;
 use sha2::{Digest as _, Sha256};
 
 use super::files::LocalFile;
+use super::findings::{SKIPPED_FIELDS, SKIPPED_MEMBERS, SKIPPED_MESSAGES};
 use super::format::{ConversationLine, MemberLine, MessageLine};
 use super::input::{Part, prefix};
 use super::plan::{Head, PlannedMessage, Planner};
@@ -50,6 +51,23 @@ struct Member {
     mentions: VecDeque<u32>,
 }
 
+impl MemberLine {
+    /// Takes the stricter values of a second line for the same member.
+    fn tighten(&mut self, other: &Self) {
+        let (own, theirs) = (&mut self.member, &other.member);
+        self.clears_all |=
+            other.clears_all || other.cleared_to.is_some() && other.cleared_to != self.cleared_to;
+        self.joins_last |= other.joins_last
+            || theirs.joined_at_ms > own.joined_at_ms
+            || other.joined_after != self.joined_after;
+        (own.muted_until_ms, own.left) =
+            (own.muted_until_ms.max(theirs.muted_until_ms), own.left || theirs.left);
+        if own.role != theirs.role {
+            own.role = Role::Member;
+        }
+    }
+}
+
 fn keep_newest(numbers: &mut VecDeque<u32>, number: u32, most: usize) {
     if numbers.back() != Some(&number) {
         numbers.drain(..usize::from(numbers.len() == most));
@@ -68,6 +86,8 @@ pub(super) struct Resolver<'a, 'b> {
     planner: &'a mut Planner<'b>,
     head: Head,
     members: BTreeMap<CompactString, Box<Member>>,
+    /// Those of them who have not left.
+    joining: usize,
     owner: Option<CompactString>,
     /// The number of each message that is referred to, and that of its thread's first message; 0 until it has passed.
     referred: BTreeMap<CompactString, (u32, u32)>,
@@ -76,6 +96,12 @@ pub(super) struct Resolver<'a, 'b> {
     are_ids_numeric: bool,
     /// The earliest time that any line gives.
     earliest_ms: u64,
+    /// For each skipped message that a line refers to, how many precede it.
+    skipped: BTreeMap<String, u64>,
+    /// Each with its order.
+    pins: BTreeSet<(u64, u64)>,
+    /// Clusters store it, so a later build must give the same.
+    outline: Sha256,
 }
 
 impl<'a, 'b> Resolver<'a, 'b> {
@@ -86,7 +112,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
         id: String,
         mut conversation: ConversationLine,
     ) -> anyhow::Result<Head> {
-        conversation.description.banned.retain(|user| !planner.deleted.contains(user));
+        conversation.description.banned.retain(|user| !planner.deleted.has(user, 0));
         let earliest_ms =
             Some(conversation.description.created_at_ms).filter(|ms| *ms > 0).unwrap_or(u64::MAX);
         let head = Head {
@@ -98,6 +124,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
             messages: 0,
             members: 0,
             hash: 0,
+            outline: String::new(),
             expired: 0,
             has_files: false,
             is_dated: true,
@@ -113,25 +140,42 @@ impl<'a, 'b> Resolver<'a, 'b> {
             times,
             ids,
             are_ids_numeric: true,
+            joining: 0,
+            skipped: BTreeMap::new(),
+            pins: BTreeSet::new(),
+            outline: Sha256::new(),
             earliest_ms,
         };
         let [members, references, ids, messages] =
             [Part::Members, Part::References, Part::Ids, Part::Messages]
                 .map(|part| prefix(&this.head.id, part));
         while let Some((line, given)) = this.planner.sorted.next(&members)? {
-            this.member(line, given);
+            if !this.member(line, given) {
+                this.planner.findings.count(SKIPPED_MEMBERS);
+            }
         }
         while let Some((_, id)) = this.planner.sorted.next::<(u64, _)>(&references)? {
             this.referred.insert(id, (0, 0));
         }
         let repeated = this.planner.repeated::<CompactString>(&ids)?;
-        while let Some((line, it)) = this.planner.sorted.next::<(u64, MessageLine)>(&messages)? {
+        while let Some((line, mut it)) =
+            this.planner.sorted.next::<(u64, MessageLine)>(&messages)?
+        {
+            let ImportMessage { sender, mentions, reactions, .. } = &mut it.message;
+            this.planner.deleted.rename(
+                reactions.iter_mut().flat_map(|it| &mut it.users).chain(mentions).chain([sender]),
+            );
             this.planner.progress.add(1);
             if this.planner.is_first(line, "id", repeated.get(&line).copied())
-                & this.planner.is_there(line, "sender", &it.message.sender)
+                & this.planner.is_there(line, "sender", &it.message.sender, it.message.at_ms)
                 & (it.message.system || this.belongs(line, "sender", &it.message.sender))
             {
                 this.message(line, it)?;
+            } else {
+                if this.referred.contains_key(it.id.as_str()) {
+                    this.skipped.insert(it.id, this.head.messages);
+                }
+                this.planner.findings.count(SKIPPED_MESSAGES);
             }
         }
         this.finish()
@@ -150,32 +194,38 @@ impl<'a, 'b> Resolver<'a, 'b> {
         belongs
     }
 
-    fn member(&mut self, line: u64, mut given: MemberLine) {
-        let (it, is_direct) = (&mut given.member, !self.head.conversation.source.users.is_empty());
-        let first = self.members.get(it.user.as_str()).map(|known| known.line);
-        if !(self.planner.is_first(line, "user", first)
-            && self.planner.is_there(line, "user", &it.user)
-            && self.belongs(line, "user", &it.user))
+    /// Returns whether the line is accepted.
+    fn member(&mut self, line: u64, mut given: MemberLine) -> bool {
+        let (it, conversation) = (&mut given.member, &self.head.conversation);
+        let is_direct = !conversation.source.users.is_empty() || conversation.readers.is_some();
+        let since_ms = it.joined_at_ms.max(conversation.description.created_at_ms);
+        self.planner.deleted.rename([&mut it.user]);
+        if let Some(known) = self.members.get_mut(it.user.as_str()) {
+            known.given.tighten(&given);
+            return self.planner.is_first(line, "user", Some(known.line));
+        }
+        if !self.belongs(line, "user", &it.user)
+            || !self.planner.is_there(line, "user", &it.user, since_ms)
         {
-            return;
+            return false;
         }
-        if self.head.conversation.description.banned.binary_search(&it.user).is_ok() {
-            return self.planner.findings.problem(line, "`user` is banned from this conversation");
+        let findings = &mut *self.planner.findings;
+        if !it.left && self.head.conversation.description.banned.binary_search(&it.user).is_ok() {
+            findings.problem(line, "`user` is banned from this conversation");
+            return false;
         }
-        if self.members.len() == MAX_MEMBERS {
-            return self
-                .planner
-                .findings
+        if !it.left && self.joining == MAX_MEMBERS {
+            findings
                 .problem(line, format_args!("`conversation` has more than {MAX_MEMBERS} members"));
+            return false;
         }
-        it.muted_until_ms = it.muted_until_ms.filter(|_| !is_direct && it.role == Role::Member);
+        self.joining += usize::from(!it.left);
         match it.role {
-            _ if is_direct => it.role = Role::Member,
+            _ if is_direct || it.left => it.role = Role::Member,
             Role::Owner if self.owner.is_some() => {
-                return self
-                    .planner
-                    .findings
-                    .problem(line, "`role` names a second owner; make it `admin`");
+                findings.problem(line, "`role` names a second owner; make it `admin`");
+                findings.count(SKIPPED_FIELDS);
+                it.role = Role::Member;
             }
             Role::Owner => self.owner = Some(it.user.as_str().into()),
             _ => {}
@@ -184,11 +234,23 @@ impl<'a, 'b> Resolver<'a, 'b> {
             self.earliest_ms = self.earliest_ms.min(it.joined_at_ms);
         }
         self.times.want(it.joined_at_ms.checked_sub(1).into_iter().chain(given.read_at_ms));
-        self.ids.want(given.read.iter().chain(&given.cleared_to).filter_map(|id| id.parse().ok()));
+        for id in [&given.read, &given.cleared_to, &given.joined_after].into_iter().flatten() {
+            let at_ms = self.refused_at_ms(id);
+            self.times.want(at_ms);
+        }
+        self.ids.want(
+            given
+                .read
+                .iter()
+                .chain(&given.cleared_to)
+                .chain(&given.joined_after)
+                .filter_map(|id| id.parse().ok()),
+        );
         self.members.insert(
             given.member.user.as_str().into(),
             Box::new(Member { line, given, ..Member::default() }),
         );
+        true
     }
 
     fn earlier(&self, id: &str) -> Option<(u32, u32)> {
@@ -196,7 +258,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
     }
 
     fn message(&mut self, line: u64, given: MessageLine) -> anyhow::Result<()> {
-        let MessageLine { id, mut message, reply_to, thread, files, pinned } = given;
+        let MessageLine { id, mut message, reply_to, thread, files, pin } = given;
         self.head.messages += 1;
         let number = u32::try_from(self.head.messages)?;
         let [quoted, root] = [reply_to, thread].map(|id| {
@@ -220,14 +282,15 @@ impl<'a, 'b> Resolver<'a, 'b> {
         let (Planner { plan, findings, deleted, now_ms, .. }, head) =
             (&mut *self.planner, &mut self.head);
         for reaction in &mut message.reactions {
-            let gone = reaction.users.extract_if(.., |user| deleted.contains(user));
+            let gone = reaction.users.extract_if(.., |user| deleted.has(user, message.at_ms));
             gone.for_each(|_| findings.count("reactions of deleted users, left out"));
         }
         message.reactions.retain(|it| !it.users.is_empty());
-        let description = &mut head.conversation.description;
-        description.pins.extend(pinned.then_some(head.messages));
-        if description.pins.len() > MAX_PINNED {
-            description.pins.remove(0);
+        message.reactions.iter_mut().for_each(|it| it.users.sort());
+        let description = &head.conversation.description;
+        self.pins.extend(pin.map(|order| (order, head.messages)));
+        if self.pins.len() > MAX_PINNED {
+            self.pins.pop_first();
             findings.count("older pins past the limit, left out");
         }
         if let Retention::Ttl { ttl_ms } = description.retention {
@@ -263,44 +326,73 @@ impl<'a, 'b> Resolver<'a, 'b> {
         }
     }
 
-    /// The message that a member's position names. A deleted one's numeric ID stands for the last one before it.
-    fn position(&mut self, line: u64, field: &str, id: &str) -> Option<u64> {
-        match (self.earlier(id), id.parse::<u64>()) {
-            (Some((number, _)), _) => Some(number.into()),
-            (None, Ok(0)) => Some(0),
+    fn refused_at_ms(&self, id: &str) -> Option<u64> {
+        self.planner.findings.refused_at_ms.get(&super::fingerprint((&self.head.id, id))).copied()
+    }
+
+    /// The message that a member's position names. A deleted one's numeric ID stands for the last one before it, and any other
+    /// unknown ID for the newest.
+    fn position(&mut self, line: u64, field: &str, id: &str) -> u64 {
+        let skipped = || {
+            self.skipped.get(id).copied().or_else(|| Some(self.times.0[&self.refused_at_ms(id)?]))
+        };
+        match (
+            self.earlier(id).map(|(number, _)| number.into()).or_else(skipped),
+            id.parse::<u64>(),
+        ) {
+            (Some(number), _) => number,
+            (None, Ok(0)) => 0,
             (None, Ok(id)) if self.are_ids_numeric => {
                 self.planner
                     .findings
                     .count("positions at unknown messages, moved to the next lower ID");
-                Some(self.ids.0[&id])
+                self.ids.0[&id]
             }
             _ => {
                 self.planner
                     .findings
                     .problem(line, format_args!("`{field}` names no message of this conversation"));
-                None
+                self.planner.findings.count(SKIPPED_FIELDS);
+                self.head.messages
             }
         }
     }
 
-    fn resolved(&mut self, Member { line, given, own, mentions }: Member) -> Option<ImportMember> {
+    fn resolved(&mut self, Member { line, given, own, mentions }: Member) -> ImportMember {
         let read = match (&given.read, given.read_at_ms) {
-            // The message may be a skipped one, and a member cannot be imported later.
-            (Some(id), _) => self.position(line, "read", id).unwrap_or(self.head.messages),
+            (Some(id), _) => self.position(line, "read", id),
             (None, Some(at_ms)) => self.times.0[&at_ms],
             (None, None) => self.head.messages,
         };
         let mut it = given.member;
-        it.cleared_to =
-            given.cleared_to.map_or(Some(0), |id| self.position(line, "cleared_to", &id))?;
-        let before = it.joined_at_ms.checked_sub(1).map_or(0, |at_ms| self.times.0[&at_ms]);
+        let (is_direct, newest) =
+            (!self.head.conversation.source.users.is_empty(), self.head.messages);
+        it.muted_until_ms = it.muted_until_ms.filter(|_| !is_direct && it.role == Role::Member);
+        it.cleared_to = given.cleared_to.map_or(0, |id| self.position(line, "cleared_to", &id));
+        // Nobody leaves a direct conversation: it is cleared instead.
+        if (is_direct && std::mem::take(&mut it.left)) || given.clears_all {
+            it.cleared_to = newest;
+        }
+        if it.left {
+            return build!(ImportMember {
+                user: it.user,
+                left: true,
+                muted_until_ms: it.muted_until_ms,
+                cleared_to: it.cleared_to
+            });
+        }
         let hides_past = self.head.conversation.description.terms.history == Some(Past::Joined);
+        let before = match given.joined_after {
+            _ if given.joins_last && hides_past => newest,
+            Some(id) => self.position(line, "joined_after", &id),
+            None => it.joined_at_ms.checked_sub(1).map_or(0, |at_ms| self.times.0[&at_ms]),
+        };
         it.read = read.max(it.cleared_to).max(if hides_past { before } else { 0 });
         it.joined_after = before.min(it.read);
         it.joined_at_ms = it.joined_at_ms.max(self.earliest_ms);
         [it.own, it.mentions] = [own, mentions]
             .map(|all| all.into_iter().map(u64::from).filter(|n| *n > it.read).collect());
-        Some(it)
+        it
     }
 
     fn finish(mut self) -> anyhow::Result<Head> {
@@ -314,15 +406,20 @@ impl<'a, 'b> Resolver<'a, 'b> {
         let created_at_ms = &mut self.head.conversation.description.created_at_ms;
         *created_at_ms = self.earliest_ms.max(*created_at_ms);
         self.head.members_offset = self.planner.plan.bodies.end;
-        let mut lacking = self.head.conversation.source.users.clone();
+        let ConversationLine { source, description, picture, readers } =
+            &mut self.head.conversation;
+        description.pins = self.pins.iter().map(|(_, number)| *number).collect();
+        let mut dated = description.clone();
+        dated.created_at_ms *= u64::from(self.head.is_dated);
+        self.outline.update(serde_json::to_vec(&(dated, picture))?);
+        let mut lacking = readers.as_ref().unwrap_or(&source.users).clone();
         lacking.dedup();
         let owner = self.owner.take().and_then(|owner| self.members.remove(&owner));
         for member in owner.into_iter().chain(std::mem::take(&mut self.members).into_values()) {
             let line = member.line;
-            if let Some(member) = self.resolved(*member) {
-                lacking.retain(|user| *user != member.user);
-                self.add_member(line, &member)?;
-            }
+            let member = self.resolved(*member);
+            lacking.retain(|user| *user != member.user);
+            self.add_member(line, member)?;
         }
         for user in lacking {
             let member = build!(ImportMember {
@@ -330,20 +427,24 @@ impl<'a, 'b> Resolver<'a, 'b> {
                 joined_at_ms: self.earliest_ms,
                 read: self.head.messages
             });
-            self.add_member(self.head.line, &member)?;
+            self.add_member(self.head.line, member)?;
         }
         if self.head.members == 0 {
             self.planner.findings.count("conversations without members");
         }
+        self.head.outline =
+            format!("{:x}", u128::from_be_bytes(self.outline.finalize()[..16].try_into()?));
         Ok(self.head)
     }
 
-    fn add_member(&mut self, line: u64, member: &ImportMember) -> anyhow::Result<()> {
+    fn add_member(&mut self, line: u64, mut member: ImportMember) -> anyhow::Result<()> {
         if self.head.members == 0 {
             self.head.uploader.clone_from(&member.user);
         }
         self.head.members += 1;
-        self.planner.plan.bodies.push(&(line, member))
+        self.planner.plan.bodies.push(&(line, &member))?;
+        member.joined_at_ms *= u64::from(self.head.is_dated);
+        Ok(serde_json::to_writer(&mut self.outline, &member)?)
     }
 }
 

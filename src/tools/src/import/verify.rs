@@ -1,12 +1,13 @@
-//! Reads everything back, and reports each field that differs from the plan. Later messages and members are no differences.
+//! Reads everything back, and reports each field that differs from the plan, and what the input's users and conversations have besides.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use roost_api::imports::{
     ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, ImportStage,
     ImportState, MAX_IMPORT_ENTRIES,
 };
-use roost_protocol::current::{Contact, Profile, Relation, Retention};
+use roost_protocol::build;
+use roost_protocol::current::{Contact, Relation, Retention};
 use serde::Serialize;
 use serde_json::json;
 
@@ -15,6 +16,7 @@ use super::findings::Findings;
 use super::format::{Context, UserLine};
 use super::nodes::Nodes;
 use super::plan::{Head, Plan, PlannedMessage};
+use super::{fingerprint, held};
 use crate::exit::{Cause, Failure};
 use crate::output::{name, number, say};
 use crate::progress::Progress;
@@ -33,14 +35,27 @@ pub(super) async fn all(
         verifier.users().await?;
         verifier.relations().await?;
     }
-    let mut heads = plan.heads.read(0);
+    let (mut heads, mut planned) = (plan.heads.read(0), HashSet::new());
+    let mut is_cutover = false;
     while let Some(chunk) = nodes.next_states(&mut heads).await? {
         for (head, state) in chunk {
-            verifier.conversation(&head, &state).await?;
+            is_cutover |= !super::replace::is_from_release(&state);
+            planned.insert(fingerprint(&state.id));
+            if !holds
+                || head.messages + state.messages > 0 && !super::replace::waits_for_cutover(&state)
+            {
+                verifier.conversation(&head, &state).await?;
+            }
         }
     }
     verifier.progress.finish();
-    if let count @ 1.. = findings.problems - skipped {
+    let left_held = if holds {
+        0
+    } else {
+        held::mention_others(nodes, &planned, &context.prefix, findings).await?;
+        held::left_behind(nodes, &planned, &context.prefix, findings).await? * u64::from(is_cutover)
+    };
+    if let count @ 1.. = findings.problems - skipped + left_held {
         return Err(Failure::new(
             Cause::Other,
             format!("differences from the input: {}", number(count)),
@@ -95,11 +110,14 @@ impl Verifier<'_> {
 
     async fn users(&mut self) -> anyhow::Result<()> {
         let mut users = self.plan.users.read(0);
-        while let Some(mut chunk) = users.chunk::<(u64, UserLine)>(MAX_IMPORT_ENTRIES)? {
-            chunk.retain(|(_, it)| it.picture.is_some() || it.user.profile != Profile::default());
+        while let Some(chunk) = users.chunk::<(u64, UserLine)>(MAX_IMPORT_ENTRIES)? {
             let ids: Vec<_> = chunk.iter().map(|(_, it)| it.user.id.clone()).collect();
             for ((line, due), mut found) in chunk.into_iter().zip(self.nodes.users(&ids).await?) {
                 found.profile.picture.take_if(|_| found.picture.is_some());
+                self.compare(line, &due.user.restrictions, &found.restrictions);
+                if due.user.restrictions.deleted_at_ms.is_some() {
+                    continue;
+                }
                 self.compare(line, &due.user.profile, &found.profile);
                 self.files(line, "picture", due.picture.as_slice(), found.picture.as_slice())
                     .await?;
@@ -109,11 +127,47 @@ impl Verifier<'_> {
     }
 
     async fn relations(&mut self) -> anyhow::Result<()> {
+        let (mut lines, mut given) = (self.plan.relations.read(0), HashSet::new());
+        while let Some((_, it)) = lines.next::<(u64, ImportRelation)>()? {
+            let fields = [
+                ("contact", it.contact || it.asked),
+                ("remark", it.remark.is_some()),
+                ("blocked", it.blocked),
+            ];
+            given.extend(
+                fields
+                    .iter()
+                    .filter(|(_, is_set)| *is_set)
+                    .map(|(field, _)| fingerprint((&*it.user, &*it.other, field))),
+            );
+            given.extend(
+                (it.contact || it.asked).then(|| fingerprint((&*it.other, &*it.user, "contact"))),
+            );
+        }
         let (mut relations, mut user, mut all) =
-            (self.plan.relations.read(0), String::new(), Vec::new());
+            (self.plan.relations.read(0), String::new(), Vec::<Relation>::new());
         while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
             if user != due.user {
                 (all, user) = (self.nodes.relations(&due.user).await?, due.user);
+                // A block is the second record of its line.
+                for it in all.iter().filter(|_| !due.blocked) {
+                    for (field, is_set) in [
+                        ("contact", it.contact.is_some()),
+                        ("remark", it.remark.is_some()),
+                        ("blocked", it.blocked),
+                    ] {
+                        if is_set && !given.contains(&fingerprint((&*user, &*it.user, field))) {
+                            self.findings.problem(
+                                line,
+                                format_args!(
+                                    "{} also has `{field}` for {} in the cluster",
+                                    name(&user),
+                                    name(&it.user)
+                                ),
+                            );
+                        }
+                    }
+                }
             }
             let found = all.binary_search_by(|it| it.user.as_str().cmp(&due.other));
             let found = found.map_or_else(|_| Relation::default(), |place| all[place].clone());
@@ -142,7 +196,7 @@ impl Verifier<'_> {
             self.findings.problem(head.line, format_args!("conversation {} {why}", name(&head.id)));
         };
         if matches!(state.stage, ImportStage::Absent | ImportStage::Exists) {
-            differs("was not imported");
+            differs(if state.erased { "was deleted after its import" } else { "was not imported" });
             return Ok(());
         }
         if state.messages > head.messages {
@@ -230,30 +284,55 @@ impl Verifier<'_> {
         state: &ImportState,
         mut page: ExportPage,
     ) -> anyhow::Result<()> {
-        let mut all = BTreeMap::new();
+        let (mut all, mut later) = (BTreeMap::new(), 0);
         loop {
+            later += page.messages.iter().filter(|it| it.seq > state.base + head.messages).count();
             all.extend(page.members.iter().map(|it| (it.user.clone(), it.clone())));
             if !page.more {
                 break;
             }
             page = self.nodes.export(&state.id, Some(&page)).await?;
         }
+        if later > 0 {
+            self.findings.problem(
+                head.line,
+                format_args!(
+                    "conversation {} has {later} more messages in the cluster",
+                    name(&head.id)
+                ),
+            );
+        }
         let (mut body, now_ms) =
             (self.plan.bodies.read(head.members_offset), self.context.now_ms());
         for _ in 0..head.members {
             let (line, mut due): (u64, ImportMember) = body.expect()?;
-            let Some(mut found) = all.remove(&due.user) else {
+            let unrecorded =
+                due.left.then(|| build!(ImportMember { user: due.user.clone(), left: true }));
+            let Some(mut found) =
+                all.remove(&due.user).or(unrecorded).filter(|it| due.left || !it.left)
+            else {
                 self.findings.problem(line, "this member is missing in the cluster");
                 continue;
             };
-            (due.joined_after, due.own, due.mentions) = Default::default();
-            [found.read, found.cleared_to] =
-                [found.read, found.cleared_to].map(|seq| seq.saturating_sub(state.base));
+            (due.own, due.mentions) = Default::default();
+            [found.read, found.cleared_to, found.joined_after] =
+                [found.read, found.cleared_to, found.joined_after]
+                    .map(|seq| seq.saturating_sub(state.base));
             for it in [&mut due, &mut found] {
                 it.muted_until_ms.take_if(|until_ms| *until_ms <= now_ms);
                 it.joined_at_ms *= u64::from(head.is_dated);
             }
             self.compare(line, &due, &found);
+        }
+        for extra in all.values().filter(|it| !it.left) {
+            self.findings.problem(
+                head.line,
+                format_args!(
+                    "conversation {} also has the member {} in the cluster",
+                    name(&head.id),
+                    name(&extra.user)
+                ),
+            );
         }
         Ok(())
     }

@@ -11,6 +11,7 @@ pub(crate) mod restored;
 use super::tx::{Refusal, Stamped, Tx};
 use super::{Applied, Payload};
 use crate::command::{Batch, Command, Forwarded, Outcome, Rejection, Reply};
+use crate::imports::corrections;
 use crate::model::LogPosition;
 use crate::webhooks::feed;
 use crate::{Fault, codec, legacy, version};
@@ -83,8 +84,10 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
 }
 
 fn command(tx: &mut Tx<'_>, command: Command) -> Result<Outcome, Fault> {
+    let changed = corrections::changed_by(&command).cloned();
     match command.apply(tx) {
         Ok(reply) => {
+            changed.map_or(Ok(()), |id| corrections::note_use(tx, &id))?;
             tx.expire_dedup()?;
             Ok(Ok(reply))
         }

@@ -49,6 +49,34 @@ pub(super) fn imports(vectors: &mut Vectors) {
         let import = Import::Continue { source: Source::Group("k".into()), at, step };
         vectors.add(&format!("Import::Continue::{name}"), &import);
     }
+    let mut details = Details::default();
+    (details.outline, details.stopped, details.unread) = (1, [2].into(), [user("a")].into());
+    details.former.push(FormerMember::new(user("b"), 3, 4));
+    let (source, step) =
+        (Source::Group("k".into()), Step::Members { members: Vec::new(), is_last: true });
+    let restrict = |restriction| Import::Restrict { user: user("a"), restriction };
+    for (name, import) in [
+        (
+            "ContinueWith",
+            Import::ContinueWith { source: source.clone(), at: Position::new(5, 6), step, details },
+        ),
+        ("Discard", Import::Discard("g".parse().unwrap())),
+        ("Adopt", Import::Adopt(source)),
+        (
+            "ReplaceProfile",
+            Import::ReplaceProfile { user: user("a"), profile: Some("{}".into()), picture: None },
+        ),
+        ("Suspension", restrict(Restriction::Suspension)),
+        ("SignOut", restrict(Restriction::SignOut { device: "d".parse().ok(), at_ms: 7 })),
+        ("FileQuota", restrict(Restriction::FileQuota(7))),
+        ("Deletion", restrict(Restriction::Deletion { at_ms: 7 })),
+        ("StandIn", restrict(Restriction::StandIn { at_ms: 7 })),
+    ] {
+        vectors.add(&format!("Import::{name}"), &import);
+    }
+    let mut opened = Opened::default();
+    (opened.outline, opened.is_changed) = (7, true);
+    vectors.add("Import::Opened", &opened);
     for stage in [Stage::Held, Stage::Opening, Stage::Done] {
         let mut it = ImportRecord::default();
         (it.stage, it.position, it.base, it.newest_ms, it.began_ms, it.changed_ms) =

@@ -32,6 +32,11 @@ pub(super) fn all(
         }
         let import = store.view(|view| view.import(id)).unwrap();
         assert_eq!(import.as_ref(), model.imports.all.get(*id), "import: of {id}");
+        assert_eq!(
+            store.view(|view| view.is_unused_import(id)).unwrap(),
+            model.is_unused_import(id),
+            "unused: {id}"
+        );
         let due = model.keys().iter().find(|(_, known)| known == id).map(|(key, _)| key);
         assert_eq!(store.view(|view| view.key_of(id)).unwrap().as_ref(), due, "key: of {id}");
     }

@@ -1,6 +1,6 @@
 //! The model's new conversations.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::command::{Attempt, Creation, Details, Outcome, Rejection, Reply};
 use roost_storage::limits::{
@@ -8,13 +8,13 @@ use roost_storage::limits::{
     MAX_TTL_MS,
 };
 use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, FileId, FileRef, MemberChange, Retention, ShardId,
-    UserId,
+    Card, ClientId, ConversationId, ConversationKind, FileId, FileRef, MemberChange, Retention,
+    Role, ShardId, Terms, UserId,
 };
 
 use super::describe::check_data;
 use super::retries::Request;
-use super::{Model, bad, too_large};
+use super::{Conversation, Model, bad, too_large};
 
 /// What both commands that create a conversation ask for.
 pub(super) struct New {
@@ -43,6 +43,42 @@ impl New {
             return Err(bad());
         }
         Ok((all.clone(), Request::Create(*kind, all, name.clone(), *retention)))
+    }
+}
+
+impl Conversation {
+    pub(super) fn new(
+        kind: ConversationKind,
+        retention: Retention,
+        members: BTreeMap<UserId, (Role, u64)>,
+    ) -> Self {
+        Self {
+            kind,
+            retention,
+            former: None,
+            members,
+            messages: Vec::new(),
+            deleted: false,
+            gone: 0,
+            emptied: BTreeSet::new(),
+            released: 0,
+            changes: BTreeMap::new(),
+            departures: BTreeMap::new(),
+            unnoted: BTreeSet::new(),
+            reacted: BTreeSet::new(),
+            name: None,
+            card: Card::default(),
+            terms: Terms::default(),
+            muted: BTreeMap::new(),
+            banned: BTreeSet::new(),
+            wishes: BTreeMap::new(),
+            joined: BTreeMap::new(),
+            former_members: BTreeSet::new(),
+            left_after: BTreeMap::new(),
+            cleared: BTreeMap::new(),
+            introduced: BTreeMap::new(),
+            deleted_to: 0,
+        }
     }
 }
 

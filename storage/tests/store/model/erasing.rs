@@ -23,12 +23,12 @@ pub(super) struct Deletions {
     /// Whether the sixth rules are in force, by which a reused name starts afresh.
     pub(super) are_thorough: bool,
     /// Whether the messages of who was deleted stay, and whose they are then.
-    all: BTreeMap<UserId, (bool, UserId)>,
+    pub(super) all: BTreeMap<UserId, (bool, UserId)>,
     under_way: BTreeMap<UserId, Erasing>,
     /// The successor of each reused name's last owner, and the event at which the name was given again.
     reused: BTreeMap<UserId, (UserId, u64)>,
     /// When each name was last deleted.
-    at_ms: BTreeMap<UserId, u64>,
+    pub(super) at_ms: BTreeMap<UserId, u64>,
     /// When the last owner of each reused name was deleted.
     pub(super) earlier_ms: BTreeMap<UserId, u64>,
     /// The bans and remarks that a deletion finds.

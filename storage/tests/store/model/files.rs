@@ -150,11 +150,15 @@ impl Model {
         }
     }
 
-    pub(super) fn attached(&self, sender: &UserId, files: &Files) -> Result<Files, Rejection> {
+    pub(super) fn attached<'a>(
+        &self,
+        sender: impl Into<Option<&'a UserId>> + Copy,
+        files: &Files,
+    ) -> Result<Files, Rejection> {
         let Files::Asked(asked) = files else { return Ok(Files::None) };
         self.uploads.known()?;
         Ok(Files::Attached(
-            asked.iter().map(|file| self.usable(Some(sender), file)).collect::<Result<_, _>>()?,
+            asked.iter().map(|file| self.usable(sender.into(), file)).collect::<Result<_, _>>()?,
         ))
     }
 
@@ -171,8 +175,24 @@ impl Model {
         held.extend(uploads.profiles.values().chain(uploads.pictures.values()));
         held.extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
         self.lifecycle.removed.retain(|id| held.contains(id));
+        let is_discarded = |(id, place): &&(ConversationId, usize)| {
+            Some(place) < self.corrections.discarded.get(id)
+        };
+        let discarded = Vec::from_iter(
+            uploads
+                .messages
+                .iter()
+                .filter(is_discarded)
+                .flat_map(|(id, place)| conversations[id].messages[*place].files()),
+        );
         for (id, (record, _)) in &mut uploads.all {
-            record.keeping = match (held.iter().filter(|one| *one == id).count(), record.keeping) {
+            let holders = held.iter().filter(|one| *one == id).count();
+            let is_kept = self.corrections.files.remove(id) && record.owner.is_some();
+            if holders > 0 && holders == discarded.iter().filter(|it| it.id == *id).count() {
+                self.corrections.files.insert(*id);
+            }
+            record.keeping = match (holders, record.keeping) {
+                (0, Keeping::Held(_)) if is_kept => Keeping::Unsent(self.now_ms + UNSENT_FILE_MS),
                 (0, Keeping::Held(_)) => Keeping::Over,
                 (0, as_before) => as_before,
                 (holders, _) => Keeping::Held(holders as u64),

@@ -29,7 +29,7 @@ pub(crate) struct Imports {
     joined: BTreeMap<(UserId, ConversationId), (u64, usize)>,
 }
 
-fn valid(holds: bool) -> Result<(), Rejection> {
+pub(super) fn valid(holds: bool) -> Result<(), Rejection> {
     holds.then_some(()).ok_or_else(bad)
 }
 
@@ -91,6 +91,9 @@ impl Model {
                     (Some(profile), None) => self.note(about, Some(profile))?,
                     (None, _) => Reply::Done,
                 };
+                if is_new && profile.is_some() && self.corrections.are_known {
+                    self.corrections.profiles.insert(user.clone());
+                }
                 self.imports.profiles.extend(profile.map(|_| user.clone()));
                 self.users.entry(user).or_default();
                 Ok(Reply::Done)
@@ -99,13 +102,13 @@ impl Model {
                 self.import_relation(&user, &other, &relation)
             }
             Import::Begin(source) => self.begin_import(&source),
-            Import::Continue { source, at, step } => self.continue_import(&source, at, step),
+            Import::Continue { source, at, step } => self.continue_import(&source, at, step, None),
             Import::Cancel(id) => {
                 self.live(&id)?;
                 valid(self.check_not_held(&id).is_err())?;
                 self.delete_conversation(&id)
             }
-            _ => panic!("the model lacks {import:?}"),
+            _ => self.correct_import(import),
         }
     }
 
@@ -145,7 +148,10 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    fn named_by(&mut self, source: &Source) -> Result<Option<ConversationId>, Rejection> {
+    pub(super) fn named_by(
+        &mut self,
+        source: &Source,
+    ) -> Result<Option<ConversationId>, Rejection> {
         match source {
             Source::Direct([a, b]) => {
                 Ok(Some(self.direct(a, b)).filter(|id| self.live(id).is_ok()))
@@ -158,7 +164,7 @@ impl Model {
         }
     }
 
-    fn check_importable<'a>(
+    pub(super) fn check_importable<'a>(
         &self,
         users: impl IntoIterator<Item = &'a UserId>,
         began_ms: u64,
@@ -169,7 +175,7 @@ impl Model {
         }))
     }
 
-    fn begin_import(&mut self, source: &Source) -> Outcome {
+    pub(super) fn begin_import(&mut self, source: &Source) -> Outcome {
         if let Some(conversation) = self.named_by(source)? {
             valid(self.imports.all.contains_key(&conversation))?;
             return Ok(Reply::Created { conversation, duplicate: true });
@@ -181,27 +187,67 @@ impl Model {
             self.assigned += 1;
             ConversationId::assigned(source.kind(), ShardId(0), self.assigned)
         };
-        if let Source::Group(key) | Source::Channel(key) = source {
-            self.directory.keys.insert(key.clone(), id.clone());
-        }
         if self.conversations.contains_key(&id) {
             self.imports.restarted_ms.insert(id.clone(), self.now_ms);
+        }
+        Ok(self.hold(source, id))
+    }
+
+    pub(super) fn hold(&mut self, source: &Source, id: ConversationId) -> Reply {
+        if let Source::Group(key) | Source::Channel(key) = source {
+            self.directory.keys.insert(key.clone(), id.clone());
         }
         self.make(&id, source.kind(), Retention::Forever, &BTreeSet::new(), None);
         let mut record = ImportRecord::default();
         (record.base, record.began_ms, record.changed_ms) =
             (self.sent_to(&id), self.now_ms, self.now_ms);
         self.imports.all.insert(id.clone(), record);
-        Ok(Reply::Created { conversation: id, duplicate: false })
+        Reply::Created { conversation: id, duplicate: false }
     }
 
-    fn continue_import(&mut self, source: &Source, at: Position, step: Step) -> Outcome {
+    pub(super) fn continue_import(
+        &mut self,
+        source: &Source,
+        at: Position,
+        step: Step,
+        details: Option<&Details>,
+    ) -> Outcome {
         let id = self.named_by(source)?.ok_or(Rejection::Changed)?;
         let mut record =
             *self.imports.all.get(&id).filter(|it| it.position == at).ok_or(Rejection::Changed)?;
+        let (more, has_members) =
+            (details.cloned().unwrap_or_default(), !matches!(step, Step::Messages { .. }));
+        if record.stage
+            != if matches!(step, Step::Members { .. }) { Stage::Opening } else { Stage::Held }
+        {
+            return Err(Rejection::Changed);
+        }
+        fits(more.former.len(), MAX_STEP_MEMBERS)?;
+        for it in &more.former {
+            valid(
+                has_members && !matches!(source, Source::Direct(_)) && it.cleared_to <= at.messages,
+            )?;
+            self.check_importable([&it.user], record.began_ms)?;
+        }
         match (record.stage, step) {
             (Stage::Held, Step::Messages { mut messages, hash }) => {
-                self.check_imported(&record, &mut messages)?;
+                self.check_imported(&record, &mut messages, details.is_some())?;
+                for (number, it) in (at.messages + 1..).zip(&messages) {
+                    if it.extras.progress != Progress::Whole && more.stopped.contains(&number) {
+                        self.threads.stopped.insert((id.clone(), record.base + number));
+                    }
+                }
+                if let (Source::Direct(users), Some(_), 0) = (source, details, at.messages) {
+                    for user in users {
+                        if self.check_importable([user], u64::MAX).is_ok() {
+                            self.users.entry(user.clone()).or_default();
+                            let known = self.live(&id)?;
+                            known.departures.entry(user.clone()).or_insert(0);
+                            known.former_members.insert(user.clone());
+                            known.left_after.insert(user.clone(), 0);
+                        }
+                    }
+                }
                 record.position = Position::new(at.messages + messages.len() as u64, hash);
                 record.newest_ms = messages.last().unwrap().at_ms;
                 messages.into_iter().for_each(|it| self.import_message(&id, record.base, it));
@@ -214,16 +260,18 @@ impl Model {
                     valid(it.data.is_empty() && it.banned.is_empty())?;
                 }
                 self.open_import(&id, &record, it, &members)?;
-                self.import_members(&id, &record, &members);
+                self.corrections.unchanged.extend(self.corrections.are_known.then(|| id.clone()));
+                self.import_members(&id, &record, &members, &more.unread);
                 record.stage = if is_last { Stage::Done } else { Stage::Opening };
             }
             (Stage::Opening, Step::Members { members, is_last }) => {
                 self.check_imported_members(&record, &members)?;
-                self.import_members(&id, &record, &members);
+                self.import_members(&id, &record, &members, &more.unread);
                 record.stage = if is_last { Stage::Done } else { Stage::Opening };
             }
             _ => return Err(Rejection::Changed),
         }
+        self.import_former(&id, record.base, &more.former);
         record.changed_ms = self.now_ms;
         self.imports.all.insert(id, record);
         Ok(Reply::Done)
@@ -233,13 +281,18 @@ impl Model {
         &self,
         record: &ImportRecord,
         messages: &mut [ImportedMessage],
+        is_detailed: bool,
     ) -> Result<(), Rejection> {
         let reactions = messages.iter().flat_map(|it| &it.reactions);
         let mut users: Vec<UserId> = reactions.flat_map(|(_, users)| users.clone()).collect();
         fits(messages.len(), MAX_STEP_MESSAGES).and(fits(users.len(), MAX_STEP_REACTIONS))?;
         valid(!messages.is_empty())?;
         let mut previous_ms = record.newest_ms;
-        for (before, it) in (record.position.messages..).zip(messages) {
+        for (before, it) in (record.position.messages..).zip(&mut *messages) {
+            let progress = it.extras.progress;
+            if is_detailed && progress != Progress::Streaming {
+                it.extras.progress = Progress::Whole;
+            }
             fits(it.body.len(), MAX_BODY_BYTES)?;
             fits(it.content_type.as_deref().map_or(0, str::len), MAX_CONTENT_TYPE_BYTES)?;
             check_asked(&it.extras.files).and(check_new(&it.extras))?;
@@ -258,9 +311,17 @@ impl Model {
                     .iter()
                     .all(|n| *n != Some(0) && *n <= Some(before)),
             )?;
-            it.extras.files = self.attached(&it.sender, &it.extras.files)?;
+            it.extras.files =
+                self.attached((!is_detailed).then_some(&it.sender), &it.extras.files)?;
+            it.extras.progress = progress;
             previous_ms = it.at_ms;
             users.push(it.sender.clone());
+        }
+        for it in messages.iter().filter(|_| is_detailed) {
+            self.check_importable(
+                it.reactions.iter().flat_map(|(_, users)| users).chain([&it.sender]),
+                it.at_ms,
+            )?;
         }
         self.check_importable(&users, record.began_ms)
     }
@@ -355,11 +416,17 @@ impl Model {
         id: &ConversationId,
         record: &ImportRecord,
         members: &[ImportedMember],
+        unread: &BTreeSet<UserId>,
     ) {
         let (base, is_held, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
         for (place, it) in members.iter().enumerate() {
             let (user, own) = (&it.user, (it.user.clone(), id.clone()));
-            let is_blocked = self.check_welcome(user, members.iter().map(|it| &it.user)).is_err();
+            let is_blocked = self.check_welcome(user, members.iter().map(|it| &it.user)).is_err()
+                || self.corrections.are_known
+                    && it.muted_until_ms == u64::MAX
+                    && members
+                        .iter()
+                        .any(|it| it.user != *user && it.user.as_str().starts_with("deleted-"));
             let known = self.live(id).unwrap();
             let has_left = !is_held && known.former_members.contains(user);
             if known.members.contains_key(user) || known.banned.contains(user) || has_left {
@@ -381,7 +448,7 @@ impl Model {
                 is_quiet: it.is_quiet || it.mentions_only,
                 is_pinned: it.is_pinned,
                 hidden_at: it.is_hidden.then_some(base + record.position.messages),
-                unread_at: None,
+                unread_at: unread.contains(user).then_some(base + it.read),
                 cleared_to: it.cleared_to + base * u64::from(it.cleared_to > 0),
             };
             known.wishes.insert(user.clone(), wishes);

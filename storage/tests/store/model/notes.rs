@@ -102,6 +102,7 @@ impl Model {
     /// Tells the feed if a user's profile is about to change.
     pub(super) fn report_profile(&mut self, user: &UserId, new: Option<&Bytes>) {
         if self.threads.is_known && self.notes.all.get(&About::User(user.clone())) != new {
+            self.corrections.profiles.remove(user);
             self.report(Event::User(user.clone(), UserChange::Profile));
         }
     }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use roost_storage::limits::{MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS};
 use serde_json::{Value, json};
 
+use super::blocks::gather;
 use super::markup;
 use crate::import::findings::Findings;
 
@@ -37,37 +38,40 @@ pub(super) fn millis(value: &Value) -> Option<u64> {
     format!("{seconds}{fraction:0<3.3}").parse().ok()
 }
 
-/// The text of layout blocks and attachments.
-fn gather<'a>(value: &'a Value, texts: &mut Vec<&'a str>) {
-    if let Some(text) = text(value).or_else(|| text(&value["fallback"])) {
-        texts.push(text);
-    } else if value.is_object() {
-        for field in ["pretext", "title", "text", "value", "url", "fields", "elements", "blocks"] {
-            gather(&value[field], texts);
-        }
-    } else {
-        each(value).for_each(|element| gather(element, texts));
-    }
-}
-
 pub(super) fn message(
     it: &Value,
     names: &HashMap<String, String>,
     findings: &mut Findings,
 ) -> Value {
-    let (own, mut texts, mut mentions) = (text(&it["text"]), Vec::<&str>::new(), Vec::new());
-    // Rich text repeats the text. Beside other blocks, the text is only a summary for notifications.
-    for block in each(&it["blocks"]).filter(|block| own.is_none() || block["type"] != "rich_text") {
+    let (own, mut texts, mut mentions) = (text(&it["text"]), Vec::<String>::new(), Vec::new());
+    // A user's rich text repeats the text. An app's text may be only a summary for notifications.
+    let is_app = text(&it["bot_id"]).is_some();
+    for block in
+        each(&it["blocks"]).filter(|block| own.is_none() || is_app || block["type"] != "rich_text")
+    {
         gather(block, &mut texts);
     }
     if let Some(own) = own {
-        texts.retain(|part| !own.contains(*part));
-        texts.insert(0, own);
+        let bare = |text: &str| {
+            markup::plain(text, names, &mut Vec::new())
+                .replace(|it: char| it.is_whitespace() || "*_~`>".contains(it), "")
+        };
+        if !texts.is_empty() {
+            let said = bare(own);
+            let is_repeated = said == bare(&texts.concat());
+            texts.retain(|part| {
+                !is_repeated && !own.lines().chain([own]).any(|line| bare(line) == bare(part))
+            });
+        }
+        texts.insert(0, own.to_owned());
     }
     // A bot's attachments and forwarded messages are content. Others only preview links.
-    let are_content = texts.is_empty() || text(&it["bot_id"]).is_some();
-    for one in each(&it["attachments"]).filter(|one| are_content || one["is_share"] == true) {
-        gather(one, &mut texts);
+    let are_content = texts.is_empty() || is_app;
+    for one in each(&it["attachments"]) {
+        match are_content || one["is_share"] == true {
+            true => gather(one, &mut texts),
+            false => findings.count("Slack previews of links, left out"),
+        }
     }
     let mut body = markup::plain(&texts.join("\n"), names, &mut mentions);
     mentions.truncate(MAX_MENTIONS);
@@ -118,7 +122,14 @@ mod tests {
         let section = |said: &str| json!({ "type": "section", "text": { "text": said } });
         let rich = json!({ "type": "rich_text", "elements": [{ "text": "a & b" }] });
         let shared = json!({ "is_share": true, "fallback": "bob: hi" });
+        let ticket = json!({ "fallback": "New", "title": "T7", "fields": [{ "title": "Rank", "value": 1 }], "blocks": [section("late")] });
+        let cell = json!({ "type": "rich_text_section", "elements": [{ "text": "<b> " }, { "type": "user", "user_id": "U1" }] });
+        let table =
+            json!({ "type": "table", "rows": [[{ "type": "raw_text", "text": "a" }, cell]] });
+        let novel = json!({ "type": "novel", "block_id": "x", "sides": [{ "text": { "text": "Go" }, "value": "secret" }] });
         for (entry, due) in [
+            (json!({ "attachments": [ticket] }), "T7\nRank\n1\nlate"),
+            (json!({ "blocks": [table, novel] }), "a\n<b> @U1\nGo"),
             (json!({ "text": "a &amp; b", "blocks": [rich] }), "a & b"),
             (json!({ "text": "CI", "blocks": [section("CI"), section("failed")] }), "CI\nfailed"),
             (

@@ -1,8 +1,21 @@
 //! Slack's escapes, links, mentions and emoji names as plain text. Marks such as `*bold*` stay as they were typed.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use emojis::SkinTone;
+
+/// Slack's names. Some mean another emoji at GitHub, whose names `emojis` has.
+static EMOJI: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
+    let lines = include_str!("emoji.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .filter_map(|line| line.rsplit_once(' '));
+    lines
+        .flat_map(|(names, emoji)| names.split(' ').map(move |name| (name, emoji)))
+        .chain([("simple_smile", "🙂")])
+        .collect()
+});
 
 /// Adds the users whom it mentions to `mentions`.
 pub(super) fn plain(
@@ -54,7 +67,8 @@ fn push_with_emoji(out: &mut String, mut text: &str) {
 /// The emoji at the start of a text such as `+1::skin-tone-2: yes`, and the rest.
 fn emoji(text: &str) -> Option<(&'static str, &str)> {
     let (name, rest) = text.split_once(':')?;
-    let emoji = emojis::get_by_shortcode(name)?;
+    let emoji =
+        EMOJI.get(name).copied().or_else(|| Some(emojis::get_by_shortcode(name)?.as_str()))?;
     let toned = || {
         let (number, rest) = rest.strip_prefix(":skin-tone-")?.split_once(':')?;
         let tones = [
@@ -65,9 +79,9 @@ fn emoji(text: &str) -> Option<(&'static str, &str)> {
             SkinTone::Dark,
         ];
         let tone = tones.get(number.parse::<usize>().ok()?.checked_sub(2)?)?;
-        Some((emoji.with_skin_tone(*tone)?.as_str(), rest))
+        Some((emojis::get(emoji)?.with_skin_tone(*tone)?.as_str(), rest))
     };
-    toned().or(Some((emoji.as_str(), rest)))
+    toned().or(Some((emoji, rest)))
 }
 
 /// A reaction's emoji, or `:name:` for a workspace's own.
@@ -87,6 +101,10 @@ mod tests {
             ("<http://a.example?x&amp;y|see> <mailto:a@b|a@b>", "see (http://a.example?x&y) a@b"),
             ("&lt;b&gt; &amp;lt; <好> 1 < 2", "<b> &lt; 好 1 < 2"),
             (":+1::skin-tone-2::tada: :ours: 1:100:2 `:tada:`", "👍🏻🎉 :ours: 1:100:2 `:tada:`"),
+            (
+                ":thinking_face: :flag-ca: :man-shrugging::skin-tone-3: :satellite:",
+                "🤔 🇨🇦 🤷🏼\u{200d}♂\u{fe0f} 🛰\u{fe0f}",
+            ),
         ] {
             assert_eq!(plain(text, &names, &mut mentions), due);
         }

@@ -3,6 +3,7 @@
 //! The archive has lists of users and conversations, and a folder for each conversation with a file of entries for each day. Every
 //! entry becomes a message, is counted with the reason why it does not, or is reported as a problem.
 
+mod blocks;
 mod entry;
 mod markup;
 
@@ -19,6 +20,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use zip::ZipArchive;
 
 use self::entry::{each, millis, text};
+use super::fields::whole_characters;
 use super::findings::Findings;
 use crate::limits::MAX_SLACK_FILE_BYTES;
 
@@ -121,7 +123,7 @@ impl Slack<'_, '_> {
             serde_json::from_str(json.trim_start_matches('\u{feff}')).with_context(unreadable)?;
         for entry in entries {
             self.number += 1;
-            match serde_json::from_str(entry.get()) {
+            match serde_json::from_str(&whole_characters(entry.get())) {
                 Ok(entry) => take(self, &entry)?,
                 Err(why) => self.findings.problem(self.number, format_args!("invalid JSON: {why}")),
             }
@@ -199,6 +201,10 @@ impl Slack<'_, '_> {
             line["terms"]["write"] = "admins".into();
         }
         self.emit("conversation", line)?;
+        // Slack lists nobody in an archived channel.
+        if members.is_empty() {
+            members.extend(text(&it["creator"]).map(Value::from));
+        }
         for user in members {
             let role = (user == it["creator"]).then_some("owner");
             self.emit("member", json!({ "conversation": id, "user": user, "role": role }))?;

@@ -49,10 +49,24 @@ impl Seen {
                 "members"
             }
             Import::Cancel(_) => "cancel",
+            Import::ContinueWith { source, at, step, details } => {
+                self.import(&Import::Continue {
+                    source: source.clone(),
+                    at: *at,
+                    step: step.clone(),
+                });
+                self.flag("has former members", !details.former.is_empty());
+                self.flag("has stopped messages", !details.stopped.is_empty());
+                "details"
+            }
+            Import::Discard(_) => "discard",
+            Import::Adopt(_) => "adopt",
+            Import::ReplaceProfile { .. } => "profile",
+            Import::Restrict { .. } => "restrict",
             _ => panic!("{import:?} is not listed"),
         };
         if self.current.is_some_and(|(_, is_accepted)| is_accepted) {
-            let all = "user contact block request remark direct keyed messages open members cancel";
+            let all = "user contact block request remark direct keyed messages open members cancel details discard adopt profile restrict";
             self.value("accepted", variant, &Vec::from_iter(all.split(' ')));
         }
     }

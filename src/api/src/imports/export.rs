@@ -1,0 +1,68 @@
+//! The pages of an export.
+
+use roost_protocol::current::Attachment;
+use roost_protocol::schema::PageLimit;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::{ImportDescription, ImportMember, ImportMessage, ImportSource, is_default};
+
+/// Where an export continues.
+#[derive(Debug, Clone, Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct ExportQuery {
+    /// The last message of the previous page.
+    pub after: Option<u64>,
+    /// The last member of the previous page. No messages follow it.
+    pub after_member: Option<String>,
+    /// The most messages, and the most members, wanted.
+    #[param(value_type = Option<PageLimit>)]
+    pub limit: Option<u32>,
+    /// Also give each member's `joined_after`, and the restricted users who have `left`.
+    pub restrictions: Option<bool>,
+}
+
+/// A page of a conversation's export: first all messages, then all members.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ExportPage {
+    pub source: ImportSource,
+    pub description: ImportDescription,
+    /// Its picture, if that is a file.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub picture: Option<ExportedFile>,
+    /// Whether an import holds it.
+    pub held: bool,
+    pub messages: Vec<ExportedMessage>,
+    pub members: Vec<ImportMember>,
+    /// Whether there are more.
+    pub more: bool,
+}
+
+/// A message in an export.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ExportedMessage {
+    pub seq: u64,
+    /// Its fields, without `files`.
+    pub message: ImportMessage,
+    /// Its files, without removed ones.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub files: Vec<ExportedFile>,
+    /// Whether a file of it was removed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_removed_files: bool,
+}
+
+/// A file in an export.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ExportedFile {
+    pub file: Attachment,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub thumbnail: Option<Attachment>,
+    /// Whose quota it takes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub owner: Option<String>,
+}

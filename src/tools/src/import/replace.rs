@@ -1,0 +1,237 @@
+//! Decides how a conversation gets from what the cluster has to what the input says, and counts what that deletes.
+
+use std::collections::{BTreeSet, HashMap};
+
+use roost_api::imports::{ImportDescription, ImportMember, ImportStage, ImportState};
+use roost_protocol::current::Retention;
+use serde::{Deserialize, Serialize};
+
+use super::findings::Findings;
+use super::fingerprint;
+use super::nodes::Nodes;
+use super::plan::{Head, Plan, PlannedMessage};
+use crate::output::{name, note, number};
+
+/// IDs that a note names at most.
+const NAMED: usize = 10;
+
+/// Where a conversation continues.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Start {
+    pub(super) messages: u64,
+    pub(super) hash: u128,
+    pub(super) offset: u64,
+    pub(super) is_open: bool,
+    /// The import that is deleted first.
+    pub(super) replaces: Option<String>,
+    /// Whether it takes the place of an empty conversation.
+    pub(super) adopts: bool,
+    /// The messages of the replaced import that the input lacks.
+    pub(super) lost: u64,
+}
+
+/// What the cluster has of a conversation, and the input has not.
+#[derive(Default)]
+pub(super) struct Surplus {
+    messages: u64,
+    /// The client IDs of the first few.
+    named: Vec<String>,
+    members: Vec<String>,
+    /// Whether the input has other members too.
+    lacks_members: bool,
+    description: ImportDescription,
+    has_removed_files: bool,
+    has_other_mutes: bool,
+}
+
+impl Surplus {
+    /// Messages are matched by their client IDs, so an edit or a corrected time loses none.
+    pub(super) async fn of(
+        nodes: &Nodes,
+        plan: &Plan,
+        head: &Head,
+        id: &str,
+    ) -> anyhow::Result<Self> {
+        let (mut body, mut messages, mut members) =
+            (plan.bodies.read(head.offset), HashMap::<u64, u32>::new(), BTreeSet::new());
+        for _ in 0..head.messages {
+            *messages
+                .entry(fingerprint(body.expect::<PlannedMessage>()?.message.client_id))
+                .or_default() += 1;
+        }
+        let mut mutes = HashMap::new();
+        for _ in 0..head.members {
+            let (_, it): (u64, ImportMember) = body.expect()?;
+            mutes.extend(it.muted_until_ms.map(|ms| (it.user.clone(), ms)));
+            members.extend((!it.left).then_some(it.user));
+        }
+        let mut found = Self::default();
+        let compared = nodes.each_page(id, |page| {
+            found.description.clone_from(&page.description);
+            for it in &page.messages {
+                found.has_removed_files |= it.has_removed_files;
+                match messages.get_mut(&fingerprint(&it.message.client_id)) {
+                    Some(count @ 1..) => *count -= 1,
+                    _ => {
+                        found.messages += 1;
+                        found.named.extend(
+                            (found.named.len() <= NAMED).then(|| it.message.client_id.clone()),
+                        );
+                    }
+                }
+            }
+            found.has_other_mutes |=
+                page.members.iter().any(|it| it.muted_until_ms.as_ref() > mutes.get(&it.user));
+            found.members.extend(
+                page.members
+                    .iter()
+                    .filter(|it| !it.left && !members.remove(&it.user))
+                    .map(|it| it.user.clone()),
+            );
+        });
+        compared.await?;
+        Ok(Self { lacks_members: !members.is_empty(), ..found })
+    }
+
+    pub(super) fn has_other_members(&self) -> bool {
+        self.lacks_members || !self.members.is_empty()
+    }
+
+    fn report(&self, head: &Head, findings: &mut Findings) {
+        let lists = [
+            (
+                "messages to delete, since the input lacks them",
+                "messages",
+                self.messages,
+                &self.named,
+            ),
+            (
+                "members to remove, since the input lacks them",
+                "members",
+                self.members.len() as u64,
+                &self.members,
+            ),
+        ];
+        for (remark, what, count, ids) in lists.into_iter().filter(|(_, _, count, _)| *count > 0) {
+            let first =
+                Vec::from_iter(ids.iter().take(NAMED).map(|id| name(id).to_string())).join(", ");
+            note!(
+                "{} loses {} {what}: {first}{}",
+                name(&head.id),
+                number(count),
+                if ids.len() > NAMED { ", …" } else { "" }
+            );
+            findings.add(remark, count);
+        }
+    }
+}
+
+/// Whether the cluster has no other description and members than the input's, as far as it has recorded them.
+pub(super) fn has_outline(head: &Head, state: &ImportState) -> bool {
+    state.outline.is_empty() || state.outline == head.outline
+}
+
+/// Whether release ede8f65 finished it. A repeat of such an input is no cutover, so other held imports do not fail it.
+pub(super) fn is_from_release(state: &ImportState) -> bool {
+    state.stage == ImportStage::Done && state.outline.is_empty()
+}
+
+/// Whether it is an empty group that a hold would take from its members, and a cancel would delete.
+pub(super) fn waits_for_cutover(state: &ImportState) -> bool {
+    state.stage == ImportStage::Exists && state.empty && state.key.is_some()
+}
+
+/// Where a conversation continues without deleting anything, if it can.
+fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Option<Start>> {
+    let anew = Start { offset: head.offset, ..Start::default() };
+    if head.is_loaded(state) && has_outline(head, state) {
+        let is_open = state.stage != ImportStage::Held;
+        return Ok(Some(Start {
+            messages: head.messages,
+            hash: head.hash,
+            offset: head.members_offset,
+            is_open,
+            ..anew
+        }));
+    }
+    if state.stage != ImportStage::Held
+        || state.messages >= head.messages
+        || state.kind != head.conversation.source.kind
+    {
+        return Ok((state.stage == ImportStage::Absent).then_some(anew));
+    }
+    let Some(before) = state.messages.checked_sub(1) else { return Ok(Some(anew)) };
+    let mut body = plan.bodies.read(head.offset);
+    body.skip(before)?;
+    let hash = body.expect::<PlannedMessage>()?.hash;
+    Ok((state.hash == format!("{hash:x}")).then_some(Start {
+        messages: state.messages,
+        hash,
+        offset: body.offset,
+        ..anew
+    }))
+}
+
+/// Where a conversation continues, or why it cannot.
+pub(super) async fn start(
+    nodes: &Nodes,
+    plan: &Plan,
+    (head, state): (&Head, &ImportState),
+    reloads: bool,
+    findings: &mut Findings,
+) -> anyhow::Result<Result<Start, &'static str>> {
+    if let Some(start) = continued(plan, head, state)? {
+        return Ok(Ok(start));
+    }
+    let adopts = state.empty && state.stage != ImportStage::Held;
+    let is_first =
+        adopts && (state.stage == ImportStage::Exists || state.unused && head.messages > 0);
+    if !adopts && !state.unused {
+        return Ok(Err(match state.stage {
+            ImportStage::Exists => {
+                "exists already, and history cannot be added once somebody has written there"
+            }
+            _ => "was imported with other messages, members or fields, and is in use",
+        }));
+    }
+    if !reloads && !is_first {
+        return Ok(Err(
+            "was loaded with other messages, members or fields; if the input is right, use --reload",
+        ));
+    }
+    let surplus = Surplus::of(nodes, plan, head, &state.id).await?;
+    if surplus.has_removed_files && head.has_files {
+        return Ok(Err(
+            "has had a file removed, which a reload could bring back; use `roost import cancel` first",
+        ));
+    }
+    let (old, new) = (&surplus.description, &head.conversation.description);
+    let loosens = surplus.has_other_mutes
+        || old.banned.iter().any(|user| new.banned.binary_search(user).is_err())
+        || !old.terms.are_none() && old.terms != new.terms
+        || ![Retention::Forever, new.retention].contains(&old.retention);
+    if !reloads && (loosens || head.members == 0 && !surplus.members.is_empty()) {
+        return Ok(Err(
+            "is empty, but has bans, mutes, terms, a retention or all its members that the input lacks; add them, or use --reload",
+        ));
+    }
+    let ([held, given], id) = ([state.messages, head.messages].map(number), name(&head.id));
+    match adopts {
+        true => findings.mention(
+            "empty conversations to fill",
+            format_args!("to fill: {id}, which gets the input's description and members"),
+        ),
+        false => findings.mention(
+            "conversations to reload",
+            format_args!("to reload: {id}, with {given} messages in place of {held}"),
+        ),
+    }
+    surplus.report(head, findings);
+    Ok(Ok(Start {
+        offset: head.offset,
+        replaces: (!adopts).then(|| state.id.clone()),
+        adopts,
+        lost: surplus.messages,
+        ..Start::default()
+    }))
+}

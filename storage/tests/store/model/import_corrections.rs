@@ -1,0 +1,168 @@
+//! The model's corrections of imports, and the restrictions that an import carries.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::mem::{Discriminant, discriminant};
+
+use roost_storage::command::{Command, Outcome, Reach, Rejection, Reply, Wanted};
+use roost_storage::files::FileCommand;
+use roost_storage::imports::*;
+use roost_storage::model::{ConversationId, FileId, UserId};
+use roost_storage::note::About;
+
+use super::imports::valid;
+use super::{Model, not_yet};
+
+#[derive(Debug, Default)]
+pub(super) struct Corrections {
+    pub(super) are_known: bool,
+    /// The opened imports that no other command has changed.
+    pub(super) unchanged: BTreeSet<ConversationId>,
+    /// The users whose profile is the imported one.
+    pub(super) profiles: BTreeSet<UserId>,
+    /// How many messages of each conversation were discarded.
+    pub(super) discarded: BTreeMap<ConversationId, usize>,
+    /// The files that only such messages have.
+    pub(super) files: BTreeSet<FileId>,
+    restrictions: HashSet<(UserId, Discriminant<Restriction>)>,
+}
+
+/// The conversation that a command uses, other than by a new message.
+pub(super) fn used_by(command: &Command) -> Option<ConversationId> {
+    match (command, command.reach()) {
+        (Command::If { then, .. }, _) => used_by(&then.clone().into_command()),
+        (
+            Command::Send { .. }
+            | Command::ReleaseDue { .. }
+            | Command::Post { wanted: Wanted::Message { .. }, .. }
+            | Command::PostKeepingUnread { wanted: Wanted::Message { .. }, .. },
+            _,
+        ) => None,
+        (Command::Wish { conversation, wanted, .. }, _) => {
+            wanted.cleared_to.map(|_| conversation.clone())
+        }
+        (_, Reach::Members(id) | Reach::Changes(id, _)) => Some(id.clone()),
+        _ => None,
+    }
+}
+
+impl Model {
+    pub(super) fn correct_import(&mut self, import: Import) -> Outcome {
+        match import {
+            _ if !self.corrections.are_known => Err(not_yet()),
+            Import::ContinueWith { source, at, step, details } => {
+                self.continue_import(&source, at, step, Some(&details))
+            }
+            Import::Discard(id) => {
+                let count = self.live(&id)?.messages.len();
+                valid(self.is_unused_import(&id))?;
+                self.corrections.discarded.insert(id.clone(), count);
+                self.delete_conversation(&id)
+            }
+            Import::Adopt(source) => self.adopt(&source),
+            Import::ReplaceProfile { user, profile, picture } => {
+                if !self.corrections.profiles.contains(&user)
+                    || self.deletions.earlier_ms.contains_key(&user)
+                {
+                    return Err(Rejection::Changed);
+                }
+                match (profile, picture) {
+                    (Some(profile), Some(picture)) => {
+                        self.set_profile(user.clone(), profile, picture)?
+                    }
+                    (profile, _) => self.note(About::User(user.clone()), profile)?,
+                };
+                self.corrections.profiles.insert(user);
+                Ok(Reply::Done)
+            }
+            Import::Restrict { user, restriction } => self.restrict(user, restriction),
+            _ => panic!("the model lacks {import:?}"),
+        }
+    }
+
+    pub(crate) fn is_unused_import(&self, id: &ConversationId) -> bool {
+        self.check_not_held(id).is_err()
+            || self.is_as_imported(id) && self.corrections.unchanged.contains(id)
+    }
+
+    fn adopt(&mut self, source: &Source) -> Outcome {
+        let Some(id) = self.named_by(source)?.filter(|id| self.check_not_held(id).is_ok()) else {
+            return self.begin_import(source);
+        };
+        let known = &self.conversations[&id];
+        if known.messages.len() > known.deleted_to {
+            return Err(Rejection::Changed);
+        }
+        let users = BTreeSet::from_iter(known.members.keys().chain(&known.former_members));
+        let mut keeps_id =
+            known.kind == source.kind() && users.len() <= self.thresholds.stream_members;
+        if let Source::Direct(users) = source {
+            self.check_importable(users, u64::MAX)?;
+            keeps_id = false;
+        }
+        self.delete_conversation(&id)?;
+        if !keeps_id {
+            return self.begin_import(source);
+        }
+        let known = self.conversations.get_mut(&id).unwrap();
+        (known.former_members, known.left_after, known.terms) = Default::default();
+        Ok(self.hold(source, id))
+    }
+
+    fn restrict(&mut self, user: UserId, restriction: Restriction) -> Outcome {
+        let fact = (user.clone(), discriminant(&restriction));
+        if self.check_there([&user]).is_err() || self.corrections.restrictions.contains(&fact) {
+            return Ok(Reply::Done);
+        }
+        match restriction {
+            Restriction::Suspension => self.suspend(&user, true)?,
+            Restriction::FileQuota(bytes) => {
+                self.file_command(FileCommand::SetQuota { user, quota: Some(bytes) })?
+            }
+            Restriction::SignOut { device, at_ms } => {
+                let all = self.reach.access.get(&user).and_then(|it| it.signed_out_ms);
+                let one = device
+                    .clone()
+                    .and_then(|it| self.reach.signed_out.get(&(user.clone(), it)).copied());
+                return if all.max(one) >= Some(at_ms) {
+                    Ok(Reply::Done)
+                } else {
+                    self.sign_out(&user, device, at_ms)
+                };
+            }
+            Restriction::Deletion { at_ms } => {
+                valid(!self.users.contains_key(&user))?;
+                self.deletions.all.insert(user.clone(), (true, "deleted-0".parse().unwrap()));
+                self.deletions.at_ms.insert(user, at_ms);
+                Reply::Done
+            }
+            _ => {
+                valid(user.as_str().starts_with("deleted-") && self.devices(&user).is_empty())?;
+                self.users.entry(user.clone()).or_default();
+                self.deletions.all.insert(user.clone(), (true, user));
+                Reply::Done
+            }
+        };
+        self.corrections.restrictions.insert(fact);
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn import_former(
+        &mut self,
+        id: &ConversationId,
+        base: u64,
+        former: &[FormerMember],
+    ) {
+        let known = self.conversations.get_mut(id).unwrap();
+        for FormerMember { user, muted_until_ms, cleared_to, .. } in former {
+            if known.members.contains_key(user) || known.former_members.contains(user) {
+                continue;
+            }
+            known.departures.entry(user.clone()).or_insert(0);
+            self.users.entry(user.clone()).or_default();
+            known
+                .muted
+                .extend((*muted_until_ms > self.now_ms).then(|| (user.clone(), *muted_until_ms)));
+            known.cleared.extend((*cleared_to > 0).then(|| (user.clone(), base + cleared_to)));
+        }
+    }
+}

@@ -1,0 +1,161 @@
+"""A node for the tests of imports, the lines of an input, and what its users see."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import urllib.request
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from launcher import Node, default_binary, execute, request, until
+
+Json = dict[str, Any]
+T0 = 1_600_000_000_000
+NUMBERS = itertools.count(1)
+
+
+def room(name: str, /, **more: object) -> Json:
+    """A group's line."""
+    return {"conversation": {"id": name, "kind": "group", "name": name, **more}}
+
+
+def direct(name: str, *users: str) -> Json:
+    """A direct conversation's line."""
+    return {"conversation": {"id": name, "kind": "direct", "users": users}}
+
+
+def member(conversation: str, user: str, **more: object) -> Json:
+    """A member's line."""
+    return {"member": {"conversation": conversation, "user": user, **more}}
+
+
+def message(conversation: str, number: int, sender: str = "ann", **more: object) -> Json:
+    """The line of a message that was sent so many seconds after T0."""
+    fields = {"id": number, "sender": sender, "at_ms": T0 + 1000 * number, "body": f"m{number}"}
+    return {"message": {"conversation": conversation, **fields, **more}}
+
+
+class Result(NamedTuple):
+    """How a command ended, and all that it printed."""
+
+    ok: bool
+    said: str
+
+
+class Site(Node):
+    """A running cluster of one node."""
+
+    def __init__(self, folder: Path, *settings: str) -> None:
+        super().__init__(default_binary(), folder / f"node{next(NUMBERS)}", *settings)
+        self.folder = folder
+        self.start()
+        self.wait()
+        self.admin = self.token("ops", "--admin")
+
+        def is_current() -> bool:
+            state = self.call("GET", "/v1/cluster")
+            return bool(state["rules"] == state["knows_rules"])
+
+        until("the newest version is active", is_current)
+
+    def call(self, method: str, path: str, body: object = None) -> Json:
+        """The response, or an error's body."""
+        return dict(json.loads(request(self.address, method, path, body, self.admin)[1]))
+
+    def ask(self, actor: str, operation: str, /, **fields: object) -> Json:
+        """An operation of the client protocol, with only this user's rights."""
+        fields.setdefault("client_id", f"c{next(NUMBERS)}")
+        return self.call("POST", f"/v1/users/{actor}/requests", {operation: fields})
+
+    def upload(self, user: str, data: bytes) -> str | None:
+        """The ID of a new file, unless it is refused."""
+        url, headers = (
+            f"http://{self.address}/v1/files?user={user}&name=a.bin",
+            {"Authorization": f"Bearer {self.admin}"},
+        )
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        try:
+            with opener.open(urllib.request.Request(url, data, headers)) as response:
+                return str(json.load(response)["file"]["id"])
+        except urllib.request.HTTPError:
+            return None
+
+    def command(self, *arguments: str) -> Result:
+        """Runs a command that may fail."""
+        done = execute(self.folder, self.binary, *arguments, "--data", self.data)
+        return Result(done.returncode == 0, done.stdout + done.stderr)
+
+    def load(self, lines: Iterable[Json | str], *flags: str, ok: bool = True) -> str:
+        """Imports lines, after `--check` has predicted the result and the counts."""
+        text = "".join(f"{it if isinstance(it, str) else json.dumps(it)}\n" for it in lines)
+        (self.folder / "in.jsonl").write_text(text)
+        checked = (
+            None if "--verify" in flags else self.command("import", "in.jsonl", *flags, "--check")
+        )
+        done = self.command("import", "in.jsonl", *flags)
+        assert done.ok == ok, done.said
+        if checked:
+            assert checked.ok == ok, checked.said
+            unforeseen = set(done.said.splitlines()) - set(checked.said.splitlines())
+            assert all(
+                line.startswith(("import", "held", "reading", "checking")) for line in unforeseen
+            ), unforeseen
+        return done.said
+
+    def move_to(self, other: Site) -> None:
+        """Exports everything, and imports it there."""
+        self.run("export", "--out", "all.jsonl")
+        other.run("import", "all.jsonl")
+
+    def listed(self, user: str) -> list[Json]:
+        """A user's conversations."""
+        return list(self.ask(user, "conversations", limit=500).get("conversations", []))
+
+    def history(self, user: str, conversation: Json) -> list[Json]:
+        """The messages that a user sees."""
+        return list(
+            self.ask(user, "history", conversation=conversation["id"], limit=500)["messages"]
+        )
+
+    def texts(self, user: str) -> list[str]:
+        """The sorted bodies that a user sees anywhere."""
+        return sorted(it["body"] for chat in self.listed(user) for it in self.history(user, chat))
+
+    def view(self, user: str) -> Json:
+        """What a user sees, with client IDs in place of sequences, and names in place of IDs."""
+        relations = self.ask(user, "relations")
+        return {
+            "error": relations.get("error", {}).get("code"),
+            "relations": relations.get("relations"),
+            "profile": self.ask(user, "profiles", users=[user]).get("profiles"),
+            **{title(chat): self._chat(user, chat) for chat in self.listed(user)},
+        }
+
+    def _chat(self, user: str, chat: Json) -> Json:
+        messages = self.history(user, chat)
+        names = {it.pop("seq"): it["client_id"] for it in messages}
+        for it in messages:
+            it |= {link: names.get(it.get(link)) for link in ("reply_to", "thread")}
+            it.pop("last_reply", None)
+            it["reactions"] = [one for one in it.get("reactions", []) if one["count"]]
+            for file in it.get("files", []):
+                file["id"] = request(
+                    self.address, "GET", f"/v1/files/{file['id']}", token=self.admin
+                )
+        members = self.ask(user, "members", conversation=chat["id"])["members"]
+        numbered = {"id", "tail", "read", "last", "version", "cleared_to"}
+        return {name: value for name, value in chat.items() if name not in numbered} | {
+            "pins": [names[seq] for seq in chat.get("pins", []) if seq in names],
+            "members": [{**it, "read": None} for it in members],
+            "messages": messages,
+        }
+
+
+def title(chat: Json) -> str:
+    """Names a conversation in a user's list."""
+    return str(chat.get("with") or chat["name"])
+
+
+Start = Callable[..., Site]

@@ -1,0 +1,264 @@
+"""Cutovers, corrections, skipped fields and exports: what each must keep, and what it must say."""
+
+import json
+import zipfile
+
+import pytest
+from launcher import until
+
+from .support import T0, Json, Site, Start, direct, member, message, room
+
+GROUP = [room("g"), member("g", "ann")]
+
+
+def test_a_reload_and_a_cancel_keep_uploaded_files(start: Start) -> None:
+    site = start("--file-quota=1MiB")
+    (site.folder / "a").write_bytes(bytes(600_000))
+
+    def files() -> list[tuple[str, str]]:
+        listed = site.call("GET", "/v1/files?user=ann")["files"]
+        return [(it["file"]["id"], it["state"]) for it in listed]
+
+    site.load([*GROUP, message("g", 1, files=[{"path": "a"}])], "--hold")
+    held = files()
+    site.run("import", "cancel", "g")
+    until("the file is an unsent upload", lambda: files() == [(held[0][0], "unsent")])
+    for body, flag in ("old", "--hold"), ("new", "--reload"):
+        site.load([*GROUP, message("g", 1, body=body, files=[{"path": "a"}])], flag)
+    assert files() == held
+    site.call("DELETE", f"/v1/files/{held[0][0]}")
+    assert "removed" in site.load(
+        [*GROUP, message("g", 1, files=[{"path": "a"}])], "--reload", ok=False
+    )
+
+
+def test_a_cutover_counts_what_it_deletes_and_asks_only_if_that_is_much(site: Site) -> None:
+    chat = [direct("d", "ann", "bob"), *(message("d", n) for n in (1, 2, 3))]
+    site.load([*GROUP, *chat, *(message("g", n) for n in range(90))], "--hold")
+    later = [*GROUP, *chat, *(message("g", n) for n in range(30, 125))]
+    said = site.load(later, "--reload", "--skip-invalid", ok=False)
+    assert "30 of 93" in said
+    assert "--allow-loss" in said
+    said = site.load([*GROUP, *chat[:2], *(message("g", n) for n in range(90))], "--reload")
+    assert "d loses 2 messages: 2, 3" in said
+    site.load(later, "--reload", "--allow-loss")
+    site.load(later, "--verify")
+
+
+def test_a_conversation_that_stays_held_fails_the_cutover_with_its_users(site: Site) -> None:
+    site.load([direct("d", "cy", "bob"), message("d", 1, "cy")], "--hold")
+    for flag in "--reload", "--verify":
+        assert "bob and cy" in site.load([*GROUP, message("g", 1)], flag, ok=False)
+    site.run("user", "delete", "bob", "--messages=keep")
+    assert "bob" not in site.run("import", "status")
+    site.run("import", "cancel", "--all")
+    assert site.texts("ann") == ["m1"]
+
+
+def test_members_times_profiles_and_the_whole_import_can_be_corrected(site: Site) -> None:
+    def lines(name: str, user: str, at_ms: int) -> list[Json]:
+        return [
+            {"user": {"id": "ann", "name": name}},
+            *GROUP,
+            member("g", user, read=0),
+            message("g", 1, at_ms=at_ms),
+        ]
+
+    site.load(lines("Zoe", "former", T0))
+    assert "also has the member former" in site.load(
+        [*GROUP, message("g", 1, at_ms=T0)], "--verify", ok=False
+    )
+    assert site.ask("former", "read", conversation=site.listed("ann")[0]["id"], seq=1)["seq"] == 1
+    for right in lines("Zoe", "bob", T0), lines("Zoë", "bob", T0), lines("Zoë", "bob", T0 + 1):
+        assert "--reload" in site.load(right, ok=False)
+        site.load(right, "--reload")
+        site.load(right, "--verify")
+    assert (site.texts("former"), site.texts("bob")) == ([], ["m1"])
+    site.ask("ann", "set_profile", name="Mine")
+    assert "ann keeps its own profile" in site.load(right, "--reload")
+    assert "--allow-loss" in site.command("import", "cancel", "--all").said
+    site.run("import", "cancel", "--all", "--allow-loss")
+    assert site.texts("bob") == []
+
+
+USES: dict[str, Json] = {
+    "send": {"body": "hi"},
+    "recall": {"seq": 1},
+    "edit": {"seq": 1, "body": "x"},
+    "arrange": {"cleared_to": 1},
+    "leave": {},
+}
+
+
+@pytest.mark.parametrize("operation", USES)
+def test_a_conversation_in_use_is_never_replaced(site: Site, operation: str) -> None:
+    site.load([*GROUP, message("g", 1)])
+    assert "error" not in site.ask(
+        "ann", operation, conversation=site.listed("ann")[0]["id"], **USES[operation]
+    )
+    before = site.view("ann")
+    site.load([*GROUP, message("g", 1)], "--reload")
+    assert "in use" in site.load([*GROUP, message("g", 1), message("g", 2)], "--reload", ok=False)
+    site.run("import", "cancel", "--all", "--allow-loss")
+    assert site.view("ann") == before
+
+
+def test_an_empty_conversation_takes_its_history_and_keeps_its_id(site: Site) -> None:
+    site.ask("ann", "create_conversation", kind="direct", members=["bob"])
+    site.run("group", "create", "--as=ann", "--key=k", "eve")
+    site.load(GROUP)
+    ids = {it["id"] for it in site.listed("ann")}
+    lines = [*GROUP, room("k"), member("k", "ann"), direct("d", "ann", "bob")]
+    lines += [message("g", 1), message("k", 2), message("d", 3)]
+    assert "k loses 1 members: eve" in site.load(lines)
+    site.load(lines, "--verify")
+    for chat in ids:
+        assert site.ask("ann", "send", conversation=chat, body="new")["seq"] == 2
+    assert (site.texts("ann"), site.texts("eve")) == (["m1", "m2", "m3", *["new"] * 3], [])
+
+
+def test_a_repeat_brings_back_nothing_that_was_erased(site: Site) -> None:
+    lines = [*GROUP, message("g", 1), direct("d", "cy", "bob"), message("d", 1, "cy")]
+    site.load(lines)
+    site.call("DELETE", f"/v1/conversations/{site.listed('ann')[0]['id']}")
+    assert "g was deleted after its import" in site.load(lines, "--reload")
+    site.run("user", "delete", "bob", "--messages=remove")
+    site.run("user", "restore", "bob")
+    site.load(lines, "--reload", "--skip-invalid")
+    assert site.texts("ann") + site.texts("bob") == []
+    site.load(lines, "--skip-invalid", "--reimport-deleted")
+    assert (site.texts("ann"), site.texts("bob")) == (["m1"], [])
+
+
+def test_a_bad_optional_field_costs_only_itself(site: Site) -> None:
+    (site.folder / "a").write_text("a")
+    lines = [
+        room("g", name="好" * 90, picture={"path": "lost"}),
+        member("g", "ann", role="boss", joined_at_ms="0000-00-00"),
+        message("g", 1, files=[{"path": "lost"}, {"path": "a"}]),
+        message(
+            "g",
+            2,
+            thread=1,
+            mentions=list(range(60)),
+            reactions=[{"reaction": "x"}, {"reaction": "y", "user": "ann"}],
+        ),
+        message("g", 3, body="half \ud83d", colour="red"),
+        message("g", 4, at_ms=None),
+        *(direct("d1", "bob"), direct("d2", "bob", "cy"), direct("d3", "cy", "bob")),
+        *(message(f"d{n}", n, "cy") for n in (1, 2, 3)),
+    ]
+    site.load(lines, ok=False)
+    assert "messages left out: 1" in site.load(lines, "--skip-invalid")
+    site.load(lines, "--skip-invalid", "--verify")
+    first, second, third = site.history("ann", site.listed("ann")[0])
+    assert (len(first["files"]), second["thread"], len(second["reactions"])) == (1, 1, 1)
+    assert third["body"] == "half \ufffd"
+    assert (site.texts("bob"), site.texts("cy")) == (["m1", "m2", "m3"], ["m2", "m3"])
+
+
+def test_skipping_gives_nobody_more_access(site: Site) -> None:
+    doubts: list[Json] = [
+        {"cleared_to": 1, "joined_at_ms": "0000"},
+        {"cleared_to": "?"},
+        {"cleared_to": []},
+        {"clearedTo": 1},
+    ]
+    lines = [
+        room("g", terms={"history": "joind"}),
+        message("g", 1),
+        member("g", "late", joined_at_ms=1),
+    ]
+    lines += [member("g", "muted", muted_until_ms="soon"), message("g", 2, expires_at_ms="soon")]
+    lines += [{"relation": {"user": "u0", "other": "ann", "blocked": "yes"}}]
+    for n, fields in enumerate(doubts):
+        lines += [
+            direct(f"d{n}", "ann", f"u{n}"),
+            message(f"d{n}", 1),
+            member(f"d{n}", f"u{n}", **fields),
+        ]
+    torn = json.dumps(member("d0", "ann", cleared_to=1))[:-1]
+    assert "cannot be skipped" in site.load([*lines, torn], "--skip-invalid", ok=False)
+    site.load(lines, "--skip-invalid")
+    assert [site.texts(user) for user in ("late", "u0", "u1", "u2", "u3")] == [[]] * 5
+    assert site.texts("muted") == ["m1"]
+    assert "error" in site.ask(
+        "muted", "send", conversation=site.listed("muted")[0]["id"], body="x"
+    )
+    assert "error" in site.ask("ann", "send", to="u0", body="x")
+
+
+def test_an_export_keeps_a_boundary_within_one_millisecond(site: Site, start: Start) -> None:
+    guest, new = member("g", "guest", joined_at_ms=T0, joined_after=1), start()
+    site.load(
+        [
+            room("g", terms={"history": "joined"}),
+            guest,
+            *(message("g", n, at_ms=T0) for n in (1, 2)),
+        ]
+    )
+    site.move_to(new)
+    assert new.texts("guest") == ["m2"]
+
+
+def test_shared_files_and_merged_deleted_users_can_be_exported_again(start: Start) -> None:
+    first, second, third = (start("--file-quota=1MiB") for _ in range(3))
+    file = first.upload("shop", bytes(600_000))
+    for number in range(5):
+        assert "seq" in first.ask("shop", "send", to=f"u{number}", files=[file])
+    for site, user in (first, "ann"), (second, "bob"):
+        site.load(
+            [
+                {
+                    "user": {
+                        "id": "deleted-99",
+                        "stand_in": True,
+                        "deleted_at_ms": T0 + ord(user[0]),
+                    }
+                },
+                direct("d", "deleted-99", "desk"),
+                message("d", 1, "deleted-99", body=user),
+            ]
+        )
+    first.move_to(second)
+    first.move_to(second)
+    second.move_to(third)
+    assert third.texts("desk") == ["ann", "bob"]
+    assert all(
+        "error" in third.ask("desk", "send", to=it["with"], body="x") for it in third.listed("desk")
+    )
+
+
+def test_the_creator_reads_an_archived_slack_channel(site: Site) -> None:
+    with zipfile.ZipFile(site.folder / "slack.zip", "w") as export:
+        channel = {"id": "C1", "name": "old", "creator": "U1", "is_archived": True, "members": []}
+        export.writestr("channels.json", json.dumps([channel]))
+        export.writestr(
+            "old/2020-09-13.json", json.dumps([{"user": "U2", "ts": "1600000000.1", "text": "hi"}])
+        )
+    site.run("import", "slack", "slack.zip")
+    assert site.texts("U1") == ["hi"]
+
+
+def test_a_typo_or_a_skipped_message_gives_no_more_access(site: Site) -> None:
+    times = [message("g", 5, at_ms=T0), message("g", 2, sender=""), message("g", 7)]
+    members = [member("g", "bob", lfet=True), member("g", "cy", cleared_to=2)]
+    site.load(
+        [*GROUP, *members, *times, {"user": {"id": "cy", "file_quota": "1KB"}}], "--skip-invalid"
+    )
+    assert (site.texts("bob"), site.texts("cy"), site.upload("cy", b"x")) == ([], ["m7"], None)
+
+
+def test_a_direct_conversation_with_a_wrong_user_is_named(site: Site) -> None:
+    site.load([direct("d", "ann", "bob"), message("d", 1)])
+    assert "ann and bob" in site.load([direct("d", "ann", "cy"), message("d", 1)], "--reload")
+
+
+def test_an_empty_group_keeps_its_members_through_a_hold_and_its_mutes(site: Site) -> None:
+    group = {"kind": "group", "owner": "ann", "members": ["bob"], "key": "g", "client_id": "g"}
+    site.call("POST", "/v1/conversations", group)
+    (chat,) = site.listed("bob")
+    site.load([*GROUP, message("g", 1)], "--hold")
+    assert site.listed("bob") == [chat]
+    site.ask("ann", "mute", conversation=chat["id"], user="bob", until_ms=2 * T0)
+    assert "mutes" in site.load([*GROUP, member("g", "bob"), message("g", 1)], ok=False)
