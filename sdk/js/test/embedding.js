@@ -66,11 +66,15 @@ export const complaints = []
 /** The page's open connections. */
 export const sockets = new Set()
 page.on('websocket', (socket) => sockets.add(socket.on('close', () => sockets.delete(socket))))
-watch(page)
+await watch(page)
 afterEach(() => assert.deepEqual(complaints.splice(0), []))
 
 /** @param {import('playwright-core').Page} page */
-function watch(page) {
+async function watch(page) {
+  // Some errors, such as a ResizeObserver's, reach only the window.
+  await page.addInitScript(
+    'addEventListener("error", ({ error, message }) => error || console.error(message))',
+  )
   page.setDefaultTimeout(DEADLINE_MS)
   page.on('pageerror', (error) => complaints.push(String(error.stack)))
   page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))

@@ -193,7 +193,7 @@ const FEATURES = {
     await ann.dialog.getByRole('textbox').fill('Hikers')
     await ann.press('Save')
     await ann.dialog.getByText('Hikers').waitFor()
-    await ann.press(ann.page.getByRole('switch'))
+    await ann.press(ann.page.getByRole('switch', { name: 'Mute notifications' }))
     await ann.page.getByRole('switch', { checked: true }).waitFor()
     await ann.press('Add members')
     await ann.page.getByRole('searchbox').fill('Dee')

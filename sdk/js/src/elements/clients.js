@@ -12,7 +12,7 @@ import { claims, userOf } from '../token.js'
  * @typedef {object} Problem
  * @property {'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed'} code
  * @property {string} [detail] in English, for developers
- * @typedef {{ client?: Roost, problem?: Problem }} Source an element's client, or why it has none or cannot use it
+ * @typedef {{ client?: Roost, problem?: Problem, isSignedOut?: boolean }} Source an element's client, or why it has none or cannot use it
  */
 
 /** How long a token URL may take, in milliseconds. */
@@ -32,6 +32,8 @@ class Shared {
   #replaced
   /** @type {Problem | undefined} */
   problem
+  /** Whether the site refuses a token to the user whom it gave one before. An outage does not change that. */
+  isSignedOut = false
 
   /**
    * @param {string} key @param {string[]} nodes @param {Settings} settings @param {string | undefined} user of a fixed token
@@ -41,7 +43,7 @@ class Shared {
     this.#replaced = replaced
     this.key = key
     this.source = typeof token === 'function' ? token : undefined
-    const ask = this.source ?? (() => fetchToken(url ?? ''))
+    const ask = this.source ?? (() => fetchToken(url ?? '', () => this.#answered(true)))
     const next = user ? () => this.#fixed() : () => this.#ask(ask)
     this.client = openSuccessor(
       { nodes, name: cluster ?? undefined, user, token: next },
@@ -49,6 +51,13 @@ class Shared {
     )
     /** Notices a sign-in as somebody else, without waiting until the token expires. */
     this.recheck = async () => user || this.#checkUser(await ask())
+  }
+
+  /** @param {boolean} isRefused */
+  #answered = (isRefused) => {
+    if (!this.#user || isRefused === this.isSignedOut) return
+    this.isSignedOut = isRefused
+    this.#replaced()
   }
 
   /** Whether an element with this token belongs here. A new token starts a new client where this one has ended. @param {string} [token] */
@@ -80,6 +89,7 @@ class Shared {
   #checkUser(token) {
     const now = userOf(token)
     this.#user ??= now
+    if (now === this.#user) this.#answered(false)
     if (!now || now === this.#user || !open.delete(this)) return
     handOver(this.client)
     this.#replaced()
@@ -100,9 +110,10 @@ class Shared {
   }
 }
 
-/** Takes the answer as text, or its field `token` if it is JSON. @param {string} url */
-async function fetchToken(url) {
+/** Takes the answer as text, or its field `token` if it is JSON. @param {string} url @param {() => void} refused */
+async function fetchToken(url, refused) {
   const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(PATIENCE) })
+  if (response.status === 401 || response.status === 403) refused()
   if (!response.ok) throw new Error(`${url} answered with status ${response.status}`)
   const text = (await response.text()).trim()
   const answer = /^["{]/.test(text) ? JSON.parse(text) : text

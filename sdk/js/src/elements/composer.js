@@ -56,6 +56,13 @@ export class Composer {
     }
     this.input.oninput = () => this.#typed()
     this.input.onkeydown = (event) => this.#pressed(event)
+    for (const [target, type] of /** @type {const} */ ([
+      [document, 'visibilitychange'],
+      [window, 'focus'],
+    ])) {
+      target.addEventListener(type, this.#refresh)
+      context.own(() => target.removeEventListener(type, this.#refresh))
+    }
   }
 
   get #written() {
@@ -74,8 +81,10 @@ export class Composer {
     if (old?.draft.value.edit && old.draft.value.edit.body === undefined) old.draft.set({ edit: undefined })
     this.stopRecording()
     this.#mentions.close()
-    place?.draft.loaded.then(this.#context.changed)
+    place?.draft.loaded.then(this.#context.changed).then(this.#refresh)
   }
+
+  #refresh = () => this.#place?.draft.refresh().then(this.#context.changed)
 
   close() {
     this.#voice?.recording.discard()

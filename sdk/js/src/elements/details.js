@@ -22,7 +22,7 @@ const entry = (name, text, onclick, attributes) =>
   h('button', { type: 'button', onclick, ...attributes }, icon(name), h('span', { class: 'who' }, text))
 
 /** @param {Context} context @param {Conversation} opened @param {{ markUnread: () => void, left: () => void }} chat */
-export function openDetails(context, { id, kind }, chat) {
+export function openDetails(context, { id, kind, with: other }, chat) {
   const { client, say } = context
   const members = kind === 'direct' ? undefined : new Members(context, id)
   const rename = () => {
@@ -37,6 +37,15 @@ export function openDetails(context, { id, kind }, chat) {
     dialog.close()
     chat.markUnread()
   }
+  const left = () => {
+    dialog.close()
+    chat.left()
+  }
+  const hide = () => {
+    const question = { title: say('hide'), text: say('hideText'), action: say('hideAction') }
+    confirm(context, question, () => client.arrange(id, { hidden: true }), left)
+  }
+  const blocking = other && other !== client.user ? blockSwitch(context, other) : undefined
   const draw = (/** @type {Attempt} */ attempt) => {
     const row = context.rowOf(id)
     if (!row) return undefined
@@ -48,15 +57,7 @@ export function openDetails(context, { id, kind }, chat) {
         text: say('leaveText'),
         action: say('leave'),
       }
-      confirm(
-        context,
-        question,
-        () => client.leave(id),
-        () => {
-          dialog.close()
-          chat.left()
-        },
-      )
+      confirm(context, question, () => client.leave(id), left)
     }
     return [
       h(
@@ -75,6 +76,18 @@ export function openDetails(context, { id, kind }, chat) {
           'aria-checked': String(isSilent),
         }),
         row.last && entry('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
+        // Pinning and hiding only have an effect on a list.
+        ...(context.host.partner
+          ? [
+              entry('pin', say('pin'), () => attempt(client.arrange(id, { pinned: !row.pinned })), {
+                part: 'pin',
+                role: 'switch',
+                'aria-checked': String(row.pinned ?? false),
+              }),
+              entry('hide', say('hide'), hide, { part: 'hide' }),
+            ]
+          : []),
+        blocking?.(attempt),
         members &&
           may(row, 'add') &&
           entry('plus', say('addMembers'), () => openAddMembers(context, id, members.refresh), {
@@ -93,6 +106,23 @@ export function openDetails(context, { id, kind }, chat) {
     client.on(event, ({ conversation }) => conversation === id && members?.refresh()),
   )
   const dialog = context.liveDialog(say('details'), draw, stops)
+}
+
+/** Draws the switch that blocks a user. @param {Context} context @param {string} user */
+function blockSwitch({ client, say, changed }, user) {
+  let isBlocked = false
+  const load = async () => {
+    isBlocked = (await client.relations()).some((one) => one.user === user && one.blocked)
+    changed()
+  }
+  load().catch(() => {})
+  const toggle = () => client.setRelation(user, { blocked: !isBlocked }).then(load)
+  return (/** @type {Attempt} */ attempt) =>
+    entry('ban', say('block'), () => attempt(toggle()), {
+      part: 'block',
+      role: 'switch',
+      'aria-checked': String(isBlocked),
+    })
 }
 
 /** A group's members, and those who are banned from it. */

@@ -30,6 +30,8 @@ export class Draft {
   /** Why it was not sent. */
   failure = ''
   #isLoaded = false
+  /** What the store had after this tab last wrote or read it, as JSON. @type {Promise<string | undefined> | undefined} */
+  #known
   #client
   #key
 
@@ -54,14 +56,30 @@ export class Draft {
   set(change) {
     this.value = { ...this.value, ...change }
     // Without storage it lasts as long as the client.
-    if (this.#isLoaded) this.#save().catch(() => {})
+    if (this.#isLoaded) this.#known = this.#save().then(this.#read, this.#read)
   }
 
+  /** Takes over what another tab has changed or sent. */
+  async refresh() {
+    const { value } = this
+    const [known, stored] = [await this.#known, await this.#read()]
+    if (!known || !stored || known === stored || value !== this.value || this.isBusy) return
+    this.value = JSON.parse(stored)
+    this.#known = Promise.resolve(stored)
+  }
+
+  // A page may give the elements a client of an older release.
+  #read = async () =>
+    this.#client.draft?.(this.#key).then(
+      (stored) => JSON.stringify(Object(stored)),
+      () => undefined,
+    )
+
   async #load() {
-    // A page may give the elements a client of an older release.
-    const stored = await this.#client.draft?.(this.#key).catch(() => undefined)
+    this.#known = this.#read()
+    const stored = await this.#known
     const early = this.value
-    this.value = { ...Object(stored) }
+    this.value = JSON.parse(stored ?? '{}')
     this.#isLoaded = true
     if (Object.keys(early).length) this.set(early)
   }

@@ -60,6 +60,21 @@ export class Host {
     shadow.append(this.#root)
     for (const type of /** @type {const} */ (['keydown', 'keypress', 'keyup']))
       this.#root.addEventListener(type, keepTyping)
+    // A modal drawer's scroll lock does not see what scrolls in a shadow root, and would cancel these.
+    for (const type of ['wheel', 'touchmove'])
+      this.#root.addEventListener(type, (event) => this.#isInDrawer && event.stopPropagation(), {
+        passive: true,
+      })
+  }
+
+  get #isInDrawer() {
+    return Boolean(this.element.closest('[role=dialog], [role=alertdialog]'))
+  }
+
+  /** Escape in one of its dialogs closes that, and not the page's drawer too. @param {KeyboardEvent} event */
+  #keepEscape = (event) => {
+    if (event.key === 'Escape' && this.#isInDrawer && this.frame.querySelector('dialog[open]'))
+      event.stopPropagation()
   }
 
   /** The `client` property as a source. @returns {Source | undefined} */
@@ -135,6 +150,10 @@ export class Host {
     const before = this.source
     this.source = source
     this.revision += 1
+    if (source) addEventListener('keydown', this.#keepEscape, true)
+    else removeEventListener('keydown', this.#keepEscape, true)
+    // A drawer's focus trap does not look into a shadow root.
+    if (this.#isInDrawer && !this.element.hasAttribute('tabindex')) this.element.tabIndex = 0
     this.tag = localeFor(this.attribute('lang') ?? inheritedLanguage(this.element))
     this.#root.lang = languageOf(this.tag, this.extension('labels'))
     this.#root.dataset.theme = this.attribute('theme') ?? ''
@@ -174,6 +193,7 @@ export class Host {
     const { client, problem } = this.source ?? {}
     if (problem?.code === 'missing_token') return this.#isLate ? problem : undefined
     if (!client) return problem
+    if (this.source?.isSignedOut) return { code: 'logged_out' }
     const { state, error } = client.status.value
     if (state === 'online') return undefined
     if (problem) return problem
@@ -195,7 +215,7 @@ export class Host {
         this.#draw()
       }, GRACE)
 
-    if (!client?.user || state === 'closed') this.#closeView()
+    if (!client?.user || state === 'closed' || this.source?.isSignedOut) this.#closeView()
     else if (!this.view) {
       this.view = this.#create(new Context(this, client))
       this.frame.append(this.view.element)

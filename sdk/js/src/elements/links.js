@@ -13,6 +13,8 @@ const BARE_HOST = /(?:[\w-]+\.)+[a-z\d]+(?::\d+)?(?![\p{ASCII}\p{sc=Latin}\p{M}]
 /** Any other address ends at a space, an invisible character, or the punctuation of a script that has no spaces. */
 const REST = /[^\s\p{C}<>"`“”‘’«»…—،؛؟\u3000-\u303f\uff00-\uff65]+/u
 const ADDRESS = new RegExp(`(?:${START.source})(?:${BARE_HOST.source}|${REST.source})`, 'giu')
+/** Chinese right after an ASCII letter or digit continues the sentence. */
+const SENTENCE = /([a-z\d])\p{sc=Han}.*/iu
 const OPENING = new Map([
   [')', '('],
   [']', '['],
@@ -42,16 +44,24 @@ function safeUrl(address) {
 }
 
 /**
- * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is only its text.
+ * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is its text and its address.
  * @param {string} address @param {Content[]} children
  */
 export function link(address, children) {
   const url = safeUrl(address)
-  if (!url) return h('span', {}, ...children)
+  const [text] = children
+  if (!url) {
+    const isShown = !address || (typeof text === 'string' && [text, `https://${text}`].includes(address))
+    return h(
+      'span',
+      {},
+      ...children,
+      !isShown && h('span', { class: 'destination', dir: 'ltr' }, ` (${address})`),
+    )
+  }
   // The query of a mail address can name more recipients.
   if (url.protocol === 'mailto:') url.search = ''
   const place = url.host || url.pathname
-  const [text] = children
   const isPlain =
     children.length === 1 &&
     typeof text === 'string' &&
@@ -103,11 +113,12 @@ export function linked(text, mentions) {
   /** @type {Content[]} */
   const pieces = []
   let done = 0
-  for (const match of text.matchAll(ADDRESS)) {
-    const shown = trimmed(match[0])
+  const addresses = new RegExp(ADDRESS)
+  for (let match = addresses.exec(text); match; match = addresses.exec(text)) {
+    const shown = trimmed(match[0].replace(SENTENCE, '$1'))
     pieces.push(...withMentions(text.slice(done, match.index), mentions))
     pieces.push(link(shown.replace(/^(?=www\.)/i, 'https://'), [shown]))
-    done = match.index + shown.length
+    done = addresses.lastIndex = match.index + shown.length
   }
   return [...pieces, ...withMentions(text.slice(done), mentions)]
 }

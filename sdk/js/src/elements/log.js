@@ -40,9 +40,15 @@ export class Log {
   #canvas = el('div', { class: 'canvas', role: 'presentation' })
   #observer = new ResizeObserver((entries) => {
     if (!this.element.clientHeight) this.#wasHidden = true
+    this.#isMeasuring = true
     this.#measured(entries.map(({ target, borderBoxSize }) => [target, borderBoxSize[0].blockSize]))
     if (this.#awaited) this.lead(this.#awaited.item, { toTop: this.#awaited.toTop })
+    this.#isMeasuring = false
   })
+  /** A row that is observed from the observer's own callback raises an error on the window. */
+  #isMeasuring = false
+  /** The rows in whose cards the user has typed. @type {WeakSet<EventTarget>} */
+  #filled = new WeakSet()
   /** The row that Tab leads to. */
   #current = ''
   /** Whether the last item is the newest there is. */
@@ -81,6 +87,9 @@ export class Log {
       this.#current = row[0]
       this.#draw()
     })
+    element.addEventListener('input', (event) => {
+      for (const node of event.composedPath()) this.#filled.add(node)
+    })
     this.#observer.observe(element)
   }
 
@@ -92,6 +101,12 @@ export class Log {
   /** The items that have a row now. */
   get drawn() {
     return [...this.#drawn.values()].map(({ item }) => item)
+  }
+
+  /** The first and the last item whose lower edge is in sight. @returns {(Item | undefined)[]} */
+  get inSight() {
+    const places = [this.#find(this.#position + this.element.clientHeight), this.#find(this.#position) + 1]
+    return places.map((place) => this.#items[this.#items.length - 1 - place])
   }
 
   get #distance() {
@@ -285,7 +300,7 @@ export class Log {
     this.options.moved(this.#isComplete && distance < NEAR)
   }
 
-  /** The places of rows that stay however far they are scrolled away: focused, selected or playing. @param {Set<string>} near */
+  /** The places of rows that stay however far they are scrolled away: focused, selected, playing or filled in. @param {Set<string>} near */
   #inUse(near) {
     const far = [...this.#drawn].filter(([id]) => !near.has(id))
     if (!far.length) return []
@@ -297,7 +312,11 @@ export class Log {
     return far
       .filter(
         ([, { node }]) =>
-          hasFocus(node) || selected?.intersectsNode(node) || isPlaying(node) || this.options.isInUse(node),
+          hasFocus(node) ||
+          selected?.intersectsNode(node) ||
+          isPlaying(node) ||
+          this.#filled.has(node) ||
+          this.options.isInUse(node),
       )
       .map(([, { item, place }]) => this.#place(item, place))
       .filter((place) => place >= 0)
@@ -348,7 +367,10 @@ export class Log {
     this.#keys.set(row.node, id)
     this.#drawn.set(id, row)
     // Its padding counts too.
-    this.#observer.observe(row.node, { box: 'border-box' })
+    const observe = () =>
+      this.#drawn.get(id) === row && this.#observer.observe(row.node, { box: 'border-box' })
+    if (this.#isMeasuring) requestAnimationFrame(observe)
+    else observe()
     return row
   }
 

@@ -61,15 +61,15 @@ export function formatOf(context, { content_type, body }) {
   return hasFailed ? 'text' : 'pending'
 }
 
-/** Closes or holds back what is unfinished at the end of a streaming text, so that no raw marks flash. @param {string} text */
-function completed(text) {
+/** Closes or holds back what is unfinished at the end of a streaming text, so that no raw marks flash. @param {string} text @param {boolean} [goesOn] */
+function completed(text, goesOn) {
   const isOdd = (/** @type {string} */ within, /** @type {RegExp} */ mark) =>
     within.split(mark).length % 2 === 0
   if (isOdd(text, /^ *(?:```|~~~)/m)) return text.replace(/\n *`{1,2}$/, '')
   const lines = text.trimEnd().split('\n')
   let rows = 0
   while (lines.at(-1 - rows)?.startsWith('|')) rows++
-  if (rows && rows < 3) return lines.slice(0, -rows).join('\n')
+  if (goesOn && rows && rows < 3) return lines.slice(0, -rows).join('\n')
   let last = (lines.pop() ?? '')
     .replace(/^ *[-=]+$/, '')
     .replace(/[*`~]{1,3}$/, '')
@@ -88,9 +88,9 @@ function completed(text) {
 function tokensOf(context, message) {
   if (formatOf(context, message) !== 'markdown' || !parser) return undefined
   if (!parsed.has(message)) {
-    const { body = '', streaming } = message
+    const { body = '', streaming, interrupted } = message
     const tokens = parser
-      .parse(streaming ? completed(body) : body, {})
+      .parse(streaming || interrupted ? completed(body, streaming) : body, {})
       .flatMap((token) => (token.type === 'inline' ? (token.children ?? []) : token))
     let depth = 0
     const isShallow = (/** @type {Token} */ { nesting }) => {
@@ -114,24 +114,35 @@ export const wordsOf = (context, message) =>
 export function drawMarkdown(context, message, mentions) {
   const tokens = tokensOf(context, message)?.values()
   if (!tokens) return undefined
+  let isInTable = false
   /** Takes tokens up to the one that closes their parent. @param {boolean} isInLink @returns {Content[]} */
   const take = (isInLink) => {
     /** @type {Content[]} */
     const children = []
     for (let token = tokens.next().value; token && token.nesting >= 0; token = tokens.next().value) {
       const { type, tag, content, nesting } = token
-      if (nesting) children.push(container(context, token, take(isInLink || tag === 'a')))
-      else if (type === 'code_inline') children.push(h('code', {}, content))
+      if (nesting) {
+        isInTable ||= tag === 'table'
+        children.push(container(context, token, take(isInLink || tag === 'a')))
+        isInTable &&= tag !== 'table'
+      } else if (type === 'code_inline') children.push(h('code', {}, content))
       else if (tag === 'code') children.push(codeBlock(context, token))
       else if (tag === 'br' || tag === 'hr') children.push(h(tag))
       else if (isInLink) children.push(content)
       else if (type === 'image') children.push(link(String(token.attrGet('src')), [content]))
-      else children.push(...linked(content, mentions))
+      else children.push(...lines(content, isInTable, mentions))
     }
     return children
   }
   return take(false)
 }
+
+/** A table's cell has no other line break than `<br>`. @param {string} text @param {boolean} isInTable @param {Mention[]} mentions */
+const lines = (text, isInTable, mentions) =>
+  (isInTable ? text.split(/<br ?\/?>/i) : [text]).flatMap((line, index) => [
+    ...(index ? [h('br')] : []),
+    ...linked(line, mentions),
+  ])
 
 /** @param {Context} context @param {Token} token @param {Content[]} children */
 function container(context, token, children) {

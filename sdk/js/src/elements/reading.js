@@ -49,7 +49,7 @@ export class Reading {
   /**
    * @param {import('./context.js').Context} context
    * @param {HTMLElement} end what follows the log
-   * @param {() => { history: History, messages: Message[], thread?: number } | undefined} view nothing unless the newest message is in sight
+   * @param {() => { history: History, messages: Message[], thread?: number } | undefined} view the messages that the user has reached
    */
   constructor(context, end, view) {
     this.#client = context.client

@@ -8,7 +8,7 @@ import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
 /**
  * @typedef {import('../types.js').Conversation} Conversation
- * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'pin' | 'hide' | 'details', (row: Conversation) => void>} Actions
+ * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'details', (row: Conversation) => void>} Actions
  */
 
 export class TalkHeader {
@@ -64,8 +64,6 @@ export class TalkHeader {
       this.#elsewhere,
       others.reduce((sum, one) => sum + unreadOf(one), 0),
     )
-    // Pinning and hiding only have an effect on a list.
-    const listed = host.partner && row
     return h(
       'div',
       header,
@@ -80,12 +78,6 @@ export class TalkHeader {
       h('div', { class: 'subject' }, this.title, own || this.#detail(row, other)),
       h('slot', { name: 'actions' }),
       row && iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
-      listed &&
-        iconButton('pin', say('pin'), () => actions.pin(listed), {
-          part: 'pin',
-          'aria-pressed': String(listed.pinned ?? false),
-        }),
-      listed && iconButton('hide', say('hide'), () => actions.hide(listed), { part: 'hide' }),
       row && iconButton('info', say('details'), () => actions.details(row), { part: 'details' }),
     )
   }

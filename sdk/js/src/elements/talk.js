@@ -8,7 +8,7 @@ import { Draft } from './draft.js'
 import { takeDropped, takePasted } from './file-input.js'
 import { drawPins } from './pins.js'
 import { find } from './quote.js'
-import { Reading } from './reading.js'
+import { after, Reading, reaches } from './reading.js'
 import { h, render } from './render.js'
 import { mayChange, whyReadOnly } from './rights.js'
 import { TalkHeader } from './talk-header.js'
@@ -41,6 +41,9 @@ export class Talk {
   #draft
   /** Whether a node was asked about a conversation that the list lacks. @type {'asked' | 'refused' | undefined} */
   #access
+  /** Whether the user has scrolled on from the first unread message. A jump past it reads nothing. */
+  #isReadingOn = false
+  #sawFirstUnread = false
   /** Jumps that wait for the conversation to be known. @type {(() => void)[]} */
   #waiting = []
   /** Runs until the user's mute ends. @type {ReturnType<typeof setTimeout> | undefined} */
@@ -76,8 +79,6 @@ export class Talk {
     this.#chat = chat
     this.#header = new TalkHeader(context, {
       ...chat,
-      pin: ({ id, pinned }) => this.#attempt(client.arrange(id, { pinned: !pinned })),
-      hide: ({ id }) => this.#attempt(client.arrange(id, { hidden: true }).then(this.#leaving(id))),
       details: (row) =>
         openDetails(context, row, { markUnread: () => this.#markUnread(), left: this.#leaving(row.id) }),
     })
@@ -103,8 +104,19 @@ export class Talk {
     })
     this.#reading = new Reading(context, this.#end, () => {
       const { messages, seeking } = this.#transcript
-      if (!this.#target || seeking || !this.#newest.hidden) return undefined
-      return { history: client.history(this.#target), messages, thread: this.thread }
+      if (!this.#target || seeking) return undefined
+      const history = client.history(this.#target)
+      if (this.#newest.hidden) return { history, messages, thread: this.thread }
+      const [[first, last], { list }, read] = [
+        this.#transcript.log.inSight,
+        this.#transcript,
+        this.row?.read ?? 0,
+      ]
+      if (!this.thread && first && list && reaches(list, read))
+        this.#sawFirstUnread ||= first.seq <= (after(messages, read)[0]?.seq ?? 0)
+      return last && this.#isReadingOn
+        ? { history, messages: messages.slice(0, messages.lastIndexOf(last) + 1) }
+        : undefined
     })
     this.#listen()
   }
@@ -121,6 +133,12 @@ export class Talk {
       event.preventDefault()
       event.stopPropagation()
     })
+    const scrolls = () => {
+      this.#isReadingOn = this.#sawFirstUnread
+      this.#reading.glance()
+    }
+    for (const type of ['pointerdown', 'wheel', 'keydown'])
+      this.#transcript.element.addEventListener(type, scrolls, { passive: true })
     // Before the action's own handler, which may highlight or fail again.
     for (const type of ['click', 'keydown'])
       element.addEventListener(type, () => this.#dismiss(), { capture: true })
@@ -188,6 +206,7 @@ export class Talk {
     this.#access = this.#draft = undefined
     this.#dismiss()
     this.#reading.reset()
+    this.#isReadingOn = this.#sawFirstUnread = false
     this.#composer.open()
     this.#transcript.open(target, thread)
     this.#resume()
@@ -231,6 +250,7 @@ export class Talk {
     const target = this.#target
     if (!target) return false
     const isWanted = this.#transcript.wish('jump')
+    this.#isReadingOn = this.#sawFirstUnread = false
     const isUnknown = () =>
       !this.row && (target.to ? client.status.value.state !== 'online' : this.#access !== 'refused')
     while (isWanted() && isUnknown()) await new Promise((resolve) => this.#waiting.push(() => resolve(0)))

@@ -18,6 +18,9 @@ export const en = {
   pin: 'Pin to top',
   pinned: 'pinned',
   hide: 'Hide until the next message',
+  hideText: 'This chat leaves your list, and returns when somebody writes in it.',
+  hideAction: 'Hide',
+  block: 'Block',
 
   messages: 'Messages with {title}',
   write: 'Write a message',

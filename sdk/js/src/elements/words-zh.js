@@ -19,6 +19,9 @@ export const zh = {
   pin: '置顶',
   pinned: '已置顶',
   hide: '隐藏，直到有新消息',
+  hideText: '该聊天将从列表中移除，有新消息时会再次出现。',
+  hideAction: '隐藏',
+  block: '加入黑名单',
 
   messages: '与“{title}”的消息',
   write: '写消息',

@@ -16,6 +16,7 @@ export type Problem = {
 export type Source = {
     client?: Roost;
     problem?: Problem;
+    isSignedOut?: boolean;
 };
 /** The user may have signed in as somebody else in another tab. */
 export declare function recheckUsers(): void;

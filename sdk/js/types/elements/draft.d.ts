@@ -39,4 +39,6 @@ export declare class Draft {
     constructor(client: Roost, key: string);
     /** @param {Written} change */
     set(change: Written): void;
+    /** Takes over what another tab has changed or sent. */
+    refresh(): Promise<void>;
 }

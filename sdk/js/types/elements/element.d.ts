@@ -31,6 +31,9 @@ export declare class RoostElement extends Base {
         pin: string;
         pinned: string;
         hide: string;
+        hideText: string;
+        hideAction: string;
+        block: string;
         messages: string;
         write: string;
         writeTo: string;

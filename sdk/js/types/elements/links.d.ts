@@ -4,7 +4,7 @@ export type Mention = {
     isMe?: boolean;
 };
 /**
- * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is only its text.
+ * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is its text and its address.
  * @param {string} address @param {Content[]} children
  */
 export declare function link(address: string, children: Content[]): import("./render.js").Description;

@@ -51,6 +51,8 @@ export declare class Log<Item> {
     get atEnd(): boolean;
     /** The items that have a row now. */
     get drawn(): Item[];
+    /** The first and the last item whose lower edge is in sight. @returns {(Item | undefined)[]} */
+    get inSight(): (Item | undefined)[];
     /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
     show(items: Item[], isComplete?: boolean): void;
     /** Another conversation: begins at its newest message. */

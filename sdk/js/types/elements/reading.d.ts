@@ -13,7 +13,7 @@ export declare class Reading {
     /**
      * @param {import('./context.js').Context} context
      * @param {HTMLElement} end what follows the log
-     * @param {() => { history: History, messages: Message[], thread?: number } | undefined} view nothing unless the newest message is in sight
+     * @param {() => { history: History, messages: Message[], thread?: number } | undefined} view the messages that the user has reached
      */
     constructor(context: import('./context.js').Context, end: HTMLElement, view: () => {
         history: History;

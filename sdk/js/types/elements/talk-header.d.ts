@@ -1,8 +1,8 @@
 export type Conversation = import('../types.js').Conversation;
-export type Actions = Record<'back' | 'search' | 'closeThread', () => void> & Record<'pin' | 'hide' | 'details', (row: Conversation) => void>;
+export type Actions = Record<'back' | 'search' | 'closeThread', () => void> & Record<'details', (row: Conversation) => void>;
 /**
  * @typedef {import('../types.js').Conversation} Conversation
- * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'pin' | 'hide' | 'details', (row: Conversation) => void>} Actions
+ * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'details', (row: Conversation) => void>} Actions
  */
 export declare class TalkHeader {
     #private;

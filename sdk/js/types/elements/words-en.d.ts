@@ -15,6 +15,9 @@ export declare const en: {
     pin: string;
     pinned: string;
     hide: string;
+    hideText: string;
+    hideAction: string;
+    block: string;
     messages: string;
     write: string;
     writeTo: string;

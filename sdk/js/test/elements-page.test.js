@@ -1,0 +1,131 @@
+// The chat inside a site that has a modal drawer and a login that ends, and the controls that protect its user.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { until } from './cluster.js'
+import { cluster, complaints, newTabs } from './embedding.js'
+import { MARKDOWN, Visitor } from './visitor.js'
+
+test('in a modal drawer the wheel scrolls, and Escape closes only the inner dialog', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.getsMany(100)
+  await cluster.act(ann.user, 'read', { conversation: ann.conversation, seq: 100 })
+  await ann.open()
+  await ann.page.evaluate(`{
+    const drawer = Object.assign(document.createElement('div'), { role: 'dialog' })
+    document.body.appendChild(drawer).append(chat)
+    document.addEventListener('wheel', (event) => event.preventDefault(), { passive: false })
+    document.addEventListener('keydown', ({ key }) => key === 'Escape' && drawer.remove(), true)
+  }`)
+  await ann.holds('chat.tabIndex === 0 && chat.shadowRoot.querySelector("[role=feed]")?.scrollHeight > 1500')
+  await ann.log.hover()
+  await ann.page.mouse.wheel(0, -600)
+  await ann.holds('chat.shadowRoot.querySelector("[role=feed]").scrollTop < -300')
+  await ann.press('Details')
+  await ann.page.keyboard.press('Escape')
+  await ann.holds('!chat.shadowRoot.querySelector("dialog")')
+})
+
+test('a refused token closes the view until the user is back, and an outage does not', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.open()
+  await ann.field.fill('a draft')
+  /** @param {number} [status] */
+  const answer = async (status) => {
+    await ann.page.unrouteAll()
+    if (status) await ann.page.route('**/token', (route) => route.fulfill({ status }))
+    await Promise.all([
+      ann.page.waitForResponse('**/token'),
+      ann.page.evaluate('document.dispatchEvent(new Event("visibilitychange"))'),
+    ])
+  }
+  await answer(503)
+  await ann.gets('secret')
+  await ann.message(/secret/).waitFor()
+  await answer(401)
+  await ann.sees('You have signed out')
+  assert.equal(await ann.page.getByText('secret').count(), 0)
+  await answer()
+  await ann.holds('chat.shadowRoot.querySelector("[part~=input]")?.value === "a draft"')
+  assert.deepEqual(
+    complaints.splice(0).filter((text) => !/401|503/.test(text)),
+    [],
+  )
+})
+
+test('a user blocks another in the details, and unblocks', async () => {
+  const ann = await Visitor.create('desktop')
+  ann.conversation = (await cluster.act('bob', 'send', { to: ann.user, body: 'hi' })).conversation
+  await ann.open()
+  await ann.press('Details')
+  const toggle = (/** @type {boolean} */ checked) => ann.page.getByRole('switch', { name: 'Block', checked })
+  await toggle(false).click()
+  await toggle(true).waitFor()
+  assert.equal((await cluster.act(ann.user, 'relations', {})).relations[0].blocked, true)
+  await toggle(true).click()
+  await toggle(false).waitFor()
+})
+
+test('a card keeps what was typed into it, however far it is scrolled away', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.getsMany(100)
+  await ann.gets('card', {}, ann.user)
+  await ann.open()
+  await ann.page.evaluate(
+    'chat.renderMessage = ({ body }) => (body === "card" ? document.createElement("input") : undefined); 0',
+  )
+  await ann
+    .message(/chatter/)
+    .first()
+    .waitFor()
+  const card = ann.page.locator('input:not([type], [class])')
+  await card.fill('typed')
+  await ann.field.click()
+  for (const pixels of [-2_000, -2_000, 9_000]) await ann.scroll(pixels)
+  assert.equal(await card.inputValue(), 'typed')
+})
+
+test('no address is lost or lengthened, and no raw mark remains', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.gets('请看https://a.test/17这个和https://a.test/北京')
+  await ann.gets('[order](/orders/17)\n\n| a |\n| - |\n| b<br>c |', MARKDOWN)
+  const { seq } = await ann.gets('', { ...MARKDOWN, streaming: true })
+  await cluster.call('PATCH', `/v1/conversations/${ann.conversation}/messages/${seq}`, {
+    body: 'the **north rid',
+    interrupted: true,
+  })
+  await ann.open()
+  assert.equal(await ann.log.locator('strong').getByText('north').innerText(), 'north rid')
+  await ann.sees('order (/orders/17)')
+  assert.equal(await ann.log.locator('td').innerText(), 'b\nc')
+  assert.deepEqual(await ann.log.locator('a').allInnerTexts(), ['https://a.test/17', 'https://a.test/北京'])
+})
+
+test('the read mark follows a reader through many unread messages', async () => {
+  const ann = await Visitor.create('desktop')
+  await ann.getsMany(150)
+  await ann.open()
+  await ann.hasInView(ann.page.locator('[part~=unread-divider]'))
+  await ann.log.hover()
+  await ann.page.mouse.wheel(0, 900)
+  await until('a part is read', async () => (await ann.summary()).read > 20)
+  assert.ok((await ann.summary()).unread > 50)
+})
+
+test('a draft that another tab has sent leaves the field', async () => {
+  const ann = await Visitor.create('desktop')
+  const tabs = await newTabs(2)
+  const [first, second] = tabs.map((tab) =>
+    Object.assign(new Visitor('desktop', tab), { user: ann.user, conversation: ann.conversation }),
+  )
+  const draft = `chat.client.draft('${JSON.stringify({ conversation: ann.conversation })}')`
+  await first.open()
+  await first.field.fill('once')
+  await first.holds(draft)
+  await second.open()
+  await until('it has the draft', () => second.field.inputValue())
+  await second.field.press('Enter')
+  await first.holds(`${draft}.then((stored) => !stored)`)
+  await first.page.evaluate('dispatchEvent(new Event("focus"))')
+  await until('it is empty', async () => !(await first.field.inputValue()))
+})
