@@ -1,0 +1,27 @@
+"""Prints the manifest of a member of a release's workspace that is never compiled.
+
+It selects the features that dependencies have in today's tests, so that none is compiled again.
+It cannot depend on today's crates, since one lock file has only one version of openraft 0.10.
+Standard input is the output of `cargo metadata --no-deps`.
+"""
+
+import json
+import sys
+from collections import defaultdict
+
+wanted: defaultdict[tuple[str, str, str], set[str]] = defaultdict(set)
+for package in json.load(sys.stdin)["packages"]:
+    for it in package["dependencies"]:
+        if it["source"] and not it["name"].startswith("openraft"):
+            table = "build-dependencies" if it["kind"] == "build" else "dependencies"
+            target = f"target.'{it['target']}'." if it["target"] else ""
+            features = it["features"] + ["default"] * it["uses_default_features"]
+            wanted[target + table, it["name"], it["req"]].update(features)
+
+print('[package]\nname = "today"\nversion.workspace = true\nedition.workspace = true')
+# A package may be wanted in several versions, but each version under only one name.
+for (table, name, version), chosen in wanted.items():
+    alias = "".join(filter(str.isalnum, name + version))
+    print(f'[{table}.{alias}]\npackage = "{name}"\nversion = "{version}"')
+    print(f"default-features = {json.dumps('default' in chosen)}")
+    print(f"features = {json.dumps(sorted(chosen - {'default'}))}")
