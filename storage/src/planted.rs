@@ -117,7 +117,7 @@ bugs! {
     CutOffServesOn = "cut-off-serves-on",
     /// A batch that a node forwards again is applied again.
     BatchAppliedTwice = "batch-applied-twice",
-    /// A pipelined batch is applied although its predecessor is missing.
+    /// A pipelined batch is applied before its predecessor, if that comes late.
     BatchOvertakes = "batch-overtakes",
     /// A restored cluster assigns the IDs that the lost history has used.
     RestoreReusesIds = "restore-reuses-ids",

@@ -122,7 +122,15 @@ impl Connection {
         &mut self,
         operations: Vec<Operation>,
     ) -> Vec<Result<OkBody, CallError>> {
-        let waiting = operations.into_iter().map(|operation| self.ask(&operation.into())).collect();
+        // Half of the bursts are spread over several batches.
+        let (is_spread, mut waiting) = (operations.len().is_multiple_of(2), Vec::new());
+        for operation in operations {
+            waiting.push(self.ask(&operation.into()));
+            if is_spread {
+                tokio::time::sleep(std::time::Duration::from_millis(3)).await;
+            }
+        }
+        let waiting = waiting.into_iter().collect();
         let released = |response| match released_form(response) {
             AnyAnswer::Released(ok) => ok,
             AnyAnswer::Added(_) => unreachable!("an answer is decoded as its operation's"),

@@ -73,7 +73,10 @@ pub(super) fn apply(
         outcomes.push(match replies.get(position) {
             Some(Some(reply)) => Ok(reply.clone()),
             Some(None) => Err(Rejection::BadRequest("its first attempt was rejected".to_owned())),
-            None if is_late || position > replies.len() || position >= MAX_BATCH_COMMANDS => {
+            None if is_late && !planted::is(Bug::BatchOvertakes)
+                || position > replies.len()
+                || position >= MAX_BATCH_COMMANDS =>
+            {
                 out_of_order()
             }
             None => {

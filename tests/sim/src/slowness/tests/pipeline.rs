@@ -4,9 +4,12 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use roost_storage::command::{Attempt, Reply, Target};
+use roost_storage::planted::{self, Bug};
 use tokio::task::JoinHandle;
 
 use super::*;
+
+const PLANTED: &str = "ROOST_TEST_PLANTED";
 
 /// Submits a message to a node's own conversation. The task gives its sequence, and the time that it took.
 fn send(world: &World, node: Place, number: u64) -> JoinHandle<(u64, Duration)> {
@@ -60,6 +63,9 @@ fn a_send_beside_others_takes_about_as_long_as_a_lone_one() {
 
 #[test]
 fn batches_keep_their_order_when_they_are_lost_repeated_and_reordered_across_elections() {
+    if std::env::var_os(PLANTED).is_some() {
+        planted::choose(Bug::BatchOvertakes);
+    }
     let weather =
         Weather { delay_ms: (1, 30), late_permille: 10, lost_permille: 10, doubled_permille: 100 };
     let mut world = world_in(weather, Slowness::matched(100, 5), 0);
@@ -78,6 +84,19 @@ fn batches_keep_their_order_when_they_are_lost_repeated_and_reordered_across_ele
         }
     }
     let sequences: Vec<_> = results(&mut world, sends).into_iter().map(|(seq, _)| seq).collect();
-    assert!(sequences.iter().zip(&sequences[3..]).all(|(seq, next)| seq + 1 == *next));
+    assert!(
+        sequences.iter().zip(&sequences[3..]).all(|(seq, next)| seq + 1 == *next),
+        "out of order"
+    );
     assert!(cluster(&world, 1).status().term > 3);
+}
+
+#[test]
+fn a_planted_bug_in_the_order_of_batches_is_found() {
+    // A process has one planted bug.
+    let mut child = std::process::Command::new(std::env::current_exe().unwrap());
+    let output =
+        child.args(["batches_keep_their_order", "--nocapture"]).env(PLANTED, "1").output().unwrap();
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("out of order"), "{said}");
 }
