@@ -113,7 +113,12 @@ impl Budget {
         let is_ack = matches!(command, Command::Acknowledge { .. });
         let is_full = match is_ack {
             true => state.acks >= self.max_commands,
-            false => state.commands >= state.limit,
+            // A lowered limit is overdrawn for a while, by the heavy senders.
+            false => {
+                state.commands >= self.max_commands
+                    || state.commands >= state.limit
+                        && !self.shares.is_light(user, bytes, state.bytes)
+            }
         };
         if is_full || state.bytes + bytes > self.max_bytes {
             return Err(SubmitError::Overloaded);
@@ -246,6 +251,17 @@ mod tests {
             assert_eq!(fill(&budget, body, now).len(), places);
         }
         assert_eq!(fill(&budget, 0, now).len(), MAX_COMMANDS);
+    }
+
+    #[test]
+    fn a_lowered_limit_refuses_heavy_senders_and_admits_a_light_one() {
+        use crate::requests::shares::Sender;
+        let (budget, now) = (new(), Instant::now());
+        let _charge = budget.shares.charge(Sender::User(user("alice")), MAX_BYTES);
+        let mut tickets = fill(&budget, 16_000, now);
+        tickets.pop().unwrap().done(now + 4 * TARGET);
+        let admits = |name| budget.take(&user(name), &send(200), 0, now).is_ok();
+        assert_eq!(["alice", "bob"].map(admits), [false, true]);
     }
 
     fn user(name: &str) -> UserId {

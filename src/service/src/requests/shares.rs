@@ -136,6 +136,14 @@ impl Shares {
         timeout_at(deadline, granted).await.ok().and_then(Result::ok).ok_or(SubmitError::Overloaded)
     }
 
+    /// Whether a user with one more command has far less in flight than the average sender.
+    pub(super) fn is_light(&self, user: &UserId, bytes: usize, all_bytes: usize) -> bool {
+        let accounts = &self.0.lock().accounts;
+        let own =
+            accounts.get(&Sender::User(user.clone())).map_or(0, |it| it.in_flight) + cost(bytes, 0);
+        own <= MIN_SHARE && all_bytes.checked_div(accounts.len()).is_some_and(|mean| 4 * own < mean)
+    }
+
     pub(super) fn set_crowded(&self, is_crowded: bool) {
         self.0.lock().is_crowded = is_crowded;
     }
