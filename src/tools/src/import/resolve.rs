@@ -337,7 +337,9 @@ impl<'a, 'b> Resolver<'a, 'b> {
             self.skipped.get(id).copied().or_else(|| Some(self.times.0[&self.refused_at_ms(id)?]))
         };
         match (
-            self.earlier(id).map(|(number, _)| number.into()).or_else(skipped),
+            self.earlier(id)
+                .map(|(number, _)| number.into())
+                .or_else(|| skipped().filter(|_| field != "read")),
             id.parse::<u64>(),
         ) {
             (Some(number), _) => number,
