@@ -104,7 +104,7 @@ impl Replica {
         node: MemberNode,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(written(self.raft.add_learner(id, node, false), deadline))
+        Box::pin(written(move || self.raft.add_learner(id, node.clone(), false), deadline))
     }
 
     /// Makes a node a member, and gives it a vote once it has caught up: `false` if it has not by the deadline.
@@ -130,7 +130,9 @@ impl Replica {
                 return Ok(false);
             }
             let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
-            written(self.raft.change_membership(voter, true), deadline).await.map(|()| true)
+            written(|| self.raft.change_membership(voter.clone(), true), deadline)
+                .await
+                .map(|()| true)
         })
     }
 
@@ -148,7 +150,9 @@ impl Replica {
         // Its role may have changed since the caller looked.
         let replica = self.members().get(&id).is_some_and(|known| known.replica);
         let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, MemberNode { replica, ..node })]));
-        Box::pin(async move { written(self.raft.change_membership(moved, true), deadline).await })
+        Box::pin(async move {
+            written(|| self.raft.change_membership(moved.clone(), true), deadline).await
+        })
     }
 
     /// Waits until a node is close behind this one; `false` if the deadline comes first. That is a matter of time, not
@@ -187,18 +191,30 @@ impl Replica {
                 true => ChangeMembers::RemoveVoters(gone),
                 false => ChangeMembers::RemoveNodes(gone),
             };
-            written(self.raft.change_membership(change, false), deadline).await
+            written(|| self.raft.change_membership(change.clone(), false), deadline).await
         })
     }
 }
 
-/// Waits for a change of the members.
-pub(super) async fn written<T>(
-    change: impl Future<Output = Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>>,
+/// Changes the members. A new leader may do so only once it has committed its first entry, so this waits for that.
+pub(super) async fn written<T, F>(
+    change: impl Fn() -> F,
     deadline: Instant,
-) -> Result<(), MembershipError> {
-    let Ok(written) = timeout_at(deadline, change).await else {
-        return Err(ProposeError::Unknown.into());
+) -> Result<(), MembershipError>
+where
+    F: Future<Output = Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>>,
+{
+    let written = loop {
+        match timeout_at(deadline, change()).await.map_err(|_| ProposeError::Unknown)? {
+            Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(
+                ChangeMembershipError::UncommittedLeaderLog(_),
+            ))) => {}
+            written => break written,
+        }
+        if Instant::now() + LOOK_EVERY >= deadline {
+            return Err(ProposeError::Unknown.into());
+        }
+        sleep(LOOK_EVERY).await;
     };
     written.map(drop).map_err(|error| match error {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(

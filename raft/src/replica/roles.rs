@@ -92,8 +92,8 @@ impl Replica {
             false => ChangeMembers::AddVoterIds(BTreeSet::from([id])),
         };
         let mark = ChangeMembers::SetNodes(BTreeMap::from([(id, node)]));
-        written(self.raft.change_membership(ChangeMembers::Batch(vec![mark, vote]), true), deadline)
-            .await
+        let both = ChangeMembers::Batch(vec![mark, vote]);
+        written(|| self.raft.change_membership(both.clone(), true), deadline).await
     }
 
     /// Finishes a demotion that a leader left half done. A removal would else drop that node too, as a former voter.
@@ -103,6 +103,6 @@ impl Replica {
             return Ok(());
         }
         let nothing = ChangeMembers::AddVoterIds(BTreeSet::new());
-        written(self.raft.change_membership(nothing, true), deadline).await
+        written(|| self.raft.change_membership(nothing.clone(), true), deadline).await
     }
 }
