@@ -42,7 +42,7 @@ fn import(node: &mut Node, count: u64) -> String {
                 details: details.clone(),
             },
         )
-        .unwrap();
+        .expect("the step fits");
     }
     conversation.to_string()
 }
