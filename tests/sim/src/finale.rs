@@ -107,8 +107,12 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
             let mut nodes = world.able_nodes().into_iter().filter_map(|id| world.running(id));
             nodes.all(|node| {
                 let status = node.cluster.erasure();
+                // A scheduled pass keeps the log for days while a member is lost.
+                let spares_peer = status.obstacle == Some(Obstacle::Log)
+                    && status.setting.requested_ms <= status.erased_before_ms
+                    && node.cluster.status().nodes.len() > world.able_nodes().len();
                 // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
-                !status.is_running || status.obstacle == Some(Obstacle::Deletions)
+                !status.is_running || spares_peer || status.obstacle == Some(Obstacle::Deletions)
             })
         });
     }
