@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Single features and bad conditions of the Kotlin and Dart SDKs, on three nodes.
+"""Single features and bad conditions of the Kotlin, Dart and Swift SDKs, on three nodes.
 
 ROOST_BINARY=target/release/roost tests/sdk/cases.py kotlin dart --only store
 """
@@ -7,11 +7,12 @@ ROOST_BINARY=target/release/roost tests/sdk/cases.py kotlin dart --only store
 from __future__ import annotations
 
 import argparse
+import importlib
 import inspect
-import itertools
 import sys
 import time
 import traceback
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 # First, since it makes `cluster` importable.
@@ -22,19 +23,28 @@ import cases_examples
 import cases_store
 import cases_sync
 from cluster import Cluster
-from rig import rigged
+from rig import Rig, rigged
+from run import HERE
+
+
+def cases_of(adapter: str) -> dict[str, Callable[[Rig], Awaitable[None]]]:
+    """Those in `cases_ADAPTER.py` replace the shared ones of the same name."""
+    modules = [cases_examples, cases_store, cases_sync]
+    if (HERE / f"cases_{adapter}.py").exists():
+        modules.append(importlib.import_module(f"cases_{adapter}"))
+    return {
+        name: case
+        for module in modules
+        for name, case in inspect.getmembers(module)
+        if name.startswith("case_") and any(part in name for part in chosen.only)
+    }
 
 
 async def main(cluster: Cluster, folder: Path) -> None:
     """Each case gets its own process and user."""
-    cases = [
-        case
-        for module in (cases_examples, cases_store, cases_sync)
-        for name, case in inspect.getmembers(module)
-        if name.startswith("case_") and any(part in name for part in chosen.only)
-    ]
+    cases = [(case, one) for one in chosen.adapters for case in cases_of(one).values()]
     failed = 0
-    for number, (case, adapter) in enumerate(itertools.product(cases, chosen.adapters)):
+    for number, (case, adapter) in enumerate(cases):
         began, outcome = time.monotonic(), "ok"
         try:
             async with rigged(cluster, adapter, folder / str(number) / f"u{number}.store") as rig:
@@ -46,12 +56,12 @@ async def main(cluster: Cluster, folder: Path) -> None:
             f"{adapter}: {case.__name__}: {outcome}, {time.monotonic() - began:.1f} s", flush=True
         )
     if failed or not cases:
-        sys.exit(f"{failed} failed of {len(cases) * len(chosen.adapters)}")
+        sys.exit(f"{failed} failed of {len(cases)}")
 
 
 if __name__ == "__main__":
-    options = argparse.ArgumentParser(description="Tests the Kotlin and Dart SDKs.")
-    options.add_argument("adapters", nargs="+", choices=["kotlin", "dart"])
+    options = argparse.ArgumentParser(description="Tests the Kotlin, Dart and Swift SDKs.")
+    options.add_argument("adapters", nargs="+", choices=["kotlin", "dart", "swift"])
     options.add_argument("--only", nargs="+", default=[""], help="parts of the cases' names")
     chosen = options.parse_args()
     on_cluster(main)

@@ -35,6 +35,7 @@ KOTLIN = [str(SDK / "kotlin/build/run"), "-XX:TieredStopAtLevel=1", "-XX:+UseSer
 ADAPTERS = {
     "kotlin": [*KOTLIN, "im.roost.AdapterKt"],
     "dart": [str(SDK / "dart/build/adapter")],
+    "swift": [str(SDK / "swift/run-adapter")],
     "python": [sys.executable, str(HERE / "adapters" / "python.py")],
     "javascript": ["node", str(HERE / "adapters" / "javascript.js")],
     "wechat": ["node", str(HERE / "adapters" / "javascript.js"), "wechat"],
