@@ -31,6 +31,7 @@ mod in_force;
 mod concurrent;
 mod budget;
 mod token_keys;
+mod phones;
 mod places;
 mod ports;
 mod attachments;

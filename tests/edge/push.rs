@@ -7,7 +7,12 @@ use crate::cluster::Cluster;
 use crate::events::until_taken;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-async fn reachable(node: &TestNode, user: &str, device: &str, token: &str) -> JsonClient {
+pub(crate) async fn reachable(
+    node: &TestNode,
+    user: &str,
+    device: &str,
+    token: &str,
+) -> JsonClient {
     let mut client = node.client(user, device).await;
     let set = client.ask(2, "set_push", json!({ "token": token, "service": "apns" })).await;
     assert!(set["ok"].is_object(), "{set}");

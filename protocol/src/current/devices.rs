@@ -110,6 +110,14 @@ pub struct Connect {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Mark))]
     pub mark: Option<CompactString>,
+    /// If more items than this follow the starting position, the window is 0, so that the client can skip them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub max_backlog: Option<u64>,
+    /// Whether the response has a `logout_key`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub logout_key: bool,
 }
 
 impl FromFields for Connect {
@@ -122,6 +130,8 @@ impl FromFields for Connect {
             window: f.optional_u32("window")?,
             applied: f.optional_u64("applied")?,
             mark: f.mark(),
+            max_backlog: f.optional_u64("max_backlog")?,
+            logout_key: f.flag("logout_key")?,
         })
     }
 }
@@ -166,6 +176,10 @@ pub struct Connected {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub limits: Limits,
+    /// Removes this device with `POST /v1/logout`, without a token. Present on request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub logout_key: Option<String>,
 }
 
 /// The bounds in force on a connection, as `connect` answers them.

@@ -44,6 +44,8 @@ export declare function lastPlaced(row: import('./types.js').Conversation): {
     marked_unread?: boolean;
     cleared_to?: number;
     retention?: import("./wire.js").components["schemas"]["Retention"];
+    active_at_ms?: number;
+    stale_at_ms?: number;
     title: string;
     member_count?: number;
     mentions: number;

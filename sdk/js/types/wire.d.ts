@@ -181,6 +181,10 @@ export interface components {
              * @default false
              */
             mentions_only?: boolean;
+            /** With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch. */
+            active_at_ms?: number;
+            /** With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch. */
+            stale_at_ms?: number;
         };
         /** The result of a change to a conversation. */
         ConversationVersion: {

@@ -17,6 +17,7 @@ pub const USER_CONVERSATIONS_PATH: PathTemplate<1> =
     PathTemplate::new("/v1/users/{user}/conversations");
 pub const DEVICES_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/devices");
 pub const DEVICE_PATH: PathTemplate<2> = PathTemplate::new("/v1/users/{user}/devices/{id}");
+pub const LOGOUT_PATH: &str = "/v1/logout";
 pub const DEVICE_PUSH_PATH: PathTemplate<2> =
     PathTemplate::new("/v1/users/{user}/devices/{id}/push");
 
@@ -140,6 +141,14 @@ pub struct PushRegistration {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = String)]
     pub service: Option<CompactString>,
+}
+
+/// A logout of one device.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Logout {
+    /// The `logout_key` of the device's `connect` response.
+    pub key: String,
 }
 
 /// How to remove a device.

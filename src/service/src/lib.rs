@@ -57,6 +57,7 @@ mod filter;
 mod policies;
 mod settings;
 pub mod signers;
+mod signing;
 pub mod providers;
 pub mod authority;
 mod acme;

@@ -179,6 +179,18 @@ impl View<'_> {
         Ok((found, more))
     }
 
+    /// When a conversation was last active for a member, in milliseconds since the Unix epoch.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    #[doc(hidden)]
+    pub fn active_at_ms(&self, user: &UserId, id: &ConversationId) -> Result<Option<u64>, Fault> {
+        match self.imported_ms(user, id)? {
+            Some(at_ms) => Ok(Some(at_ms)),
+            None => self.membership(user, id)?.map(|it| self.activity_ms(id, &it)).transpose(),
+        }
+    }
+
     fn begin_order(&self, user: &UserId) -> Result<ActivityOrder, Fault> {
         let journal = self.in_hot(|hot| hot.journals.untold_joins.end);
         let bounds = self.queue_bounds(user)?;
@@ -216,8 +228,7 @@ impl View<'_> {
     /// Removes conversations that the user is no longer in from the end of the named ones. The last one gives the others
     /// their time, which must be the same for each page and at each node.
     fn drop_ended_last(&self, user: &UserId, order: &mut ActivityOrder) -> Result<(), Fault> {
-        while order.others.is_some()
-            && let Some(id) = order.named.order.last().map(|place| place.id.clone())
+        while let Some(id) = order.named.order.last().map(|place| place.id.clone())
             && self.membership(user, &id)?.is_none()
         {
             order.remove(&id);

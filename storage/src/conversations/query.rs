@@ -22,6 +22,8 @@ use crate::store::query::lists::Listed as _;
 pub(crate) const PASSED_OVER: usize = 64;
 /// Memberships of each user that the search for a shared conversation reads first; it doubles that each round.
 const FIRST_COMPARED: usize = 8;
+/// The year 10000. Later times stand for "never".
+const NEVER_MS: u64 = 253_402_300_800_000;
 
 /// One conversation in a user's list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -166,6 +168,29 @@ impl View<'_> {
             }
         }
         Ok(Some(summary))
+    }
+
+    /// When time alone next changes a summary that was read at `now_ms`: a message in it expires, or a mute ends.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    #[doc(hidden)]
+    pub fn stale_at_ms(
+        &self,
+        user: &UserId,
+        summary: &ConversationSummary,
+        now_ms: u64,
+    ) -> Result<Option<u64>, Fault> {
+        let ConversationSummary { id, record, read, .. } = summary;
+        let mut times =
+            vec![summary.muted_until_ms, summary.last.as_ref().and_then(|it| it.expires_at_ms)];
+        if summary.unread > 0 {
+            times.push(Some(self.unread(id, record, (user, *read), now_ms)?.holds_ms.end));
+        }
+        for &seq in &summary.card.pinned {
+            times.push(self.seen(id, record, seq, seq)?.pop().and_then(|it| it.expires_at_ms));
+        }
+        Ok(times.into_iter().flatten().filter(|ms| *ms < NEVER_MS).min())
     }
 
     /// A conversation that both users are in. The cost depends on the one who has fewer conversations.

@@ -48,6 +48,25 @@ impl View<'_> {
         Ok(last.is_some_and(|last| last != owner))
     }
 
+    /// Which of a user's devices a push token belongs to: the one that registered it last, or the newest if that is unknown.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    #[doc(hidden)]
+    pub fn push_token_holder(
+        &self,
+        user: &UserId,
+        value: &[u8],
+    ) -> Result<Option<DeviceId>, Fault> {
+        let mut best = None;
+        for (device, _) in self.notes_of_devices(user)?.into_iter().filter(|(_, it)| it == value) {
+            let is_last = !self.is_push_token_taken(user, &device, value)?;
+            let at_ms = self.device(user, &device)?.map(|it| it.registered_at_ms);
+            best = best.max(Some((is_last, at_ms, device)));
+        }
+        Ok(best.map(|(.., device)| device))
+    }
+
     /// Whether a member has turned a conversation's notifications off.
     ///
     /// # Errors

@@ -135,6 +135,9 @@ fn users() -> Vec<Case> {
         page("/v1/users/ann/queue?after=$recent_item"),
         page("/v1/users/ann/conversations?order=activity"),
         http("GET /v1/users/ann/devices").constant(),
+        http_with("POST /v1/logout", json!({ "key": "$logout_key" }))
+            .constant()
+            .given(Request::Operation(Kind::Connect, json!({}))),
         http("DELETE /v1/users/bea/devices/tablet").constant().given(Request::Command(register)),
         http("GET /v1/users/ann/export").grows_with(&[Conversations, Messages, Ended, Contacts]),
         // A background job does the work, in steps.

@@ -50,7 +50,9 @@ fn replay() -> Request {
 /// A session of Ann's. It has no window, so that no push reads anything.
 async fn connect(node: &TestNode, device: &str) -> (JsonClient, Value) {
     let mut session = node.websocket().await;
-    let answer = session.connect(&node.token("ann"), device, json!({ "window": 0 })).await;
+    let answer = session
+        .connect(&node.token("ann"), device, json!({ "window": 0, "logout_key": true }))
+        .await;
     (session, answer)
 }
 
@@ -189,7 +191,7 @@ impl World {
             assert!(lists.any(|list| list.len() == PAGE), "{name} has no full page: {answer}");
         }
         assert!(answer["hits"].as_array().is_none_or(|hits| hits.len() == 1), "{name}: {answer}");
-        for name in ["seq", "conversation", "next"] {
+        for name in ["seq", "conversation", "next", "logout_key"] {
             self.variables.extend(answer.get(name).map(|value| (name, value.clone())));
         }
         self.variables.extend(answer["file"].get("id").map(|id| ("file", id.clone())));

@@ -43,6 +43,10 @@ pub struct Conversations {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
+    /// Whether to report `active_at_ms` and `stale_at_ms`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub times: bool,
 }
 
 impl FromFields for Conversations {
@@ -52,6 +56,7 @@ impl FromFields for Conversations {
             after: f.text("after", MAX_PLACE_BYTES)?.map(CompactString::from),
             limit: f.optional_u32("limit")?,
             applied: f.optional_u64("applied")?,
+            times: f.flag("times")?,
         })
     }
 }
@@ -86,11 +91,19 @@ pub struct OneConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
+    /// Whether to report `active_at_ms` and `stale_at_ms`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "schema", schema(default = false))]
+    pub times: bool,
 }
 
 impl FromFields for OneConversation {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")?, applied: f.optional_u64("applied")? })
+        Ok(Self {
+            conversation: f.id("conversation")?,
+            applied: f.optional_u64("applied")?,
+            times: f.flag("times")?,
+        })
     }
 }
 

@@ -105,6 +105,14 @@ pub struct ConversationSummary {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
     pub mentions_only: bool,
+    /// With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub active_at_ms: Option<u64>,
+    /// With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub stale_at_ms: Option<u64>,
 }
 
 impl ConversationSummary {
@@ -118,11 +126,15 @@ impl ConversationSummary {
             + self.picture.as_deref().map_or(0, text)
             + self.data.iter().map(|(name, value)| text(name) + text(value) + 2).sum::<usize>()
             + LONGEST_NUMBER * self.pins.len()
+            + TIME_FIELD * self.active_at_ms.iter().chain(&self.stale_at_ms).count()
     }
 }
 
 /// Field names, punctuation and numbers of a conversation, without its last message.
 const SUMMARY_FIELDS: usize = 680;
+
+/// One of the fields that `times` adds.
+const TIME_FIELD: usize = 36;
 
 /// A number in a list.
 const LONGEST_NUMBER: usize = 21;

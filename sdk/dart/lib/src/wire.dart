@@ -30,7 +30,9 @@ final class Conversation {
     markedUnread = json['marked_unread'] == null ? false : json['marked_unread'] as bool,
     clearedTo = json['cleared_to'] == null ? 0 : json['cleared_to'] as int,
     retention = json['retention'] == null ? Retention.forever : Retention.fromJson(json['retention']),
-    mentionsOnly = json['mentions_only'] == null ? false : json['mentions_only'] as bool;
+    mentionsOnly = json['mentions_only'] == null ? false : json['mentions_only'] as bool,
+    activeAtMs = json['active_at_ms'] == null ? null : json['active_at_ms'] as int,
+    staleAtMs = json['stale_at_ms'] == null ? null : json['stale_at_ms'] as int;
 
   final String id;
 
@@ -101,6 +103,13 @@ final class Conversation {
 
   /// Present, and true, if notifications are off except for messages that mention the user.
   final bool mentionsOnly;
+
+  /// With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch.
+  final int? activeAtMs;
+
+  /// With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since
+  /// the Unix epoch.
+  final int? staleAtMs;
 }
 
 /// A page of a conversation's messages.

@@ -326,6 +326,12 @@ class Conversation:
     """As `set_retention` takes it."""
     mentions_only: bool = False
     """Present, and true, if notifications are off except for messages that mention the user."""
+    active_at_ms: int | None = field(default=None, kw_only=True)
+    """With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch."""
+    stale_at_ms: int | None = field(default=None, kw_only=True)
+    """With `times`: when an expiry or the end of a mute next changes this summary, in
+    milliseconds since the Unix epoch.
+    """
 
     @property
     def picture_file(self) -> FileRef | None:
@@ -361,6 +367,8 @@ class Conversation:
             tuple(banned),
             as_read(found.get("retention", "forever")),
             found.get("mentions_only", False),
+            active_at_ms=found.get("active_at_ms"),
+            stale_at_ms=found.get("stale_at_ms"),
         )
 
 

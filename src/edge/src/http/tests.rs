@@ -120,7 +120,7 @@ fn everything_that_is_referred_to_is_there() {
 fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
     for route in routes() {
         let needed = match route.path {
-            "/v1/ws" | "/v1/session" | "/v1/authority" | "/v1/join" => None,
+            "/v1/ws" | "/v1/session" | "/v1/authority" | "/v1/join" | "/v1/logout" => None,
             "/v1/links" | "/v1/feed" | "/v1/policies" | "/v1/queues" | "/v1/disk" | "/v1/check"
             | "/v1/erasure" | "/v1/backup" | "/v1/backups" => Some(Rights::Admin),
             "/v1/disk/dry-run" | "/v1/queues/dry-run" | "/v1/users/{user}/queue/dry-run" => {

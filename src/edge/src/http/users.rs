@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use roost_api::Deleted;
 use roost_api::queues::QUEUE_PATH;
 use roost_api::users::{
-    DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, PushRegistration, REQUESTS_PATH,
-    USER_CONVERSATIONS_PATH,
+    DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, LOGOUT_PATH, Logout, PushRegistration,
+    REQUESTS_PATH, USER_CONVERSATIONS_PATH,
 };
 use roost_protocol::current::Done;
 use roost_service::Backend;
@@ -46,6 +47,11 @@ pub(super) fn routes() -> Vec<Route> {
             )
             .ok(200, "It is removed")
             .errors(&[404]),
+        post(LOGOUT_PATH, "logout", logout)
+            .summary("Remove the device that a logout key names")
+            .details("It needs no token, so that a logout made offline can be completed later.")
+            .ok(200, "The device is gone; `deleted` is false if it already was")
+            .errors(&[403, 503]),
         put(DEVICE_PUSH_PATH, "setPush", set_push)
             .summary("Set how a device is notified while it is offline")
             .details(
@@ -71,4 +77,11 @@ async fn set_push(
     JsonBody(push): JsonBody<PushRegistration>,
 ) -> Result<Json<Done>, ApiError> {
     Ok(Json(context.set_push(&by, &user, &device, Some(push)).await?))
+}
+
+async fn logout(
+    State(context): State<Arc<Context>>,
+    JsonBody(logout): JsonBody<Logout>,
+) -> Result<Json<Deleted>, ApiError> {
+    Ok(Json(context.logout(&logout.key).await?))
 }

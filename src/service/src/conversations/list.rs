@@ -86,7 +86,9 @@ impl Reads {
         let after = Cursor::read(order, request.after.as_deref())?;
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
-        let found = self.view(move |view| conversations_piece(view, clock_ms, &user, after, limit));
+        let found = self.view(move |view| {
+            conversations_piece(view, clock_ms, &user, after, limit, request.times)
+        });
         let (conversations, next) = found.await?;
         Ok(build!(ConversationsPage { conversations, more: next.is_some(), next, applied }))
     }
@@ -97,7 +99,7 @@ impl Reads {
         user: UserId,
         request: &OneConversation,
     ) -> Result<ConversationShown, ErrorBody> {
-        let id = conversation_id(&request.conversation)?;
+        let (id, times) = (conversation_id(&request.conversation)?, request.times);
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| {
@@ -110,8 +112,9 @@ impl Reads {
                 Some(summary) if summary.role.runs() => view.banned(&id)?,
                 _ => Default::default(),
             };
-            let summary =
-                summary.map(|summary| own_summary(view, &user, summary, now_ms)).transpose()?;
+            let summary = summary
+                .map(|summary| own_summary(view, &user, summary, now_ms, times))
+                .transpose()?;
             Ok(Ok(summary.map(|summary| (summary, banned))))
         });
         // Who left a moment ago is no member either.
@@ -166,6 +169,7 @@ fn conversations_piece(
     user: &UserId,
     mut after: Cursor,
     limit: usize,
+    times: bool,
 ) -> Result<(Vec<roost_protocol::current::ConversationSummary>, Option<CompactString>), Fault> {
     let now_ms = shown_ms(view, clock_ms);
     let mut space = PageSpace(MAX_PAGE_BYTES);
@@ -188,7 +192,10 @@ fn conversations_piece(
         };
         let empty = page.is_empty();
         for (cursor, summary) in page {
-            let summary = own_summary(view, user, summary, now_ms)?;
+            let mut summary = own_summary(view, user, summary, now_ms, times)?;
+            if times && let Cursor::ByActivity(Some(position)) = &cursor {
+                summary.active_at_ms = Some(position.at_ms.0);
+            }
             if !space.take(summary.encoded_bound(), found.is_empty()) {
                 return Ok((found, after.next()));
             }
@@ -207,6 +214,7 @@ fn own_summary(
     user: &UserId,
     mut summary: ConversationSummary,
     now_ms: u64,
+    times: bool,
 ) -> Result<roost_protocol::current::ConversationSummary, Fault> {
     if let Some(last) = &mut summary.last {
         view.count_replies(&summary.id, last, now_ms)?;
@@ -216,7 +224,12 @@ fn own_summary(
     let join = terms_out(summary.record.terms)
         .join
         .filter(|_| summary.record.kind != model::ConversationKind::Direct);
+    let times = match times {
+        true => (view.active_at_ms(user, &summary.id)?, view.stale_at_ms(user, &summary, now_ms)?),
+        false => (None, None),
+    };
     let mut summary = summary_out(summary);
+    (summary.active_at_ms, summary.stale_at_ms) = times;
     (summary.mentions_only, summary.terms.join) = (mentions_only, join);
     if let Some((last, own)) = summary.last.as_mut().zip(own) {
         mark_own(last, &own);

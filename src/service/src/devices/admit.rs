@@ -104,6 +104,10 @@ pub async fn admit(
         submitted: Default::default(),
     };
     device_session.register(service, deadline).await?;
+    let logout_key = match connect.logout_key {
+        true => service.logout_key(&user, &device, index.is_some()).await,
+        false => None,
+    };
 
     let now_ms = service.cluster.unix_ms();
     let seat = service.hub.register(&user, (&device, kind), (arrival, since), now_ms, notifier);
@@ -139,7 +143,9 @@ pub async fn admit(
     if restored && claim.ours.is_none() {
         service.reads.give_numbers(&user, &device, numbers);
     }
-    let window = u64::from(window_size(connect.window));
+    let is_far_behind =
+        connect.max_backlog.is_some_and(|max| bounds.tail.saturating_sub(start) > max);
+    let window = if is_far_behind { 0 } else { u64::from(window_size(connect.window)) };
     let connected = build!(Connected {
         user: user.as_str().into(),
         device: connect.device,
@@ -155,6 +161,7 @@ pub async fn admit(
         mark,
         server_time_ms: now_ms,
         limits: build!(Limits { window }),
+        logout_key,
     });
     let admission = Admission { id, connected, start, cursor, window, numbers };
     Ok(Admitted { admission, seat, expires_at_ms, device_session: Arc::new(device_session) })

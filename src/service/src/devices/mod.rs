@@ -6,6 +6,7 @@ pub mod resume;
 pub mod session;
 pub mod turns;
 mod admin;
+mod logout;
 
 use roost_protocol::current as protocol;
 use roost_storage::model;

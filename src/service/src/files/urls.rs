@@ -3,31 +3,19 @@
 //! A URL's grant says who reads what, with which token and until when, under an HMAC-SHA-256 with a key of the cluster. It
 //! only stands in for the token: whether the reader sees the file, and is still signed in, is checked at each request.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use hmac::{Hmac, Mac as _};
 use roost_api::files::{FileUrls, WantedUrls};
 use roost_config::auth::{Identity, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::codec;
 use roost_storage::model::{DeviceId, SettingId, UserId};
 use roost_storage::note::About;
 use serde::{Deserialize, Serialize};
-use sha2::Sha256;
 
 use super::download::{Download, Reading};
 use super::file_id;
 use crate::errors::error;
 use crate::limits::{FILE_URL_MS, MAX_FILE_URLS, check_count};
-use crate::settings::change::change;
+use crate::signing::SigningKey;
 use crate::{Authenticated, Service, settings};
-
-type Key = [u8; 32];
-
-/// The length of a signature.
-const MAC_BYTES: usize = 32;
-/// More than any grant has.
-const MAX_GRANT_BYTES: usize = 1_024;
 
 /// Where the cluster keeps the key. The first request for a URL creates it.
 pub fn about_key() -> About {
@@ -40,10 +28,6 @@ struct Grant {
     /// Of the token that asked for it: its user, device and time of issue, and whether it was a user's own.
     token: (UserId, Option<DeviceId>, Option<u64>, bool),
     until_ms: u64,
-}
-
-fn mac(key: &Key, grant: &[u8]) -> Hmac<Sha256> {
-    Hmac::new_from_slice(key).expect("HMAC takes keys of any length").chain_update(grant)
 }
 
 impl Service {
@@ -64,7 +48,8 @@ impl Service {
             let found = readings.into_iter().map(|it| Ok(it.find(view, now_ms)?.map(|_| it)));
             found.collect::<Result<Vec<_>, _>>()
         });
-        let (readable, key) = (readable.await?, self.url_key().await?);
+        let (readable, key) =
+            (readable.await?, SigningKey::get_or_create(self, about_key()).await?);
         let token = (
             by.user.clone(),
             by.device.clone(),
@@ -73,13 +58,12 @@ impl Service {
         );
         let sign = |reading: Reading| {
             let id = reading.id;
-            let mut grant = codec::encode(&Grant {
+            let grant = key.sign(&Grant {
                 reading,
                 token: token.clone(),
                 until_ms: now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS,
             });
-            grant.extend(mac(&key, &grant).finalize().into_bytes());
-            format!("/v1/files/{id}/signed?grant={}", URL_SAFE_NO_PAD.encode(grant))
+            format!("/v1/files/{id}/signed?grant={grant}")
         };
         let mut urls = FileUrls::default();
         urls.urls = readable.into_iter().map(|reading| reading.map(sign)).collect();
@@ -98,14 +82,6 @@ impl Service {
         [at_ms.min(1), at_ms - at_ms % FILE_URL_MS].into_iter().find(is_valid).or(Some(at_ms))
     }
 
-    async fn url_key(&self) -> Result<Key, ErrorBody> {
-        if let Some(key) = settings::read(self, about_key()).await? {
-            return Ok(key);
-        }
-        change(self, about_key(), |key: &mut Option<Key>| Ok(*key.get_or_insert_with(rand::random)))
-            .await
-    }
-
     /// The file of a signed URL, if its reader still sees it.
     pub async fn download_signed(&self, id: &str, grant: &str) -> Result<Download, ErrorBody> {
         self.find_signed_download(id, grant).await?.with_beginning().await
@@ -117,14 +93,11 @@ impl Service {
         let forbidden = |why: &str| error(ErrorCode::Forbidden, why);
         let invalid = || forbidden("this URL's signature is invalid");
         self.check_fit()?;
-        let signed = URL_SAFE_NO_PAD.decode(grant).map_err(|_| invalid())?;
-        let (grant, signature) = signed.split_last_chunk::<MAC_BYTES>().ok_or_else(invalid)?;
         // First, since another node may have created the key a moment ago.
         self.refreshed(false).await?;
-        let key: Key = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
-        mac(&key, grant).verify_slice(signature).map_err(|_| invalid())?;
+        let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
         let Grant { reading, token: (user, device, issued_at_ms, is_users), until_ms } =
-            codec::decode("a grant", grant, MAX_GRANT_BYTES).map_err(|_| invalid())?;
+            key.verify(grant).ok_or_else(invalid)?;
         if reading.id.to_string() != id {
             return Err(invalid());
         }

@@ -54,14 +54,18 @@ impl PushToken {
         token.filter(|token| !token.is_empty()).map(|token| Self { token, service })
     }
 
-    /// The token in a device's note, unless the policies give it to a device that registered it later.
+    /// The token in a device's record, unless another device registered it later: one of the same user, or under
+    /// [`PushTokens::Exclusive`] any.
     pub(crate) fn read(
         view: &View<'_>,
         policy: PushTokens,
         (user, device): (&UserId, &DeviceId),
         note: &[u8],
     ) -> Result<Option<Self>, Fault> {
-        if policy == PushTokens::Exclusive && view.is_push_token_taken(user, device, note)? {
+        if view.is_push_token_taken(user, device, note)?
+            && (policy == PushTokens::Exclusive
+                || view.push_token_holder(user, note)?.as_ref() != Some(device))
+        {
             return Ok(None);
         }
         Ok(serde_json::from_slice(note).ok())

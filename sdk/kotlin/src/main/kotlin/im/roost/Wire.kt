@@ -53,6 +53,10 @@ public data class Conversation internal constructor(
     val retention: Retention,
     /** Present, and true, if notifications are off except for messages that mention the user. */
     val mentionsOnly: Boolean,
+    /** With `times`: its sort key in the list by activity, in milliseconds since the Unix epoch. */
+    val activeAtMs: Long?,
+    /** With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch. */
+    val staleAtMs: Long?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -82,6 +86,8 @@ public data class Conversation internal constructor(
             json.value("cleared_to")?.let { (it as Number).toLong() } ?: 0,
             json.value("retention")?.let { Retention.fromJson(it) } ?: Retention.Forever,
             json.value("mentions_only")?.let { it as Boolean } ?: false,
+            json.value("active_at_ms")?.let { (it as Number).toLong() },
+            json.value("stale_at_ms")?.let { (it as Number).toLong() },
         )
     }
 }

@@ -1,0 +1,94 @@
+//! Logout without a token.
+//!
+//! A phone that logs out offline must not keep its user's token, yet the device has to be removed later. It keeps a logout
+//! key instead, which names one registration of one device and can only remove that.
+
+use roost_api::Deleted;
+use roost_protocol::{ErrorBody, ErrorCode};
+use roost_storage::command::Command;
+use roost_storage::model::{DeviceId, SettingId, UserId};
+use roost_storage::store::MetadataKey;
+use serde::{Deserialize, Serialize};
+
+use crate::errors::error;
+use crate::settings::change::change_note;
+use crate::signing::SigningKey;
+use crate::{Service, settings};
+
+/// What a logout key names. Clients store keys indefinitely, so this encoding must not change.
+#[derive(Serialize, Deserialize)]
+struct Registration {
+    user: UserId,
+    device: DeviceId,
+    at_ms: u64,
+}
+
+/// Unlike the key of file URLs, this one survives a restore, as the devices do.
+fn key_setting() -> MetadataKey {
+    MetadataKey::Setting(SettingId::new("logout-key").expect("a short name"))
+}
+
+impl Service {
+    /// `None` while the cluster cannot create its signing key. The device connects anyway, and asks again next time.
+    pub(super) async fn logout_key(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+        has_leader: bool,
+    ) -> Option<String> {
+        let key = match has_leader {
+            true => SigningKey::get_or_create(self, key_setting()).await.ok()?,
+            false => settings::read(self, key_setting()).await.ok()??,
+        };
+        let at_ms = self.reads.device(user, device).ok()??.registered_at_ms;
+        Some(key.sign(&Registration { user: user.clone(), device: device.clone(), at_ms }))
+    }
+
+    /// Removes the device that a logout key names. `deleted` is false if it was already gone.
+    #[doc(hidden)]
+    pub async fn logout(&self, key: &str) -> Result<Deleted, ErrorBody> {
+        self.refreshed(false).await?;
+        let signer: Option<SigningKey> = settings::read(self, key_setting()).await?;
+        let Registration { user, device, at_ms } =
+            signer.and_then(|signer| signer.verify(key)).ok_or_else(|| {
+                error(ErrorCode::Forbidden, "this cluster did not issue this logout key")
+            })?;
+        let gone = || Ok(Deleted { deleted: false, applied: self.cluster.applied() });
+        if self.reads.device(&user, &device)?.is_none_or(|it| it.registered_at_ms != at_ms) {
+            return gone();
+        }
+        self.clear_superseded_push_tokens(&user, &device).await?;
+        match self.commit_deletion(Command::RemoveDevice { user, device }).await {
+            Err(why) if why.code == ErrorCode::NotFound => gone(),
+            result => result,
+        }
+    }
+
+    /// Clears this device's push token from the user's earlier logins on the same phone, which would otherwise regain it.
+    async fn clear_superseded_push_tokens(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+    ) -> Result<(), ErrorBody> {
+        let (owner, device) = (user.clone(), device.clone());
+        let superseded = self.reads.view(move |view| {
+            let mut found = Vec::new();
+            for (other, token) in view.notes_of_devices(&owner)? {
+                if other != device
+                    && view.push_token_holder(&owner, &token)?.as_ref() == Some(&device)
+                {
+                    found.push((other, token));
+                }
+            }
+            Ok(found)
+        });
+        for (other, token) in superseded.await? {
+            let key = MetadataKey::Device(user.clone(), other);
+            change_note(self, key, |now| {
+                Ok::<_, ErrorBody>((now.filter(|now| **now != token).cloned(), ()))
+            })
+            .await?;
+        }
+        Ok(())
+    }
+}
