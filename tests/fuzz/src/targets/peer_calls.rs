@@ -12,6 +12,15 @@ use crate::Target;
 const APPEND: [u8; 28] =
     *b"\x01\x00\x03\x01\x02\x01\x01\x02\xfb\x2b\x01\x01\x03\xfb\x2c\x01\x01\x05batch\x01\x02\xfb\x2b\x01";
 
+/// The tag of a pipelined append, which is no variant of [`wire::Request`].
+const PIPELINED_APPEND: u32 = 16;
+
+fn is_pipelined(input: &[u8]) -> bool {
+    let bytes = Bytes::copy_from_slice(input);
+    let tag = codec::Reader::new("request", &bytes, MAX_MESSAGE_BYTES).and_then(|mut it| it.take());
+    matches!(tag, Ok(PIPELINED_APPEND))
+}
+
 pub(super) struct PeerCalls;
 
 impl Target for PeerCalls {
@@ -44,9 +53,10 @@ impl Target for PeerCalls {
         }
         let request = wire::decode_request(&Bytes::copy_from_slice(input));
         if let Ok(request) = &request {
-            let by_its_type: wire::Request =
-                codec::decode("request", input, MAX_MESSAGE_BYTES).expect("a request by its type");
             let encoded = codec::encode(request);
+            let plain = if is_pipelined(input) { &encoded } else { input };
+            let by_its_type: wire::Request =
+                codec::decode("request", plain, MAX_MESSAGE_BYTES).expect("a request by its type");
             assert_eq!(codec::encode(&by_its_type), encoded, "a request of two readings");
             assert_eq!(wire::encode_request(request).concat(), encoded);
         }
