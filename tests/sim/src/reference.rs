@@ -1,6 +1,6 @@
 //! A reference store, to which the simulation applies every committed entry itself.
 //!
-//! It meets no fault and keeps everything in memory, so it says what every node must hold
+//! It meets no fault and rarely checkpoints, so it says what every node must hold
 //! ([`readback`](crate::readback)). And it shows the state right before and after each entry, whatever clients were told:
 //! what is judged there ([`causes`](crate::causes), [`webhooks`](crate::webhooks)) needs no guess at unknown outcomes.
 
@@ -13,6 +13,7 @@ use roost_storage::command::{Effect, Reply};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::limits::CLOCK_SKEW_MS;
+use roost_storage::limits::MAX_ENTRY_BYTES;
 use roost_storage::log::LogEntry;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Payload, Store, StoreOptions};
@@ -123,6 +124,11 @@ impl Reference {
         let batch = codec::decode_batch(bytes)?;
         let before = self.store.view(|view| self.causes.before(view, &batch))?;
         self.file_causes.before(&self.store, &batch)?;
+        // Rewriting a dirty message adds nothing here, but does on a node that has checkpointed it. This keeps that
+        // difference within the margin of the check.
+        if self.store.tier_stats().dirty_bytes > MAX_ENTRY_BYTES {
+            self.store.checkpoint()?;
+        }
         let dirty = self.store.tier_stats().dirty_bytes;
         let before_ms = self.store.now_ms();
         let applied = self.store.apply(entry.position, payload)?;
