@@ -79,16 +79,21 @@ fn a_damaged_store_is_replaced_by_a_peers() {
     let engine = cluster.data(hurt).join("shards/0/engine");
     let damages: [fn(&Path); 4] = [lose_a_file, lose_the_marker, lose_all, flip_a_bit];
     for (before, damage) in damages.into_iter().enumerate() {
-        cluster.kill(hurt);
-        damage(&engine);
-        alice.send(&cluster, "bob", "while it is away");
-        cluster.restart(hurt);
-        cluster.await_ready(hurt);
-        // Damage that it did not meet at its start it finds now, and goes on in the same process.
-        await_whole(&cluster, hurt);
-        cluster.await_ready(hurt);
+        // After a kill, the largest file may be the unused output of a checkpoint or compaction.
+        let was_repaired = (0..3).any(|_| {
+            cluster.kill(hurt);
+            damage(&engine);
+            alice.send(&cluster, "bob", "while it is away");
+            cluster.restart(hurt);
+            cluster.await_ready(hurt);
+            // The check finds damage that startup did not, and the same process repairs it.
+            await_whole(&cluster, hurt);
+            cluster.await_ready(hurt);
+            cluster.await_equal_states();
+            repair_count(&cluster, hurt) > before
+        });
+        assert!(was_repaired, "damage {before} caused no repair");
         assert_eq!(repair_count(&cluster, hurt), before + 1);
-        cluster.await_equal_states();
     }
 }
 
