@@ -110,8 +110,8 @@ def slack(node: Node, path: Path) -> None:
             due = sorted(entry["ts"] for day in days for entry in json.loads(archive.read(day)))
             (it,) = node.api.call("GET", f"/v1/conversations?key={channel['id']}")["conversations"]
             assert [one["client_id"] for one in node.api.history(it["id"], None)] == due
-        # Slack lists nobody in an archived channel, which gets its creator.
-        assert it["member_count"] == max(1, len(channel["members"]))
+            # Slack lists nobody in an archived channel, which gets its creator.
+            assert it["member_count"] == max(1, len(channel["members"]))
 
 
 def migrate(

@@ -2,6 +2,7 @@
 
 import json
 import zipfile
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from launcher import until
@@ -262,3 +263,26 @@ def test_an_empty_group_keeps_its_members_through_a_hold_and_its_mutes(site: Sit
     assert site.listed("bob") == [chat]
     site.ask("ann", "mute", conversation=chat["id"], user="bob", until_ms=2 * T0)
     assert "mutes" in site.load([*GROUP, member("g", "bob"), message("g", 1)], ok=False)
+
+
+def test_a_reload_fails_for_a_quota_that_it_does_not_change(site: Site) -> None:
+    site.load([{"user": {"id": "cy", "file_quota": 1000}}])
+    corrected = [{"user": {"id": "cy", "file_quota": 2000}}]
+    assert "roost file quota" in site.load(corrected, "--reload", ok=False)
+    site.call("PUT", "/v1/users/cy/file-quota", {"quota_bytes": 2000})
+    site.load(corrected, "--reload")
+
+
+def test_a_ban_made_during_an_import_is_kept(site: Site) -> None:
+    site.run("group", "create", "--as=ann", "--key=k", "eve")
+    (chat,) = site.listed("ann")
+    lines = [*GROUP, *(message("g", n) for n in range(1, 1500))]
+    lines += [room("k"), member("k", "ann"), member("k", "eve"), message("k", 1500)]
+    (site.folder / "in.jsonl").write_text("\n".join(map(json.dumps, lines)))
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(site.command, "import", "in.jsonl", "--rate=200")
+        until("the import has begun", lambda: site.call("GET", "/v1/imports")["imports"])
+        site.ask("ann", "ban", conversation=chat["id"], user="eve")
+    assert not running.result().ok
+    assert "has bans" in running.result().said
+    assert site.listed("eve") == []

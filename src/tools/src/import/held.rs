@@ -44,6 +44,12 @@ fn described(it: &ImportState) -> String {
     }
 }
 
+/// Whether an input with this prefix could have named an import, and does not.
+fn is_unplanned(it: &ImportState, planned: &HashSet<u64>, prefix: &str) -> bool {
+    !planned.contains(&fingerprint(&it.id))
+        && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
+}
+
 /// Names the unfinished imports that are not among these IDs' fingerprints, and returns how many.
 pub(super) async fn left_behind(
     nodes: &Nodes,
@@ -53,9 +59,7 @@ pub(super) async fn left_behind(
 ) -> anyhow::Result<u64> {
     let mut count = 0;
     let visit = |it: ImportState| {
-        if !planned.contains(&fingerprint(&it.id))
-            && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
-        {
+        if is_unplanned(&it, planned, prefix) {
             count += 1;
             findings.mention(
                 "conversations left held",
@@ -79,11 +83,7 @@ pub(super) async fn mention_others(
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
     let visit = |it: ImportState| {
-        if it.stage == ImportStage::Done
-            && it.unused
-            && !planned.contains(&fingerprint(&it.id))
-            && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
-        {
+        if it.stage == ImportStage::Done && it.unused && is_unplanned(&it, planned, prefix) {
             findings.mention(
                 "imported conversations that the input lacks, which stay",
                 format_args!(

@@ -138,25 +138,14 @@ pub(super) async fn find(
         }
     }
     if !options.hold {
+        let prefix = options.prefix.as_deref().unwrap_or_default();
         pending.records += plan.counts.relations;
         mention_kept_remarks(nodes, plan, findings).await?;
         if options.reload {
-            held::mention_others(
-                nodes,
-                &named,
-                options.prefix.as_deref().unwrap_or_default(),
-                findings,
-            )
-            .await?;
+            held::mention_others(nodes, &named, prefix, findings).await?;
         }
-        pending.left_held = held::left_behind(
-            nodes,
-            &finished,
-            options.prefix.as_deref().unwrap_or_default(),
-            findings,
-        )
-        .await?
-            * u64::from(is_cutover);
+        pending.left_held =
+            held::left_behind(nodes, &finished, prefix, findings).await? * u64::from(is_cutover);
     }
     pending.check_space(nodes, findings).await?;
     pending.users.flush()?;
@@ -266,6 +255,9 @@ impl Pending {
                         "users with other restrictions, which a repeat does not change",
                         format_args!("{id} has another quota or suspension"),
                     );
+                    if options.reload && !stand_in && deleted_at_ms.is_none() {
+                        findings.problem(line, format_args!("--reload does not change the restrictions of {id}; use `roost file quota` or `roost user`"));
+                    }
                 }
                 let has_none =
                     facts.profile == Profile::default() && facts.imported_profile.is_none();

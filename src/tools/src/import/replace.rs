@@ -24,8 +24,8 @@ pub(super) struct Start {
     pub(super) is_open: bool,
     /// The import that is deleted first.
     pub(super) replaces: Option<String>,
-    /// Whether it takes the place of an empty conversation.
-    pub(super) adopts: bool,
+    /// The empty conversation that it fills.
+    pub(super) adopts: Option<String>,
     /// The messages of the replaced import that the input lacks.
     pub(super) lost: u64,
 }
@@ -95,6 +95,16 @@ impl Surplus {
 
     pub(super) fn has_other_members(&self) -> bool {
         self.lacks_members || !self.members.is_empty()
+    }
+
+    /// Whether filling this empty conversation would drop a restriction, or all of its members.
+    pub(super) fn needs_confirmation(&self, head: &Head) -> bool {
+        let (old, new) = (&self.description, &head.conversation.description);
+        self.has_other_mutes
+            || old.banned.iter().any(|user| new.banned.binary_search(user).is_err())
+            || !old.terms.are_none() && old.terms != new.terms
+            || ![Retention::Forever, new.retention].contains(&old.retention)
+            || head.members == 0 && !self.members.is_empty()
     }
 
     fn report(&self, head: &Head, findings: &mut Findings) {
@@ -205,12 +215,7 @@ pub(super) async fn start(
             "has had a file removed, which a reload could bring back; use `roost import cancel` first",
         ));
     }
-    let (old, new) = (&surplus.description, &head.conversation.description);
-    let loosens = surplus.has_other_mutes
-        || old.banned.iter().any(|user| new.banned.binary_search(user).is_err())
-        || !old.terms.are_none() && old.terms != new.terms
-        || ![Retention::Forever, new.retention].contains(&old.retention);
-    if !reloads && (loosens || head.members == 0 && !surplus.members.is_empty()) {
+    if !reloads && surplus.needs_confirmation(head) {
         return Ok(Err(
             "is empty, but has bans, mutes, terms, a retention or all its members that the input lacks; add them, or use --reload",
         ));
@@ -230,7 +235,7 @@ pub(super) async fn start(
     Ok(Ok(Start {
         offset: head.offset,
         replaces: (!adopts).then(|| state.id.clone()),
-        adopts,
+        adopts: adopts.then(|| state.id.clone()),
         lost: surplus.messages,
         ..Start::default()
     }))
