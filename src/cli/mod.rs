@@ -22,6 +22,7 @@ mod owner;
 mod serve;
 mod check;
 mod backup;
+mod help;
 mod join;
 mod completion;
 mod manual;
@@ -87,7 +88,7 @@ enum Command {
 
 /// Runs the command line.
 pub fn main() -> ExitCode {
-    let parsed = without_empty(Cli::command())
+    let parsed = without_empty(help::with_groups(Cli::command()))
         .try_get_matches()
         .and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches)));
     let (command, matches) = match parsed {
