@@ -17,7 +17,7 @@ use crate::harness::{eventually, roost};
 use crate::programs::succeeds;
 
 const README: &str = include_str!("../../README.md");
-const BINARY: &str = "./target/release/roost";
+const BINARY: &str = "./target/debug/roost";
 /// The default client port.
 const PORT: u16 = 7070;
 /// Ports from there on that the README may use.
@@ -42,13 +42,13 @@ impl Reader {
     fn new() -> Self {
         take_turn(Load::Exclusive);
         let clone = TempDir::new().unwrap();
-        fs::create_dir_all(clone.path().join("target/release")).unwrap();
+        fs::create_dir_all(clone.path().join("target/debug")).unwrap();
         symlink(roost().get_program(), clone.path().join(BINARY)).unwrap();
         Self { clone, port: free_ports(PORTS), running: Vec::new() }
     }
 
     fn shell(&self, line: &str) -> Command {
-        let mut line = line.replacen("cargo run --release --", BINARY, 1);
+        let mut line = line.replacen("cargo run -F dev --", BINARY, 1);
         let mut shell = Command::new("sh");
         shell.env_clear().env("PATH", "/usr/bin:/bin").current_dir(self.clone.path());
         match subcommand(&line) {
@@ -140,7 +140,7 @@ impl Drop for Reader {
 }
 
 fn subcommand(line: &str) -> &str {
-    let arguments = ["cargo run --release --", BINARY].iter().find_map(|it| line.strip_prefix(it));
+    let arguments = ["cargo run -F dev --", BINARY].iter().find_map(|it| line.strip_prefix(it));
     let mut words =
         arguments.unwrap_or_else(|| panic!("a fresh clone cannot run {line:?}")).split_whitespace();
     words.next().unwrap()

@@ -60,6 +60,12 @@ pub async fn invite(address: &str, data: &Path, keys: &Path) {
     };
     let (roost, data) = (invocation(), data_flag(data));
     announce!("");
+    if cfg!(debug_assertions) {
+        announce!(
+            "This is a slow development build. For production: cargo install --locked --path ."
+        );
+        announce!("");
+    }
     match link {
         Some(link) => {
             announce!("Try the demo chat; this single-use link signs your browser in:");
