@@ -1,6 +1,6 @@
 name: roost_im
 description: A client for Roost, the instant-messaging server, with an offline store and an outbox that sends exactly once.
-version: 0.1.0
+version: 0.1.4
 
 environment:
   sdk: ^3.8.0

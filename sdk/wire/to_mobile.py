@@ -16,6 +16,8 @@ NOTICE = "// Generated from docs/reference/openapi.json by `just sdk-types`. Do 
 #: These are generated with all that they refer to.
 CLIENT = ["ConversationSummary", "HistoryPage", "Limits", "MembersPage", "Profile", "Reacted"]
 CLIENT += ["MemberChange", "ReadMarker", "Relation", "SearchPage", "Sent", "SignalPush"]
+CLIENT += ["ConversationVersion", "ReactionsPage", "ReadersPage", "RelationsPage"]
+CLIENT += ["ConversationsPage"]
 BACKEND = ["Conversation", "Token"]
 NAMES = {
     "ConversationSummary": "Conversation",

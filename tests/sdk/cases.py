@@ -19,7 +19,9 @@ from pathlib import Path
 from stored import on_cluster
 
 # isort: split
+import cases_cache
 import cases_examples
+import cases_phone
 import cases_store
 import cases_sync
 from cluster import Cluster
@@ -29,7 +31,9 @@ from run import HERE
 
 def cases_of(adapter: str) -> dict[str, Callable[[Rig], Awaitable[None]]]:
     """Those in `cases_ADAPTER.py` replace the shared ones of the same name."""
-    modules = [cases_examples, cases_store, cases_sync]
+    modules = [cases_store, cases_sync, cases_cache, cases_phone]
+    if adapter != "swift":
+        modules.append(cases_examples)
     if (HERE / f"cases_{adapter}.py").exists():
         modules.append(importlib.import_module(f"cases_{adapter}"))
     return {

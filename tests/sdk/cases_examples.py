@@ -1,14 +1,15 @@
-"""Cases that run the READMEs' examples, the terminal chats and the tours."""
+"""Cases for Kotlin and Dart only: their examples, tours and store format."""
 
 from __future__ import annotations
 
 import asyncio
+import shutil
 from urllib.parse import urlsplit
 
 from cluster import DEADLINE_S, HOST, free_port
 from launcher import execute
 from rig import Rig
-from run import KOTLIN, SDK
+from run import HERE, KOTLIN, SDK
 from stored import bodies
 
 
@@ -27,7 +28,7 @@ def output(rig: Rig, *command: str) -> str:
 
 
 async def case_readme(rig: Rig) -> None:
-    """Its first example is the file that runs here. Kotlin's also has the Java backend."""
+    """Its first example is the file that runs here. Kotlin's adds Java and the packaging."""
     folder, node = SDK / rig.adapter, rig.cluster.addresses[0]
     readme = (folder / "README.md").read_text()
     [source] = folder.glob("example*/[Hh]ello.*")
@@ -36,6 +37,9 @@ async def case_readme(rig: Rig) -> None:
         rig, *example(rig, "hello"), node, rig.cluster.token_of("ann")()
     )
     if rig.adapter == "kotlin":
+        output(rig, *KOTLIN, f"-Dnode={node}", "PackagingKt")
+        assert 'api("com.squareup.okhttp3:okhttp:4.12' in (folder / "build.gradle.kts").read_text()
+        assert 'noBackupFilesDir, "roost-${Uri.encode(user)}.db"' in readme
         assert (folder / "examples" / "Shop.java").read_text() in readme
         assert "token: ey" in output(
             rig, *KOTLIN, "Shop", node, rig.cluster.token("shop", "--backend")
@@ -127,3 +131,16 @@ async def case_tour(rig: Rig) -> None:
         if tour.returncode is None:
             tour.kill()
         cluster.wait_ready()
+
+
+async def case_golden_store_2(rig: Rig) -> None:
+    """A store of version 2 has names, receipts, a waiting edit and a local file."""
+    shutil.copytree(HERE / "golden" / f"{rig.adapter}-2", rig.store.parent, dirs_exist_ok=True)
+    rig.store = rig.store.with_name("ann.store")
+    await rig.open(offline=True, user="ann")
+    view = await rig.ask("view")
+    [row] = view["conversations"]
+    assert (view["names"], row["reads"]) == ({"bob": "Bob Lee"}, {"bob": 41}), view
+    assert (bodies(view), row["pending"]) == (["edited", *["你好 👋"] * 40], ["photo"]), view
+    [copy] = rig.store.parent.glob("*/*")
+    assert (view["outbox"][0]["paths"], copy.read_text()) == ([str(copy)], "pixels"), view

@@ -18,14 +18,20 @@ from stored import Client, bodies, hosting
 
 
 async def case_golden_store(rig: Rig) -> None:
-    """A store of version 1 opens whole, offline. Never write these files again."""
+    """A store of version 1 opens whole, and is converted. Never write these files again."""
     shutil.copy(HERE / "golden" / f"{rig.adapter}-1.store", rig.store)
-    await rig.open(offline=True, user="ann")
-    view = await rig.ask("view")
-    [row] = view["conversations"]
-    assert (row["with"], row["tail"], row["read"]) == ("bob", 3, 3), row
-    assert (bodies(view), row["pending"]) == (["你好 👋", "unread"], ["waiting"]), view
-    assert errors(view) == ["not_found", None], view
+    for added in range(2):
+        await rig.open(offline=True, user="ann")
+        view = await rig.ask("view")
+        [row] = view["conversations"]
+        assert (row["with"], row["tail"], row["read"]) == ("bob", 3, 3), row
+        assert (bodies(view), row["pending"]) == (["你好 👋", "unread"], ["waiting"]), view
+        assert errors(view) == ["not_found", None] + [None] * added, view
+        await rig.ask("accept", to="cleo", body="new")
+        await rig.ask("close")
+    await rig.open(user="ann", token=rig.cluster.token_of("ann")())
+    await rig.shows(errors, ["not_found"])
+    await rig.shows(lambda view: "waiting" in bodies(view), expected=True)
 
 
 async def case_refused_stores(rig: Rig) -> None:
@@ -38,16 +44,16 @@ async def case_refused_stores(rig: Rig) -> None:
             await Client(other, rig.backend, rig.nodes, rig.store).open()
     with refused(f"store_wrong_user: the store belongs to {rig.user}, not eve"):
         await rig.reopen(user="eve")
-    meta = '{"version":2}'
-    record = f"0 0 {meta}".encode()
-    if rig.adapter == "kotlin":
-        with closing(sqlite3.connect(rig.store)) as database, database:
-            database.execute("REPLACE INTO records VALUES (0, 0, ?, ?)", (meta, zlib.crc32(record)))
+    if rig.adapter == "dart":
+        frame = b"\0\0\0\x09roost 3 0"
+        rig.store.write_bytes(zlib.crc32(frame).to_bytes(4, "big") + frame)
     else:
-        frame = len(record).to_bytes(4, "big") + record
-        rig.store.write_bytes(rig.store.read_bytes() + zlib.crc32(frame).to_bytes(4, "big") + frame)
+        meta = '{"version":3}'
+        checksum = zlib.crc32(f"0 0 {meta}".encode())
+        with closing(sqlite3.connect(rig.store)) as database, database:
+            database.execute("REPLACE INTO records VALUES (0, 0, ?, ?)", (meta, checksum))
     before = rig.store.read_bytes()
-    with refused("store_too_new: the store has version 2"):
+    with refused("store_too_new: the store has version 3"):
         await rig.open()
     assert rig.store.read_bytes() == before
 
@@ -186,19 +192,20 @@ async def case_unknown_outcome(rig: Rig) -> None:
 
 
 async def case_logout(rig: Rig) -> None:
-    """It removes the push token and the store. Offline it says that the token remains."""
+    """It removes the device and the store. Offline it says that the device remains."""
+    await rig.wired()
     await rig.begin()
     await rig.ask("set_push", token="push-token", service="fcm")  # noqa: S106 - made up
     route = f"/v1/users/{rig.user}/devices"
     assert rig.backend.request("GET", route)["devices"][0].get("push")
     assert (await rig.ask("logout"))["done"]
-    assert not rig.backend.request("GET", route)["devices"][0].get("push")
+    assert not rig.backend.devices(rig.user)
     await rig.shows(bodies, [])
     with refused("closed"):
         await rig.ask("send", to=rig.peer, body="too late")
     await rig.open(offline=True, user="next")
     assert not (await rig.ask("logout"))["done"]
-    assert not any(path.stat().st_size for path in rig.store.parent.iterdir())
+    assert not any(path.stat().st_size for path in rig.store.parent.rglob("*") if path.is_file())
 
 
 async def trim_queue(rig: Rig) -> None:

@@ -4,13 +4,13 @@
     ROOST_BINARY=target/release/roost tests/sdk/catch_up.py kotlin dart
 
 Each time is that of a whole process, including its start. The JVM has its default flags.
+An adapter listens to the items, or it would skip them, and prints each.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
-import json
 import resource
 import shlex
 import statistics
@@ -22,11 +22,10 @@ from run import command_of
 
 # isort: split
 from cluster import Cluster
+from load import many, messages
 from stored import Client, hosting, on_cluster
-from websockets.asyncio.client import connect
 
 GROUPS = 20
-BATCH = 250
 PYTHON = """
 import asyncio, sys
 from roost_im import AsyncClient, MessageItem
@@ -43,25 +42,6 @@ asyncio.run(main(*sys.argv[1:]))
 """
 
 
-async def fill(cluster: Cluster, groups: list[str]) -> None:
-    """Sends the messages, of 100 bytes each."""
-    async with connect(f"ws://{cluster.addresses[0]}/v1/ws", max_queue=None, proxy=None) as socket:
-        hello = {"token": cluster.token_of("writer")(), "device": {"id": "d", "kind": "app"}}
-        await socket.send(json.dumps({"id": 0, "connect": hello | {"window": 0}}))
-        await socket.recv()
-        unsent = list(range(chosen.items))
-        while numbers := unsent[-BATCH:]:
-            del unsent[-BATCH:]
-            for n in numbers:
-                send = {"conversation": groups[n % GROUPS], "client_id": f"{n:032}"}
-                await socket.send(json.dumps({"id": n, "send": send | {"body": f"{n:x<100}"}}))
-            for _ in numbers:
-                response = json.loads(await socket.recv())
-                if "ok" not in response:
-                    assert response["error"]["retry"], response
-                    unsent.append(response["id"])
-
-
 async def catch_up(cluster: Cluster, adapter: str, store: Path, items: int) -> float:
     """The CPU seconds of one process that gets all items."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -74,8 +54,9 @@ async def catch_up(cluster: Cluster, adapter: str, store: Path, items: int) -> f
             shlex.join(word for word in command_of(adapter) if not word.startswith("-XX"))
         ) as host:
             client = Client(host, cluster.backend, cluster.addresses, store)
-            await client.open()
-            await client.ask("sync")
+            await client.open(listen=True)
+            await client.ask("sync", timeout_ms=120_000)
+            await host.until_seen("all", lambda seen: len(seen) == items, 60)
             assert (
                 sum(row["unread"] for row in (await client.ask("view"))["conversations"]) == items
             )
@@ -96,7 +77,8 @@ async def main(cluster: Cluster, folder: Path) -> None:
         # A new device of these would start at the tail.
         if name != "python":
             await catch_up(cluster, name, store, 0)
-    await fill(cluster, groups)
+    sends = messages(groups, chosen.items // GROUPS + 1)[: chosen.items]
+    await many(cluster.addresses[0], cluster.token_of("writer")(), "send", sends)
     for name, store in turns:
         times[name].append(await catch_up(cluster, name, store, chosen.items))
     ratios = {
@@ -105,6 +87,8 @@ async def main(cluster: Cluster, folder: Path) -> None:
     for name, ratio in ratios.items():
         print(f"{name}: {[round(one, 2) for one in times[name]]} s, {ratio:.2f} of Python's median")
     assert max(ratios.values()) <= 2
+    if {"swift", "kotlin"} <= ratios.keys():
+        assert ratios["swift"] <= ratios["kotlin"]
 
 
 if __name__ == "__main__":

@@ -55,11 +55,13 @@ class Device:
         self._reading = asyncio.create_task(self._read(self._process))
         return self._process.pid
 
-    async def start(self, **options: Any) -> None:
-        """Starts the program, and waits until it is connected."""
+    async def start(self, *, wait: bool = True, **options: Any) -> None:
+        """Starts the program, and by default waits until it is connected."""
         await self.launch()
         fields = {"nodes": self.wire.addresses, "user": self.user, "device": self._name}
         self._tell(start=fields | options)
+        if not wait:
+            return
         online = asyncio.create_task(self._online.wait())
         await asyncio.wait({online, self._reading}, return_when=asyncio.FIRST_COMPLETED)
         if not self._online.is_set():

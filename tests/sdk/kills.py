@@ -4,6 +4,8 @@
     ROOST_BINARY=target/release/roost tests/sdk/kills.py kotlin dart --kills 200
 
 After each kill the store is opened offline, so the server cannot fill in what it lacks.
+Some sends have local files. Every other store has a small cache, which a group keeps overflowing,
+and a direct conversation with `until_delivered`, which eviction must spare.
 """
 
 from __future__ import annotations
@@ -21,10 +23,13 @@ from stored import SEED, Client, bodies, host_of, hosting, on_cluster
 # isort: split
 from cluster import Cluster, eventually
 from device import Gone
+from launcher import request
 
 from roost_im import MessageItem
 
 KILLS_PER_STORE = 25
+CACHE_BYTES = 10_000
+NOISE = "x" * 2_000
 
 
 class Victim:
@@ -37,13 +42,19 @@ class Victim:
         self.accepted: list[str] = []
         self.acknowledged: set[str] = set()
         self.cursor = 0
+        self.group: str | None = None
 
     async def send(self) -> None:
         """Until it is killed."""
         with suppress(Gone):
             while True:
                 body = f"out {next(self.numbers)}"
-                await self.client.ask("accept", to=self.peer, body=body)
+                paths = []
+                if self.dice.random() < 0.2:
+                    body += " with a file"
+                    paths = [self.client.store.with_suffix(".photo")]
+                    paths[0].write_text(body * 2_000)
+                await self.client.ask("accept", to=self.peer, body=body, paths=[*map(str, paths)])
                 self.accepted.append(body)
                 await asyncio.sleep(self.dice.uniform(0, 0.06))
 
@@ -59,6 +70,8 @@ class Victim:
         doom = asyncio.create_task(self.kill_after(dice.expovariate(4)))
         while not doom.done():
             await client.act(self.peer, "send", to=client.user, body=f"in {next(self.numbers)}")
+            if self.group:
+                await client.act(self.peer, "send", conversation=self.group, body=NOISE)
             await asyncio.sleep(0.02)
         with suppress(Gone):
             await work
@@ -76,7 +89,7 @@ class Victim:
             limit = min(500, device.cursor - self.cursor)
             for item in backend.queue(user, after=self.cursor, limit=limit).items:
                 self.cursor = item.seq
-                if isinstance(item, MessageItem):
+                if isinstance(item, MessageItem) and item.message.text != NOISE:
                     self.acknowledged.add(item.message.text)
         await self.inspector.open(offline=True)
         view = await self.inspector.ask("view", older=100_000)
@@ -86,20 +99,37 @@ class Victim:
         assert not (lost := self.acknowledged - stored), f"acknowledged, but lost: {lost}"
         assert not (lost := set(self.accepted) - stored - waiting), f"accepted, but lost: {lost}"
 
-    async def run(self, kills: int) -> None:
+    async def run(self, kills: int, *, evicts: bool) -> None:
         """In the end the server has each accepted send once, in order."""
         last = self.inspector
         await last.open()
         sent = await last.ask("send", to=self.peer, body="first")
+        place = {"conversation": sent["conversation"]}
+        if evicts:
+            last.options = self.client.options = {"cache_bytes": CACHE_BYTES}
+            self.group = (await last.ask("create", members=[self.peer]))["conversation"]
+            await last.act(self.peer, "set_retention", **place, retention="until_delivered")
         await last.ask("sync")
         await last.ask("close")
         for _ in range(kills):
             await self.live()
             await self.inspect()
         await last.open()
+        await last.ask("sync", timeout_ms=100_000)
+        await last.reopen(offline=True)
+        cached = bodies(await last.ask("view", older=100_000)).count(NOISE)
+        assert cached * len(NOISE) <= CACHE_BYTES, f"{cached} messages were not evicted"
+        await last.reopen()
         await eventually(last.compare)
         await last.ask("close")
-        texts = [one["body"] for one in await last.history(sent["conversation"])]
+        assert not list(last.store.parent.glob(f"{last.store.name}*/*")), "copies were left"
+        history = await last.history(**place)
+        for one in (one for one in history if one["body"].endswith("file")):
+            [file] = one["files"]
+            path = f"/v1/files/{file['id']}?conversation={sent['conversation']}&seq={one['seq']}"
+            content = request(last.nodes[0], "GET", path, token=last.token)[1]
+            assert content.decode() == one["body"] * 2_000, "a file has other content"
+        texts = [one["body"] for one in history]
         assert len(set(texts)) == len(texts), "a send was doubled"
         assert [text for text in texts if text in self.accepted] == self.accepted
 
@@ -113,7 +143,10 @@ async def main(cluster: Cluster, folder: Path) -> None:
             for done in range(0, chosen.kills, KILLS_PER_STORE):
                 place = (cluster.backend, cluster.addresses, folder / f"u{number}-{done}.store")
                 victim = Victim(Client(host_of(adapter), *place), Client(inspector, *place), dice)
-                await victim.run(min(KILLS_PER_STORE, chosen.kills - done))
+                await victim.run(
+                    min(KILLS_PER_STORE, chosen.kills - done),
+                    evicts=done // KILLS_PER_STORE % 2 == 0,
+                )
                 sends, items = sends + len(victim.accepted), items + len(victim.acknowledged)
         print(f"{adapter}: {chosen.kills} kills kept {sends} sends and {items} items", flush=True)
 

@@ -45,6 +45,8 @@ class Play:
     devices: dict[str, Device] = field(default_factory=dict)
     groups: dict[str, str] = field(default_factory=dict)
     written: list[Written] = field(default_factory=list)
+    #: The bodies that users without an adapter sent.
+    others: set[str] = field(default_factory=set)
     named: dict[str, Written] = field(default_factory=dict)
     frozen: dict[str, ExitStack] = field(default_factory=dict)
     writing: list[asyncio.Task[None]] = field(default_factory=list)
@@ -90,13 +92,17 @@ class Play:
 
     async def do_connect(self, name: str) -> None:
         """A device starts; after a crash, again."""
+        await asyncio.wait_for((await self.device(name)).start(), SECONDS)
+
+    async def device(self, name: str) -> Device:
+        """The device of that name, which is created at first."""
         if name not in self.devices:
             user = self.user(name)
             wire = await Wire.to(self.cluster.addresses)
             device = name.partition("/")[2] or "phone"
             token = self.cluster.token_of(user)
             self.devices[name] = Device(self.command, user, device, token, wire)
-        await asyncio.wait_for(self.devices[name].start(), SECONDS)
+        return self.devices[name]
 
     async def do_crash(self, name: str) -> None:
         """A device's program is killed."""
@@ -261,7 +267,9 @@ class Play:
         assert len(set(bodies)) == len(bodies), "doubled: " + str(
             [body for body in set(bodies) if bodies.count(body) > 1]
         )
-        assert set(bodies) <= {one.body for one in self.written}, "stored, but never written"
+        assert set(bodies) - self.others <= {one.body for one in self.written}, (
+            "stored, but never written"
+        )
         last: dict[tuple[Device, str | None], int] = {}
         for one in self.written:
             if one.seq is not None:

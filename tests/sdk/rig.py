@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import shlex
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -13,11 +14,13 @@ from typing import Any
 
 from cluster import HOST, Cluster, eventually, free_port
 from device import Json, Refused
+from load import many, messages
 from run import command_of
 from stored import Client, host_of
 from websockets import ConnectionClosed, Subprotocol
 from websockets.asyncio.client import connect
 from websockets.asyncio.server import ServerConnection, serve
+from wire import Wire
 
 
 class Rig(Client):
@@ -29,6 +32,7 @@ class Rig(Client):
         super().__init__(host, cluster.backend, [f"{HOST}:{port}"], store)
         self.cluster, self.adapter, self.peer = cluster, adapter, f"{self.user}-peer"
         self.pid = 0
+        self.wire = Wire()
         self.requests: Counter[str] = Counter()
         #: The frames that the client gets in place of a node's.
         self.rewrite: Callable[[Json], list[Json]] = lambda frame: [frame]
@@ -62,6 +66,41 @@ class Rig(Client):
         """The peer sends a message."""
         return await self.act(self.peer, "send", to=self.user, body=body, **fields)
 
+    async def wired(self) -> Wire:
+        """Replaces the proxy with a network that also carries HTTP."""
+        self.wire = await Wire.to(self.cluster.addresses[:1])
+        self.nodes = self.wire.addresses
+        return self.wire
+
+    async def groups(self, count: int) -> list[str]:
+        """The peer creates groups with the user."""
+        fields = [
+            {"kind": "group", "name": f"Group {n}", "members": [self.user]} for n in range(count)
+        ]
+        return [one["conversation"] for one in await self._many("create_conversation", fields)]
+
+    async def fill(self, conversations: list[str], each: int, size: int = 100) -> None:
+        """The peer sends many messages."""
+        await self._many("send", messages(conversations, each, size))
+
+    async def _many(self, operation: str, requests: list[Json]) -> list[Json]:
+        token = self.cluster.token_of(self.peer)()
+        return await many(self.cluster.addresses[0], token, operation, requests)
+
+    async def restart(self) -> None:
+        """Kills the process, and starts another without a client."""
+        await self.host.crash()
+        self.pid = await self.host.launch()
+
+    def counter(self, file: str, name: str) -> int:
+        """A number that /proc has about the process."""
+        return int(Path(f"/proc/{self.pid}/{file}").read_text().split(f"{name}:")[1].split()[0])
+
+    def cpu_ms(self) -> float:
+        """The CPU time of the process so far."""
+        ticks = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+        return 1_000 * sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+
     async def until(self, condition: Callable[[], object]) -> None:
         """Waits for something outside the client."""
 
@@ -92,6 +131,7 @@ async def rigged(cluster: Cluster, adapter: str, store: Path) -> AsyncIterator[R
             yield rig
         finally:
             await rig.host.close()
+            await rig.wire.close()
 
 
 @contextmanager

@@ -28,6 +28,7 @@ from cluster import Cluster  # noqa: E402
 from device import Json  # noqa: E402
 from invent import invent  # noqa: E402
 from play import Play  # noqa: E402
+from play_phone import PhonePlay  # noqa: E402
 
 SDK = HERE.resolve().parent.parent / "sdk"
 # The JVM's flags shorten its start.
@@ -41,6 +42,8 @@ ADAPTERS = {
     "wechat": ["node", str(HERE / "adapters" / "javascript.js"), "wechat"],
     "react-native": ["node", str(HERE / "adapters" / "javascript.js"), "react-native"],
 }
+#: These implement docs/clients.md, and also play `scripts/rules`.
+PHONES = ADAPTERS.keys() - {"python"}
 
 
 def main() -> int:
@@ -50,23 +53,30 @@ def main() -> int:
     options.add_argument("--only", default="", help="the scripts with this in their names")
     options.add_argument("--all", action="store_true", help="those that take long as well")
     options.add_argument("--invent", type=int, default=0, metavar="N", help="and N random ones")
+    options.add_argument("--rules", action="store_true", help="commands play scripts/rules too")
     first = os.environ.get("ROOST_TEST_SEED") or "1"
     options.add_argument("--seed", type=int, default=first, help="of the first")
     chosen = options.parse_args()
-    paths = sorted((HERE / "scripts").glob("**/*.jsonl" if chosen.all else "*.jsonl"))
+    paths = sorted((HERE / "scripts").glob("**/*.jsonl"))
+    paths = [path for path in paths if chosen.all or path.parent.name != "long"]
     scripts = {path.stem: read(path) for path in paths if chosen.only in path.stem}
     for seed in range(chosen.seed, chosen.seed + chosen.invent):
         scripts[f"--invent 1 --seed {seed}"] = invent(seed)
+    plays = [
+        (adapter, name)
+        for adapter, name in itertools.product(chosen.adapters, scripts)
+        if adapter in PHONES or chosen.rules or not name.startswith("rule")
+    ]
     failed = 0
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(Path(folder))
         try:
-            for number, (adapter, name) in enumerate(itertools.product(chosen.adapters, scripts)):
+            for number, (adapter, name) in enumerate(plays):
                 failed += not passes(cluster, adapter, name, scripts[name], number)
         finally:
             cluster.close()
-    print(f"{len(chosen.adapters) * len(scripts) - failed} passed, {failed} failed")
-    return 1 if failed or not scripts else 0
+    print(f"{len(plays) - failed} passed, {failed} failed")
+    return 1 if failed or not plays else 0
 
 
 def command_of(adapter: str) -> list[str]:
@@ -84,7 +94,7 @@ def passes(cluster: Cluster, adapter: str, name: str, steps: list[Json], number:
     command = command_of(adapter)
     began = time.monotonic()
     cluster.wait_ready()
-    play = Play(cluster, command, str(number))
+    play = (PhonePlay if name.startswith("rule") else Play)(cluster, command, str(number))
     try:
         asyncio.run(play.run(steps))
     except Exception:  # noqa: BLE001 - whatever went wrong, the others are played

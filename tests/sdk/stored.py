@@ -68,6 +68,8 @@ class Client:
     def __init__(self, host: Device, backend: Backend, nodes: list[str], store: Path) -> None:
         self.host, self.backend, self.nodes, self.store = host, backend, nodes, store
         self.user = store.stem
+        #: Further fields of each `open`.
+        self.options: Json = {}
         self.token = backend.create_token(self.user, ttl_s=86_400).token
 
     async def ask(self, operation: str, **fields: Any) -> Json:
@@ -79,7 +81,7 @@ class Client:
         """Opens the store. Offline, its only node refuses connections."""
         nodes = [f"{HOST}:{unreachable().getsockname()[1]}"] if offline else self.nodes
         fields = {"nodes": nodes, "user": self.user, "token": self.token, "store": str(self.store)}
-        await self.ask("open", **fields | options)
+        await self.ask("open", **fields | self.options | options)
 
     async def reopen(self, **options: Any) -> None:
         """Restarts the client."""
@@ -139,7 +141,8 @@ def plain(message: Json) -> Json:
     reactions = {
         one["text"]: (one["count"], bool(one.get("mine"))) for one in message.get("reactions", [])
     }
-    return {key: message[key] for key in MESSAGE if message.get(key)} | reactions
+    files = {one["id"]: (one["name"], one["size"]) for one in message.get("files", [])}
+    return {key: message[key] for key in MESSAGE if message.get(key)} | reactions | files
 
 
 def plain_row(row: Json) -> Json:

@@ -19,11 +19,12 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 # First, since it makes `launcher` importable.
-from stored import SEED, Client, bodies, hosting
+from stored import SEED, Client, bodies, hosting, plain, same
 
 # isort: split
 from device import Json
 from launcher import Node, default_binary, eventually, until
+from load import many, messages
 
 from roost_im import Backend, Refused
 
@@ -43,6 +44,10 @@ class Run:
         self.messages: list[tuple[str, Json]] = []
         self.log: list[str] = []
         self.is_open = self.is_online = False
+        self.timelines: dict[str, Json] = {}
+        self.changes: list[asyncio.Future[Any]] = []
+        self.with_file: set[str] = set()
+        client.options = self.dice.choice([{}, {"cache_bytes": 1}, {"cache_bytes": 2_000}])
 
     async def act(self, user: str, operation: str, /, **fields: Any) -> Json:
         """Many random steps are refused, such as those of a removed member."""
@@ -62,7 +67,8 @@ class Run:
     async def steps(self, count: int) -> None:
         """Random steps, and perhaps a comparison."""
         steps = [self.create, self.send, self.change, self.manage, self.on_device, self.restart]
-        for step in self.dice.choices(steps, [1, 12, 10, 6, 7, 2], k=count):
+        steps += [self.change_on_device, self.scroll]
+        for step in self.dice.choices(steps, [1, 12, 10, 6, 7, 2, 2, 3], k=count):
             await step()
         if self.dice.random() < 0.5:
             await self.compare()
@@ -159,12 +165,71 @@ class Run:
         steps += [(name, {}) for name in ("view", "background", "foreground")]
         steps += [("read", place) for _, place in self.messages[-2:]]
         operation, fields = self.dice.choice(steps)
+        if operation == "accept" and self.dice.random() < 0.3:
+            path = self.client.store.with_suffix(".photo")
+            path.write_text(fields["body"])
+            self.with_file.add(fields["body"])
+            fields = fields | {"paths": [str(path)]}
         self.log.append(f"device: {operation} {fields}")
         await self.client.ask(operation, **fields)
 
-    async def restart(self, *, online: bool = False) -> None:
+    async def change_on_device(self) -> None:
+        """It may be refused, or outlast its client."""
+        if self.messages:
+            sender, place = self.dice.choice(self.messages[-10:])
+            operation = self.dice.choice(["edit", "recall"]) if sender == self.user else "react"
+            self.log.append(f"device: {operation} {place}")
+            asked = self.client.ask(operation, **place, body=f"own {len(self.log)}", reaction="👍")
+            self.changes.append(asyncio.gather(asked, return_exceptions=True))
+            await self.client.ask("view", timelines=False)
+
+    async def scroll(self) -> None:
+        """Opens or extends a short timeline around a message, or on its thread."""
+        if self.messages:
+            name, (_, place) = self.dice.choice("ab"), self.dice.choice(self.messages)
+            start = {self.dice.choice(["around", "around", "thread"]): place["seq"]}
+            start |= {"conversation": place["conversation"], "max_length": 6}
+            fields = self.timelines.setdefault(name, start) | self.dice.choice(
+                [{}, {"older": 3}, {"newer": 3}]
+            )
+            self.log.append(f"device: timeline {name} {fields}")
+            await self.client.ask("timeline", name=name, **fields)
+
+    async def fall_behind(self) -> None:
+        """One device in five must skip ahead."""
+        if self.dice.random() < 0.2:
+            await self.restart(online=False)
+            ok = await self.act(
+                self.owner, "create_conversation", kind="group", members=[self.user]
+            )
+            token = self.client.backend.create_token(self.owner).token
+            await many(
+                self.client.nodes[0], token, "send", messages([ok["conversation"]], 1_001, 1)
+            )
+            await self.act(self.user, "leave", conversation=ok["conversation"])
+            for step in self.dice.choices([self.send, self.change, self.manage], k=10):
+                await step()
+
+    async def compare_timelines(self) -> None:
+        """Each is a part of the history without a hole, and knows whether that goes on."""
+        for name, start in self.timelines.items():
+            shown, history = await self.client.ask("timeline", name=name), []
+            with suppress(Refused):
+                history = await self.client.history(start["conversation"])
+            seqs = [one["seq"] for one in shown["messages"]] or [0]
+            expected = [
+                plain(one)
+                for one in history
+                if start.get("thread") in (None, one.get("thread"))
+                and (one["seq"] >= seqs[0] > 0 or not shown["has_older"])
+                and (one["seq"] <= seqs[-1] or not shown["has_newer"])
+            ]
+            same(f"timeline {name}", [*map(plain, shown["messages"])], expected)
+
+    async def restart(self, *, online: bool | None = None) -> None:
         """The client starts again, perhaps without a network."""
-        self.is_online = online or self.dice.random() < 0.5
+        self.is_online = self.dice.random() < 0.5 if online is None else online
+        self.timelines.clear()
         self.log.append(f"device: starts, online: {self.is_online}")
         await (self.client.reopen if self.is_open else self.client.open)(offline=not self.is_online)
         self.is_open = True
@@ -183,6 +248,7 @@ class Run:
             except Refused as error:
                 raise AssertionError(error) from error
 
+        await eventually(self.compare_timelines)
         await eventually(check)
 
     async def during_outage(self) -> None:
@@ -197,9 +263,14 @@ class Run:
         await self.compare()
         await self.client.reopen(offline=True)
         await eventually(self.client.compare)
-        texts = bodies(await self.client.ask("view", older=1_000))
+        await asyncio.gather(*self.changes)
+        view = await self.client.ask("view", older=1_000)
+        for one in (one for row in view["conversations"] for one in row["messages"]):
+            if one["body"] in self.with_file:
+                assert [file["size"] for file in one["files"]] == [len(one["body"].encode())], one
+        texts = bodies(view)
         assert "during the outage" in texts, "a send was lost"
-        assert len(set(texts)) == len(texts), "a send was doubled"
+        assert len(set(texts)) == len(texts), f"a send was doubled: {texts}"
 
 
 def form(nodes: list[Node]) -> None:
@@ -251,7 +322,9 @@ async def failures(adapters: list[str], seeds: range, folder: Path) -> int:
                 client = Client(host, backend, addresses, folder / f"u{number}-{seed}.store")
                 runs[f"{adapter} --runs 1 --seed {seed}"] = Run(client, seed)
         await each(Run.begin)
-        await each(lambda run: run.steps(35))
+        await each(lambda run: run.steps(20))
+        await each(Run.fall_behind)
+        await each(lambda run: run.steps(20))
         nodes[0].run("backup", folder / "backup")
         nodes[seeds[0] % 3].kill()
         await each(lambda run: run.steps(15))

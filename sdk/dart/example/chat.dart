@@ -70,7 +70,7 @@ Future<void> perform(Roost roost, History chat, String peer, String line) async 
     case '/react' when message != null:
       await roost.react(id, message.seq, text);
     case '/file':
-      await roost.send(to: peer, files: [await roost.upload(File(words.skip(1).join(' ')))]);
+      await roost.send(to: peer, localFiles: [LocalFile(File(words.skip(1).join(' ')))]);
     case '/save' when message != null && message.files.isNotEmpty:
       await roost.download(message.files.first.id, File(text), conversation: id, seq: message.seq);
     case '/discard':

@@ -3,7 +3,7 @@ library;
 
 export 'src/exception.dart' show RoostException;
 export 'src/file_store.dart' show FileStore;
-export 'src/history.dart' show History;
+export 'src/history.dart' show History, NewerHistory;
 export 'src/json.dart' show Json;
 export 'src/model.dart';
 export 'src/operations.dart';

@@ -18,7 +18,7 @@ Future<void> main() async {
       case 'token':
         tokens.removeAt(0).complete(line.string('token'));
       case 'start':
-        follow(await open(line.object('start')));
+        await open({...line.object('start'), 'listen': true});
       case final operation:
         unawaited(respond(id, operation, line.object(operation)));
     }
@@ -35,6 +35,7 @@ Future<Roost> open(Json fields) async {
     device: fields['device'] as String?,
     store: fields['store'] == null ? MemoryStore() : FileStore(fields.string('store')),
     inBackground: fields.flag('background'),
+    cacheBytes: fields.integer('cache_bytes', 8 << 20),
     token: () {
       if (fields['token'] case final String token) return token;
       tell({'token': true});
@@ -42,6 +43,7 @@ Future<Roost> open(Json fields) async {
     },
   );
   clients[fields['client']] = Client(roost);
+  if (fields.flag('listen')) follow(roost);
   return roost;
 }
 
@@ -108,8 +110,10 @@ final class Client {
       'watch' => Future<void>.sync(() => roost.watch(fields.list<String>('users').toSet())),
       'upload' => upload(fields),
       'download' => roost.download(fields.string('file'), File(fields.string('path')), conversation: id, seq: seq),
-      'view' => view(fields.integer('older', 0)),
-      'sync' => roost.sync(),
+      'view' => view(fields.integer('older', 0), timelines: fields['timelines'] != false),
+      'timeline' => timeline(fields),
+      'file_url' => roost.fileUrl(fields.string('file'), conversation: id, seq: seq).then((url) => {'url': '$url'}),
+      'sync' => roost.sync(timeout: Duration(milliseconds: fields.integer('timeout_ms', 25000))),
       'background' => Future<void>.sync(roost.background),
       'foreground' => Future<void>.sync(roost.foreground),
       'logout' => roost.logout().then((done) => {'done': done}),
@@ -125,6 +129,13 @@ final class Client {
     bytes: fields['body_base64'] == null ? null : base64.decode(fields.string('body_base64')),
     contentType: fields['content_type'] as String?,
     files: fields.list<Json>('files').map(Attachment.fromJson).toList(),
+    localFiles: [
+      for (final path in fields.list<String>('paths'))
+        LocalFile(
+          File(path),
+          thumbnail: fields['thumbnail'] == null ? null : LocalFile(File(fields.string('thumbnail'))),
+        ),
+    ],
     replyTo: fields['reply_to'] as int?,
     thread: fields['thread'] as int?,
     mentions: fields.list('mentions'),
@@ -144,8 +155,20 @@ final class Client {
     return {'id': file.id, 'name': file.name, 'content_type': file.contentType, 'size': file.size};
   }
 
-  Future<Json> view(int older) async {
-    for (final one in roost.conversations.value) {
+  Future<Json> timeline(Json fields) async {
+    final history = histories[fields.string('name')] ??= roost.history(
+      conversation: fields.string('conversation'),
+      around: fields['around'] as int?,
+      thread: fields['thread'] as int?,
+      maxLength: fields['max_length'] as int?,
+    );
+    if (fields['older'] case final int count) await history.older(count);
+    if (fields['newer'] case final int count) await history.newer(count);
+    return window(history.timeline.value);
+  }
+
+  Future<Json> view(int older, {required bool timelines}) async {
+    for (final one in timelines ? roost.conversations.value : <Conversation>[]) {
       final history = histories[one.id] ??= roost.history(to: one.peer, conversation: one.peer == null ? one.id : null);
       if (older > 0) await history.older(older);
     }
@@ -153,10 +176,18 @@ final class Client {
     return {
       'conversations': [for (final one in roost.conversations.value) row(one, histories[one.id]?.timeline.value)],
       'outbox': [
-        for (final one in roost.outbox.value) {'client_id': one.clientId, 'body': one.body, 'error': one.error?.code},
+        for (final one in [...roost.outbox.value, ...roost.pendingChanges.value])
+          {
+            'operation': one.operation,
+            'paths': [for (final local in one.localFiles) local.file.path],
+            'client_id': one.clientId,
+            'body': one.body,
+            'error': one.error?.code,
+          },
       ],
       'status': roost.status.value.phase.name,
       'error': roost.status.value.error?.toString(),
+      'catching_up': roost.isCatchingUp.value,
       'loss': roost.storeLoss?.message,
       'typing': lists(roost.typing.value),
       'presence': lists(roost.presence.value),
@@ -180,6 +211,13 @@ Json row(Conversation one, Timeline? timeline) => {
   'pins': one.pins,
   'marked_unread': one.markedUnread,
   'last': one.last == null ? null : shown(one.last!),
+  ...window(timeline),
+};
+
+Json window(Timeline? timeline) => {
+  'has_older': timeline?.hasOlder,
+  'has_newer': timeline?.hasNewer,
+  'reads': timeline?.reads,
   'messages': [...?timeline?.messages.map(shown)],
   'pending': [...?timeline?.pending.map((one) => one.body)],
 };
@@ -194,6 +232,9 @@ Json shown(Message one) => {
   'expires_at_ms': one.expiresAtMs,
   'reply_count': one.replyCount,
   'streaming': one.streaming,
+  'files': [
+    for (final it in one.files) {'id': it.id, 'name': it.name, 'size': it.size},
+  ],
   'reactions': [
     for (final it in one.reactions) {'text': it.text, 'count': it.count, 'mine': it.mine},
   ],

@@ -16,25 +16,26 @@ Future<void> main(List<String> args) async {
   backendToken = args[2];
   await untrusted();
   await chat();
+  await operations();
   await openedTwice();
   https.close(force: true);
 }
 
-Future<String> token(String user) async {
+Future<String> token(String user, int ttlS) async {
   final request = await https.postUrl(Uri.parse('${([...nodes]..shuffle()).first}/v1/tokens'));
   request
     ..headers.set('Authorization', 'Bearer $backendToken')
     ..headers.contentType = ContentType.json
-    ..write(jsonEncode({'user': user, 'ttl_s': 3}));
+    ..write(jsonEncode({'user': user, 'ttl_s': ttlS}));
   return (jsonDecode(await utf8.decodeStream(await request.close())) as Json)['token'] as String;
 }
 
-Future<Roost> open(String user, {Store? store, bool offline = false}) => Roost.open(
+Future<Roost> open(String user, {Store? store, bool offline = false, int ttlS = 3}) => Roost.open(
   nodes: nodes,
   user: user,
   store: store ?? FileStore('$user.roost'),
   httpClient: https,
-  token: () => offline ? throw const SocketException('no network') : token(user),
+  token: () => offline ? throw const SocketException('no network') : token(user, ttlS),
 );
 
 Future<void> untrusted() async {
@@ -88,6 +89,53 @@ Future<void> chat() async {
   await (dot = await open('dot')).sync();
   same((dot.storeLoss?.path, dot.conversations.value.single.unread), ('dot.roost.corrupt', 63));
   await dot.close();
+}
+
+Future<void> operations() async {
+  final (dee, dob) = (await open('dee', ttlS: 600), await open('dob', ttlS: 600));
+  final id = await dee.createConversation([], terms: const NewTerms(join: Joining.anyone));
+  await dob.join(id);
+  final seq = (await (await dee.send(conversation: id, body: 'a', streaming: true)).sent).seq;
+  same(await dee.append(id, seq, 1, 'b'), 2);
+  await dee.edit(id, seq, body: 'ab');
+  same((await dee.changeConversation(id, name: 'Lunch')).done, true);
+  await dee.setRetention(id, const Retention.limited(Duration(days: 1)));
+  await dee.pin(id, seq);
+  await dee.setProfile(name: 'Dee');
+  await dob.arrange(id, pinned: true);
+  await dob.setNotifications(id, on: false, mentions: true);
+  final row = (await dob.fetchConversations()).conversations.single;
+  same(
+    (row.name, row.pins.single, row.pinned, row.mentionsOnly, row.retention.ttl?.inDays),
+    ('Lunch', seq, true, true, 1),
+  );
+  same((await dob.unreadCount(), (await dob.fetchProfiles(['dee', 'dob'])).values.single.name), (1, 'Dee'));
+  await dob.react(id, seq, '+');
+  same((await dob.reactions(id, seq)).reactions.single.user, (await dob.readers(id, seq, unread: true)).users.single);
+  await Future.wait([dob.events.firstWhere((event) => event is SignalReceived), dee.signal(id, 'offer', to: 'dob')]);
+  await refused('bad_request', dee.send(conversation: id, localFiles: [LocalFile(File('copy'), width: 7)]));
+  final sent = await (await dee.send(
+    conversation: id,
+    localFiles: [LocalFile(File('copy'), width: 7, height: 5)],
+  )).sent;
+  final file = (await dob.conversations.firstWhere((list) => list.single.tail == sent.seq)).single.last!.files.single;
+  same(file.width, 7);
+  await (await dob.send(to: 'dob', forwarded: [(id: file.id, conversation: id, seq: sent.seq)])).sent;
+  await dob.reportMessage(id, seq, reason: 'spam', sender: 'dee', text: 'ab');
+  await dob.reportUser('dee');
+  await dob.setRelation('dee', remark: 'boss');
+  await dob.block('dee');
+  same((await dob.relations()).relations.map((one) => (one.blocked, one.remark)).single, (true, 'boss'));
+  await dee.setRole(id, 'dob', Role.admin);
+  await dob.ban(id, 'eve');
+  same((await dob.bannedUsers(id)).single, 'eve');
+  await dee.setRole(id, 'dob', Role.member);
+  await dee.mute(id, 'dob');
+  await refused('forbidden', dob.react(id, seq, '-'));
+  await Future.wait([dee.close(), dob.close()]);
+  final untrusting = await Roost.open(nodes: nodes, user: 'dob', store: FileStore('dob.roost'), token: () => 'unused');
+  same((await untrusting.logout(), await Roost.finishLogouts(Directory.current)), (false, false));
+  same(await Roost.finishLogouts(Directory.current, httpClient: https), true);
 }
 
 /// The refusal must leave the first client's store open, also for its next compaction.

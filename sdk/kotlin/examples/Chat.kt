@@ -1,6 +1,7 @@
 // A terminal chat with one other user. It also starts offline.
 
 import im.roost.History
+import im.roost.LocalFile
 import im.roost.Roost
 import im.roost.RoostException
 import im.roost.SqlStore
@@ -8,7 +9,6 @@ import im.roost.download
 import im.roost.edit
 import im.roost.react
 import im.roost.recall
-import im.roost.upload
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.cancelChildren
 import kotlinx.coroutines.flow.filterNotNull
@@ -76,7 +76,7 @@ private suspend fun perform(roost: Roost, chat: History, peer: String, line: Str
         "/edit" if message != null -> roost.edit(id, message.seq, text)
         "/recall" if message != null -> roost.recall(id, message.seq)
         "/react" if message != null -> roost.react(id, message.seq, text)
-        "/file" -> roost.send(to = peer, files = listOf(roost.upload(File(line.substringAfter(' ')))))
+        "/file" -> roost.send(to = peer, localFiles = listOf(LocalFile(File(line.substringAfter(' ')))))
         "/save" if message != null && message.files.isNotEmpty() -> roost.download(message.files[0].id, File(text), id, message.seq)
         "/discard" -> for (one in timeline.pending) roost.discard(one.clientId)
         "/away" -> roost.background()

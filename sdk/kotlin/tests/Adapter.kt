@@ -24,7 +24,7 @@ fun main() = runBlocking {
         val id = line.remove("id")
         when (val operation = line.keys().next()) {
             "token" -> tokens.send(line.getString("token"))
-            "start" -> start(line.getJSONObject("start"))
+            "start" -> follow(open(line.getJSONObject("start")))
             else -> launch { respond(id, operation, line.getJSONObject(operation)) }
         }
     }
@@ -39,15 +39,15 @@ private fun tell(vararg fields: Pair<String, Any?>) {
 
 private suspend fun open(fields: JSONObject): Roost = with(fields) {
     val store = string("store")?.let { SqlStore(File(it)) } ?: MemoryStore()
-    val roost = Roost.open(list("nodes"), getString("user"), store, string("device"), optBoolean("background")) {
+    val limit = number("cache_bytes") ?: (8L shl 20)
+    val roost = Roost.open(list("nodes"), getString("user"), store, string("device"), optBoolean("background"), cacheBytes = limit) {
         string("token") ?: tell("token" to true).let { tokens.receive() }
     }
     clients[optString("client")] = Client(roost)
     roost
 }
 
-private suspend fun CoroutineScope.start(fields: JSONObject) {
-    val roost = open(fields)
+private fun CoroutineScope.follow(roost: Roost) {
     launch(Dispatchers.Unconfined) {
         roost.events.collect { event ->
             fun seen(kind: String, id: String, fields: Map<String, Any?>) = tell("seen" to fields + mapOf("kind" to kind, "conversation" to id))
@@ -65,8 +65,9 @@ private suspend fun CoroutineScope.start(fields: JSONObject) {
     }
 }
 
-private suspend fun respond(id: Any, operation: String, fields: JSONObject) = try {
+private suspend fun CoroutineScope.respond(id: Any, operation: String, fields: JSONObject) = try {
     val result = if (operation == "open") open(fields) else clients.getValue(fields.optString("client")).perform(operation, fields)
+    if (result is Roost && fields.optBoolean("listen")) follow(result)
     tell("id" to id, "ok" to if (result is Map<*, *> || result is JSONObject) result else JSONObject())
 } catch (error: RoostException) {
     tell("id" to id, "error" to error.message)
@@ -105,8 +106,10 @@ private class Client(val roost: Roost) {
             "watch" -> roost.watch(list("users").toSet())
             "upload" -> upload(fields)
             "download" -> roost.download(getString("file"), File(getString("path")), id, seq)
-            "view" -> view(optInt("older"))
-            "sync" -> roost.sync()
+            "view" -> view(optInt("older"), optBoolean("timelines", true))
+            "timeline" -> timeline(fields)
+            "file_url" -> mapOf("url" to roost.fileUrl(getString("file"), id, seq))
+            "sync" -> roost.sync(optLong("timeout_ms", 25_000).milliseconds)
             "background" -> roost.background()
             "foreground" -> roost.foreground()
             "logout" -> mapOf("done" to roost.logout())
@@ -123,6 +126,7 @@ private class Client(val roost: Roost) {
             bytes = string("body_base64")?.let { Base64.decode(it) },
             contentType = string("content_type"),
             files = List(optJSONArray("files")?.length() ?: 0) { Attachment.fromJson(getJSONArray("files").getJSONObject(it)) },
+            localFiles = list("paths").map { path -> LocalFile(File(path), thumbnail = string("thumbnail")?.let { LocalFile(File(it)) }) },
             replyTo = number("reply_to"),
             thread = number("thread"),
             mentions = list("mentions"),
@@ -139,14 +143,24 @@ private class Client(val roost: Roost) {
         return mapOf("id" to file.id, "name" to file.name, "content_type" to file.contentType, "size" to file.size)
     }
 
-    private suspend fun view(older: Int): Any {
-        for (one in roost.conversations.value) {
+    private suspend fun timeline(fields: JSONObject) = with(fields) {
+        val history = histories.getOrPut(getString("name")) {
+            roost.history(null, getString("conversation"), number("around"), number("thread"), number("max_length")?.toInt())
+        }
+        if (has("older")) history.older(getInt("older"))
+        if (has("newer")) history.newer(getInt("newer"))
+        shown(history.timeline.value)
+    }
+
+    private suspend fun view(older: Int, timelines: Boolean): Any {
+        for (one in if (timelines) roost.conversations.value else emptyList()) {
             val history = histories.getOrPut(one.id) { roost.history(one.peer, one.id.takeIf { one.peer == null }) }
             if (older > 0) history.older(older)
         }
         return mapOf(
             "conversations" to roost.conversations.value.map { shown(it, histories[it.id]?.timeline?.value) },
-            "outbox" to roost.outbox.value.map { mapOf("client_id" to it.clientId, "body" to it.body, "error" to it.error?.code) },
+            "outbox" to (roost.outbox.value + roost.pendingChanges.value).map(::shown),
+            "catching_up" to roost.isCatchingUp.value,
             "status" to roost.status.value.javaClass.simpleName.lowercase(),
             "error" to (roost.status.value as? Status.Connecting)?.error?.message,
             "loss" to roost.storeLoss.value?.message,
@@ -161,15 +175,27 @@ private fun shown(conversation: Conversation, timeline: Timeline?) = with(conver
     mapOf(
         "id" to id, "name" to name, "role" to role.name.lowercase(), "with" to peer, "tail" to tail, "read" to read, "unread" to unread,
         "mentions" to mentions, "member_count" to memberCount, "cleared_to" to clearedTo, "pinned" to pinned, "pins" to pins,
-        "marked_unread" to markedUnread, "last" to last?.let(::shown), "messages" to timeline?.messages.orEmpty().map(::shown),
-        "pending" to timeline?.pending.orEmpty().map { it.body },
-    )
+        "marked_unread" to markedUnread, "last" to last?.let(::shown),
+    ) + shown(timeline)
+}
+
+private fun shown(timeline: Timeline?): Map<String, Any?> = mapOf(
+    "messages" to timeline?.messages.orEmpty().map(::shown),
+    "pending" to timeline?.pending.orEmpty().map { it.body },
+    "has_older" to timeline?.hasOlder,
+    "has_newer" to timeline?.hasNewer,
+    "reads" to timeline?.reads,
+)
+
+private fun shown(entry: Outgoing): Map<String, Any?> = with(entry) {
+    mapOf("client_id" to clientId, "body" to body, "error" to error?.code, "operation" to operation, "paths" to localFiles.map { it.file.path })
 }
 
 private fun shown(message: Message): Map<String, Any?> = with(message) {
     mapOf(
         "seq" to seq, "sender" to sender, "body" to body, "body_base64" to bodyBase64, "client_id" to clientId, "thread" to thread,
         "expires_at_ms" to expiresAtMs, "reply_count" to replyCount, "streaming" to streaming,
+        "files" to files.map { mapOf("id" to it.id, "name" to it.name, "size" to it.size) },
         "reactions" to reactions.map { mapOf("text" to it.text, "count" to it.count, "mine" to it.mine) },
     )
 }

@@ -2,6 +2,9 @@
 package im.roost
 
 import kotlinx.coroutines.CompletableDeferred
+import kotlinx.coroutines.CoroutineStart
+import kotlinx.coroutines.async
+import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.runBlocking
 import okhttp3.OkHttpClient
@@ -21,6 +24,7 @@ fun main(args: Array<String>) = runBlocking {
         with(Tour(nodes, https, backend)) {
             untrusted()
             chat()
+            operations()
             logoutFromToken()
             blockedToken()
             corruptDuringSend()
@@ -86,6 +90,50 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
             check(storeLoss.value != null && conversations.value.single().unread == 63L)
             close()
         }
+    }
+
+    suspend fun operations() = coroutineScope {
+        val (kim, kob) = listOf("kim", "kob").map {
+            Roost.open(nodes, it, SqlStore(File("$it.db")), null, false, https, { backend.createToken(it).token })
+        }
+        val id = kim.createConversation(emptyList(), terms = NewTerms(join = Joining.ANYONE))
+        kob.join(id)
+        val seq = kim.send(conversation = id, body = "a", streaming = true).await().seq
+        check(kim.append(id, seq, 1, "b") == 2L)
+        kim.edit(id, seq, "ab")
+        check(kim.changeConversation(id, name = "Lunch").done)
+        kim.setRetention(id, MessageRetention.limited(86_400_000))
+        kim.pin(id, seq)
+        kim.setProfile("Kim")
+        kob.arrange(id, pinned = true)
+        kob.setNotifications(id, on = false, mentions = true)
+        with(kob.fetchConversations().conversations.single()) {
+            check(name == "Lunch" && pins == listOf(seq) && pinned && mentionsOnly && retention == Retention.Limited(86_400_000))
+        }
+        check(kob.unreadCount() == 1L && kob.fetchProfiles(listOf("kim", "kob")).values.single().name == "Kim")
+        kob.react(id, seq, "+")
+        check(kob.reactions(id, seq).reactions.single().user == kob.readers(id, seq, unread = true).users.single())
+        val signal = async(start = CoroutineStart.UNDISPATCHED) { kob.events.first { it is Event.Signaled } }
+        kim.signal(id, "offer", to = "kob")
+        signal.await()
+        refused("bad_request") { kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7))) }
+        val sent = kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7, height = 5))).await()
+        val file = kob.conversations.first { it.single().tail == sent.seq }.single().last?.files.orEmpty().single { it.width == 7L }
+        kob.send(to = "kob", forwarded = listOf(ForwardedFile(file.id, id, sent.seq))).await()
+        kob.reportMessage(id, seq, "spam", "kim", "ab")
+        kob.reportUser("kim")
+        kob.setRelation("kim", remark = "boss")
+        kob.block("kim")
+        check(kob.relations().relations.single().run { blocked && remark == "boss" })
+        kim.setRole(id, "kob", Role.ADMIN)
+        kob.ban(id, "eve")
+        check(kob.bannedUsers(id) == listOf("eve"))
+        kim.setRole(id, "kob", Role.MEMBER)
+        kim.mute(id, "kob")
+        refused("forbidden") { kob.react(id, seq, "-") }
+        kim.close()
+        kob.close()
+        check(!offline("kob").logout() && !Roost.finishLogouts(File(".")) && Roost.finishLogouts(File("."), https))
     }
 
     /** The application learns there that its own session has ended. */

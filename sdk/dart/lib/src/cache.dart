@@ -1,7 +1,10 @@
 import 'dart:convert';
 import 'dart:math';
 
+import 'checks.dart';
+import 'copies.dart';
 import 'exception.dart';
+import 'file_store.dart';
 import 'json.dart';
 import 'model.dart';
 import 'records.dart';
@@ -12,64 +15,128 @@ const _metaSpace = 0, _outboxSpace = 1, _rowSpace = 2;
 
 /// The store's content, of which all but the messages is kept parsed.
 final class Cache {
-  Cache(this._store, this.user, String device) : meta = Meta({'user': user, 'device': device});
+  Cache(this._store, this.user, String device, this.copies, this.maxBytes)
+    : meta = Meta({'user': user, 'device': device});
 
   /// A client that is refused must not close the store of another.
   static final _owners = Expando<Cache>();
 
   final Store _store;
   final String user;
+  final Copies copies;
+  final int maxBytes;
   final rows = <String, Row>{};
   final outbox = <String, Entry>{};
   final _changed = <String>{};
+  final _unusedFiles = <Json>[];
+  var _turn = randomId();
   var _nextKey = _rowSpace + 1;
-  var _isClosed = false;
+  var _isClosed = false, _isReleased = false;
   Meta meta;
   StoreLoss? loss;
+
+  /// Null for a user who has none. Each row is saved with those of its people.
+  final profiles = <String, Json?>{};
+  var haveProfilesChanged = true;
+
+  /// The corruption that a read found. Nothing is written until [replaceCorrupt].
+  RoostException? damage;
+  void Function()? onDamage;
 
   /// Gets the IDs of the conversations that a transaction changed.
   void Function(Set<String>)? onChange;
 
   int get now => DateTime.now().millisecondsSinceEpoch + meta.clockOffset;
 
-  Future<void> open() => onDisk(() async {
-    if ((_owners[_store] ??= this) != this) {
-      throw const RoostException('store_locked', 'the store is open in another client');
-    }
+  Future<void> open() async {
+    if ((_owners[_store] ??= this) != this) throw lockedError;
+    await resume();
+    // An older format is converted now, unless the disk is full.
+    if (meta.turn == null) await (outbox.isEmpty && rows.isEmpty ? write(() {}) : attempt(write(() {})));
+  }
+
+  /// Opens the store, also after [release]. Returns whether it had to be loaded.
+  Future<bool> resume() => onDisk(() async {
+    _turn = randomId();
     try {
       await _store.open();
-      if (_load()) return;
+      final isLoaded = _load();
+      _isReleased = false;
+      if (isLoaded) await copies.sweep(outbox.values.expand((entry) => entry.localFiles));
+      return isLoaded;
     } on RoostException catch (error) {
       if (error.code != 'store_corrupt') rethrow;
-      rows.clear();
-      outbox.clear();
-      const lost = 'unsent messages, unsent read positions and until_delivered messages may be lost';
-      loss = StoreLoss(await _store.setAside(), '$error; $lost');
+      damage = error;
+      _isReleased = false;
+      await replaceCorrupt(lost: 'unsent messages, ');
+      return true;
     }
-    await write(() {});
   });
+
+  Future<void> release() async {
+    // What could not be committed is dropped by loading again.
+    if (!await attempt(_store.commit())) meta.turn = null;
+    _isReleased = true;
+    lockOf(_store)?.release();
+  }
+
+  /// Continues with only the outbox from memory.
+  Future<void> replaceCorrupt({String lost = ''}) async {
+    final message = '$damage; ${lost}unsent read positions and until_delivered messages may be lost';
+    loss = StoreLoss(await onDisk(_store.setAside), message);
+    damage = null;
+    rows.clear();
+    outbox.removeWhere((_, entry) => !entry.isAccepted);
+    meta = Meta({'user': user, 'device': meta.device, 'logout_key': meta.logoutKey});
+    await attempt(write(() => outbox.values.toList().forEach(save)));
+  }
 
   /// Applies a change at once, and completes when it is durable. After a failure it stays in memory, for the next commit.
   Future<void> write(void Function() change) async {
     if (_isClosed) throw closedError;
-    change();
-    final changed = {..._changed};
+    if (_isReleased) throw lockedError;
+    if (damage case final error?) throw error;
+    _guarded(() {
+      change();
+      for (final row in _changed.map((id) => rows[id]).nonNulls) {
+        final known = {for (final user in row.people.where(profiles.containsKey)) user: profiles[user]};
+        _store.put(_rowSpace, row.key, jsonEncode(row.toJson()..['profiles'] = known));
+      }
+      _store.put(_metaSpace, 0, jsonEncode(meta..turn = _turn));
+    });
+    final (changed, unused) = ({..._changed}, [..._unusedFiles]);
     _changed.clear();
-    for (final row in changed.map((id) => rows[id]).nonNulls) {
-      _store.put(_rowSpace, row.key, jsonEncode(row));
-    }
-    _store.put(_metaSpace, 0, jsonEncode(meta));
+    _unusedFiles.clear();
     try {
-      await onDisk(_store.commit);
+      await _store.commit();
+    } on Exception catch (error) {
+      _unusedFiles.addAll(unused);
+      throw _noted(error);
     } finally {
       if (!_isClosed) onChange?.call(changed);
     }
+    if (unused.isNotEmpty) await copies.remove(unused);
   }
 
-  Future<void> close({required bool erase}) async {
+  Future<void> close({required bool erase}) => onDisk(() async {
     _isClosed = true;
     if (_owners[_store] != this) return;
-    await onDisk(() => _store.close(erase: erase)).whenComplete(() => _owners[_store] = null);
+    try {
+      if (erase || copies.isTemporary) await copies.erase();
+    } finally {
+      await _store.close(erase: erase).whenComplete(() => _owners[_store] = null);
+    }
+  });
+
+  /// Takes the profiles of [users] from a response. The next commit saves them.
+  void takeProfiles(Iterable<String> users, Json found) {
+    final changed = users
+        .where((user) => !profiles.containsKey(user) || jsonEncode(profiles[user]) != jsonEncode(found[user]))
+        .toSet();
+    if (changed.isEmpty) return;
+    profiles.addAll({for (final user in changed) user: found[user] as Json?});
+    _changed.addAll(rows.values.where((row) => row.people.any(changed.contains)).map((row) => row.id));
+    haveProfilesChanged = true;
   }
 
   /// The row, created if necessary, which this transaction will save.
@@ -91,30 +158,49 @@ final class Cache {
   Row? find(String? to, String? conversation) =>
       to == null ? rows[conversation] : rows.values.where((row) => row.peer == to).firstOrNull;
 
-  /// Newest first.
-  Iterable<Json> messages(Row row) => _records(row.key).map((record) => record.$2);
+  /// Newest first. With [thread], only its replies.
+  Iterable<Json> messages(Row row, [int first = 0, int last = infinity, int? thread]) => _records(row.key, first, last)
+      .where((record) => thread == null || record.$2.contains('"thread":$thread'))
+      .map((record) => jsonDecode(record.$2) as Json)
+      .where((json) => thread == null || json['thread'] == thread);
 
-  Json? message(Row row, int seq) {
-    final record = _store.previous(row.key, seq + 1);
-    return record != null && record.$1 == seq ? jsonDecode(record.$2) as Json : null;
+  /// Oldest first. A store only reads backwards, so this takes ranges of growing length.
+  Iterable<Json> ascending(Row row, int first, int last, int? thread) sync* {
+    final newest = keys(row, first, last).firstOrNull ?? -1;
+    for (var length = 4; first <= newest; first += length, length *= 2) {
+      yield* messages(row, first, min(newest, first + length - 1), thread).toList().reversed;
+    }
   }
 
-  bool hasBelow(Row row, int seq) => _store.previous(row.key, seq) != null;
+  Iterable<int> keys(Row row, [int first = 0, int last = infinity]) =>
+      _records(row.key, first, last).map((record) => record.$1);
+
+  Json? message(Row row, int seq) => messages(row, seq, seq).firstOrNull;
 
   Message put(Row row, Json json) {
     final message = Message.fromJson(json);
-    if (message.seq > row.clearedTo) {
-      _store.put(row.key, message.seq, jsonEncode(json));
-      row.purgeAt = min(row.purgeAt, row.expiry(message));
+    final (seq, text) = (message.seq, jsonEncode(json));
+    if (seq <= row.clearedTo) return message;
+    if (seq > row.keptTo) row.bytes += utf8.encode(text).length - _size(row, seq, seq);
+    _store.put(row.key, seq, text);
+    row.purgeAt = min(row.purgeAt, row.expiry(message));
+    if (row.last?['seq'] == seq) row.edit()?['last'] = json;
+    for (final window in row.windows) {
+      window.put(message);
     }
     return message;
   }
 
   void delete(Row row, int first, int last) {
-    if (first <= last) _store.delete(row.key, first, last);
+    if (first > last) return;
+    row.bytes -= _size(row, first, last);
+    _store.delete(row.key, first, last);
+    for (final window in row.windows) {
+      window.delete(first, last);
+    }
   }
 
-  Entry newEntry(Json fields) => Entry(_nextKey++, {'fields': fields, 'at_ms': now})..isAccepted = false;
+  Entry newEntry(Json json) => Entry(_nextKey++, {...json, 'at_ms': now})..isAccepted = false;
 
   void save(Entry entry) {
     _store.put(_outboxSpace, entry.key, jsonEncode(entry));
@@ -124,20 +210,49 @@ final class Cache {
   Entry? dequeue(String clientId) {
     final entry = outbox.remove(clientId);
     if (entry != null) _store.delete(_outboxSpace, entry.key, entry.key);
+    _unusedFiles.addAll(entry?.localFiles ?? []);
     return entry;
   }
 
-  Iterable<(int, Json)> _records(int space) sync* {
-    for (var record = _store.previous(space, infinity); record != null; record = _store.previous(space, record.$1)) {
-      yield (record.$1, jsonDecode(record.$2) as Json);
+  int _size(Row row, int first, int last) =>
+      _records(row.key, max(first, row.keptTo + 1), last).fold(0, (sum, record) => sum + utf8.encode(record.$2).length);
+
+  Iterable<(int, String)> _records(int space, int first, int last) sync* {
+    while (first <= last) {
+      final record = _guarded(() => _store.previous(space, last + 1));
+      if (record == null || record.$1 < first) return;
+      yield record;
+      last = record.$1 - 1;
     }
   }
 
-  /// False for a new store.
+  List<(int, Json)> _all(int space) => [
+    for (final (key, text) in _records(space, 0, infinity)) (key, jsonDecode(text) as Json),
+  ];
+
+  T _guarded<T>(T Function() action) {
+    try {
+      return action();
+    } on Exception catch (error) {
+      throw _noted(error);
+    }
+  }
+
+  RoostException _noted(Exception error) {
+    if (error is! RoostException) return RoostException('storage', '$error');
+    if (error.code == 'store_corrupt') {
+      damage = error;
+      onDamage?.call();
+    }
+    return error;
+  }
+
+  /// False if memory already has the store's content.
   bool _load() {
     try {
-      final stored = _records(_metaSpace).firstOrNull?.$2;
-      if (stored == null) return false;
+      final stored = _all(_metaSpace).firstOrNull?.$2;
+      // A store that has become empty was erased by another client's logout.
+      if (stored == null) return _isReleased ? throw closedError : true;
       final version = stored.integer('version');
       if (version > Meta.version) {
         throw RoostException('store_too_new', 'the store has version $version, and this SDK reads ${Meta.version}');
@@ -145,15 +260,24 @@ final class Cache {
       if (stored['user'] != user) {
         throw RoostException('store_wrong_user', 'the store belongs to ${stored['user']}, not $user');
       }
-      for (final (key, json) in _records(_rowSpace)) {
-        rows[json.string('id')] = Row(key, json);
-        _nextKey = max(_nextKey, key + 1);
-      }
-      for (final (key, json) in _records(_outboxSpace).toList().reversed) {
+      if (meta.turn != null && stored['turn'] == meta.turn && damage == null) return false;
+      final (storedRows, entries) = (_all(_rowSpace), _all(_outboxSpace));
+      damage = null;
+      rows.clear();
+      outbox.clear();
+      _unusedFiles.clear();
+      for (final (key, json) in entries.reversed) {
         final entry = Entry(key, json);
         outbox[entry.clientId] = entry;
         _nextKey = max(_nextKey, key + 1);
       }
+      for (final (key, json) in storedRows) {
+        final row = rows[json.string('id')] = Row(key, json);
+        if (version == 1) change(row.id).bytes = _size(row, 0, infinity);
+        profiles.addAll((json['profiles'] as Json? ?? {}).cast());
+        _nextKey = max(_nextKey, key + 1);
+      }
+      haveProfilesChanged = true;
       meta = Meta(stored);
       return true;
     } catch (error) {

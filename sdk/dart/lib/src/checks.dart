@@ -8,6 +8,7 @@ import 'timing.dart';
 import 'wire.dart';
 
 const _maxMentions = 50, _maxFiles = 10, _maxDataBytes = 2048, _envelopeBytes = 128;
+const _maxReactionBytes = 64, _maxFileNameBytes = 255, _maxFileTypeBytes = 128;
 const _maxTtlMs = 3650 * Duration.millisecondsPerDay;
 const _idempotent = {'send', 'create_conversation', 'edit', 'recall'};
 
@@ -24,7 +25,7 @@ Json requestFields(String operation, Json fields) {
   return copy;
 }
 
-void checkMessage(Json fields, Limits limits) {
+void checkMessage(Json fields, Limits limits, int localFiles) {
   final mentions = fields.list<String>('mentions');
   if (![
     fields['to'],
@@ -41,9 +42,34 @@ void checkMessage(Json fields, Limits limits) {
   _atMost('bytes of body', _size(fields['body']) + binary.length, limits.maxBodyBytes);
   _atMost('bytes of content type', _size(fields['content_type']), limits.maxContentTypeBytes);
   _atMost('bytes of data', _size(data.keys.join() + data.values.join()), _maxDataBytes);
+  _atMost('bytes of reaction', _size(fields['reaction']), _maxReactionBytes);
   _atMost('mentions', mentions.length, _maxMentions);
-  _atMost('files', fields.list<Object>('files').length, _maxFiles);
+  _atMost('files', fields.list<Object>('files').length + localFiles, _maxFiles);
   checkFrame(fields, limits);
+}
+
+/// Views apply a waiting change, so its fields must have their types.
+void checkChange(String operation, Json fields) {
+  final data = fields['data'] ?? Json();
+  final isValid =
+      fields['conversation'] is String &&
+      fields['to'] == null &&
+      (operation == 'leave' ? fields['seq'] == null : fields['seq'] is int) &&
+      (operation != 'react' || fields['reaction'] is String) &&
+      fields['body'] is String? &&
+      data is Json &&
+      data.values.every((value) => value is String);
+  if (!isValid) throw RoostException('bad_request', 'a field of $operation is missing or has the wrong type');
+}
+
+void checkFile(Json file, int maxBytes) {
+  final numbers = [file['width'], file['height'], file['duration_ms']].whereType<int>();
+  if ((file['width'] == null) != (file['height'] == null) || numbers.any((number) => number >> 32 != 0)) {
+    throw const RoostException('bad_request', 'width and height go together, and they and the duration have 32 bits');
+  }
+  _atMost('bytes of file', file.integer('size'), maxBytes);
+  _atMost('bytes of file name', _size(file['name']), _maxFileNameBytes);
+  _atMost('bytes of content type', _size(file['content_type']), _maxFileTypeBytes);
 }
 
 /// A longer frame would close every connection that it is retried on.

@@ -4,6 +4,7 @@ import 'dart:io';
 
 import 'exception.dart';
 import 'json.dart';
+import 'records.dart';
 import 'timing.dart';
 
 const _maxFrame = 4 << 20;
@@ -25,6 +26,7 @@ final class Connection {
   Connection(this._socket, this.life, this._allowance, {required this.onPush, required this.onTime}) {
     _socket.listen(_receive, onError: life.end, onDone: () => life.end('the node closed the connection'));
     life.onEnd((why) {
+      _probe?.cancel();
       for (final request in _pending.values) {
         request.response.completeError(lost(why));
       }
@@ -40,6 +42,7 @@ final class Connection {
   final _pending = <int, _Pending>{};
   var _nextId = 1, _silentMs = 0, _sincePingMs = -1, _unavailable = 0;
   var isCaughtUp = false;
+  Timer? _probe;
 
   Future<Json> request(String operation, [Json fields = const {}]) {
     if (life.reason case final why?) return Future.error(lost(why));
@@ -60,6 +63,17 @@ final class Connection {
     }
   }
 
+  /// The newest item's number, after all earlier writes.
+  Future<int> tail() async =>
+      (await request('pull', {'after': infinity, 'limit': 1, 'linearizable': true})).integer('tail');
+
+  /// Ends the connection unless a frame arrives soon.
+  void probe() {
+    if (life.reason != null || (_probe?.isActive ?? false)) return;
+    _probe = Timer(const Duration(milliseconds: _patienceMs), () => life.end('the network has changed'));
+    request('ping').ignore();
+  }
+
   /// Starts to watch for silence.
   void watch() {
     if (_allowance.reset.isOpen) _allowance.reset.hold(2000);
@@ -74,7 +88,7 @@ final class Connection {
     _sincePingMs = _sincePingMs < 0 ? 0 : _sincePingMs + _tickMs;
     final bytes = _pending.values.fold(0, (sum, request) => sum + request.bytes);
     if (_sincePingMs >= _patienceMs + _allowance.ms + bytes ~/ _minBytesPerMs) {
-      _allowance.grow();
+      if (_probe?.isActive != true) _allowance.grow();
       life.end('the node does not respond');
     } else if (_sincePingMs % _idleMs == 0) {
       request('ping').ignore();
@@ -90,6 +104,7 @@ final class Connection {
     if (text is! String || text.length > _maxFrame) return life.end('a frame is binary or exceeds 4 MiB');
     if (_sincePingMs >= _patienceMs) _allowance.reset.hold(60000);
     _silentMs = 0;
+    _probe?.cancel();
     _sincePingMs = -1;
     try {
       final frame = jsonDecode(text) as Json;

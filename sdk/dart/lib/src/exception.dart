@@ -26,6 +26,7 @@ final class RoostException implements Exception {
 }
 
 const closedError = RoostException('closed', 'the client is closed');
+const lockedError = RoostException('store_locked', 'the store is open in another client');
 const restoredError = RoostException(
   'restored',
   'the cluster was restored from a backup, which may lack what this refers to',
@@ -49,3 +50,6 @@ Future<T> onDisk<T>(Future<T> Function() action) async {
     throw RoostException('storage', '$error');
   }
 }
+
+/// Waits for a step whose failure needs no handling, and returns whether it succeeded.
+Future<bool> attempt(Future<Object?> step) => step.then((_) => true).onError<Exception>((_, _) => false);

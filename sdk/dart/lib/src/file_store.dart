@@ -1,147 +1,183 @@
 import 'dart:io';
 import 'dart:isolate';
-import 'dart:math';
+import 'dart:typed_data';
 
-import 'exception.dart';
-import 'exclusive_lock.dart';
 import 'log_format.dart';
 import 'store.dart';
+import 'store_lock.dart';
+import 'tree.dart';
 
-/// One user's store in an append-only file with checksums. All records are in memory too.
+/// One user's store in an append-only file with checksums. Records are read on demand.
 final class FileStore implements Store {
   /// The names of its other files start with [path].
-  FileStore(this.path);
+  FileStore(this.path) : _lock = StoreLock(path);
 
-  static const _slackBytes = 1 << 18;
-  static const _recordsPerFrame = 500;
+  static const _slackBytes = 1 << 18, _writeBytes = 1 << 16;
 
   final String path;
-  final _pending = <String>[];
-  var _records = MemoryStore();
+  final StoreLock _lock;
+  late var _tree = Tree(_read);
   var _writing = Future<void>.value();
-  ExclusiveLock? _lock;
-  RandomAccessFile? _file;
-  var _length = 0;
-  var _measureAt = _slackBytes;
+  RandomAccessFile? _reader, _writer;
+  Node? _committed;
+  var _length = 0, _compactAt = _slackBytes;
 
   @override
   Future<void> open() async {
     await File(path).parent.create(recursive: true);
-    _lock =
-        ExclusiveLock.acquire('$path.lock') ??
-        (throw RoostException('store_locked', '$path is open in another client'));
-    if (!await File(path).exists()) return;
-    final (records, length) = await _readApart(path);
-    _records = records;
-    _length = length;
+    await _lock.acquire(ask: true);
+    await _closeWriter();
+    await _remove('$path.new');
+    if (!await File(path).exists()) return _use(null, Node([]), 0);
+    final reader = await File(path).open();
+    try {
+      final (root, length) = readRoot(reader) ?? (await _readApart(path), 0);
+      _use(reader, root, length);
+    } catch (_) {
+      await reader.close();
+      rethrow;
+    }
   }
 
   @override
-  (int, String)? previous(int space, int below) => _records.previous(space, below);
+  (int, String)? previous(int space, int below) => _tree.previous(space, below);
 
   @override
   void put(int space, int key, String value) {
-    _records.put(space, key, value);
-    _pending.add('$space $key $value');
+    if (previous(space, key + 1) != (key, value)) _tree.replace(space, key, key, value);
   }
 
   @override
   void delete(int space, int first, int last) {
-    if ((previous(space, last + 1)?.$1 ?? -1) < first) return;
-    _records.delete(space, first, last);
-    _pending.add('$space $first $last');
+    if ((previous(space, last + 1)?.$1 ?? -1) >= first) _tree.replace(space, first, last, null);
   }
 
   @override
   Future<void> commit() {
-    final done = _writing.then((_) => _flush());
-    _writing = done.catchError((Object _) {});
+    final done = _writing.then((_) => _flush(_tree.root));
+    _writing = done.catchError((Object _) => _closeWriter()).catchError((Object _) {});
     return done;
   }
 
   @override
   Future<String?> setAside() async {
-    _records = MemoryStore();
-    _length = 0;
-    return (await File(path).rename('$path.corrupt')).path;
+    await _writing;
+    await _closeWriter();
+    final aside = await File(path).rename('$path.corrupt');
+    _use(null, Node([]), 0);
+    return aside.path;
   }
 
   @override
   Future<void> close({required bool erase}) async {
     try {
       await _writing;
-      await _closeFile();
+      await _closeWriter();
       if (erase) await Future.forEach([path, '$path.new', '$path.corrupt'], _remove);
     } finally {
-      _records = MemoryStore();
-      _pending.clear();
-      _length = 0;
-      _lock?.release();
-      _lock = null;
+      _use(null, Node([]), 0);
+      _lock.release();
     }
   }
 
-  Future<void> _flush() async {
-    final count = _pending.length;
-    if (count == 0) return;
-    await (_length == 0 || _isWasteful() ? _rewrite() : _append());
-    _pending.removeRange(0, count);
+  List<Slot> _read(Place place) => readNode(_reader!, place);
+
+  void _use(RandomAccessFile? reader, Node root, int length) {
+    _reader?.closeSync();
+    _reader = reader;
+    _tree = Tree(_read)..root = _committed = root;
+    _length = length;
   }
 
-  /// Measures only after the file has grown by a quarter, which also spaces the attempts on a full disk.
-  bool _isWasteful() {
-    if (_length < _measureAt) return false;
-    _measureAt = _length + _length ~/ 4;
-    // A character takes up to three bytes.
-    return _length > 3 * _records.records.fold(0, (sum, record) => sum + record.$3.length);
-  }
-
-  Future<void> _append() async {
-    final bytes = frame(_pending.join('\n'));
-    final file = _file ??= await File(path).open(mode: FileMode.append);
-    await file.setPosition(_length);
-    await file.writeFrom(bytes);
-    await file.flush();
-    _length += bytes.length;
-    // Only now, so that it never claims more than the disk has. The next commit syncs it.
-    await file.setPosition(0);
-    await file.writeFrom(header(_length));
-  }
-
-  Future<void> _rewrite() async {
-    final records = _records.records.toList();
-    final file = await File('$path.new').open(mode: FileMode.write);
-    try {
-      await file.writeFrom(header(0));
-      for (var at = 0; at < records.length; at += _recordsPerFrame) {
-        final some = records.getRange(at, min(at + _recordsPerFrame, records.length));
-        await file.writeFrom(frame(some.map((record) => '${record.$1} ${record.$2} ${record.$3}').join('\n')));
+  Future<void> _flush(Node root) async {
+    if (root == _committed) return;
+    if (_length == 0) return _rewrite(root);
+    if (_length > _compactAt && _length > 2 * _committed!.place!.total) {
+      try {
+        return await _rewrite(root);
+      } on FileSystemException {
+        // The disk may still have room for an append.
+        _compactAt = _length + _length ~/ 4;
       }
-      final length = await file.position();
-      await file.setPosition(0);
-      await file.writeFrom(header(length));
+    }
+    await _append(root);
+  }
+
+  Future<void> _append(Node root) async {
+    // Truncating removes the remains of an interrupted commit.
+    final file = _writer ?? await (_writer = await File(path).open(mode: FileMode.append)).truncate(_length);
+    final (places, length) = await _write(file, root, _length, all: false);
+    await file.flush();
+    _adopt(root, places, length);
+    // Only now, so that it never claims more than the disk has. The next commit syncs it.
+    await (await file.setPosition(0)).writeFrom(header(length));
+  }
+
+  Future<void> _rewrite(Node root) async {
+    final file = await File('$path.new').open(mode: FileMode.write);
+    RandomAccessFile? spare;
+    try {
+      final (places, length) = await _write(file, root, header(0).length, all: true);
+      await (await file.setPosition(0)).writeFrom(header(length));
       await file.flush();
-      await _closeFile();
+      await _closeWriter();
+      final reader = spare = await File(file.path).open();
       await File(file.path).rename(path);
-      _length = length;
-      _measureAt = length + _slackBytes;
+      spare = _reader;
+      _reader = reader;
+      _adopt(root, places, length);
+      _compactAt = length + _slackBytes;
       // Dart cannot sync a directory. On a journaling file system, this commits the rename.
       await file.flush();
     } finally {
+      await spare?.close();
       await file.close();
       await _remove(file.path);
     }
   }
 
-  Future<void> _closeFile() async {
-    final file = _file;
-    _file = null;
+  /// Writes the new nodes, or [all], and a commit frame. Returns their places and the file's length.
+  Future<(Map<Node, Place>, int)> _write(RandomAccessFile file, Node root, int offset, {required bool all}) async {
+    final (places, buffer) = (<Node, Place>{}, BytesBuilder(copy: false));
+    Place placeOf(Node node) => places[node] ?? node.place!;
+    Future<void> visit(Node node) async {
+      final slots = _tree.load(node);
+      var below = 0;
+      for (final child in slots.map((slot) => slot.value).whereType<Node>()) {
+        if (all || child.place == null) await visit(child);
+        below += placeOf(child).total;
+      }
+      final bytes = nodeFrame(slots, placeOf);
+      places[node] = (offset: offset, length: bytes.length, total: below + bytes.length);
+      offset += bytes.length;
+      if ((buffer..add(bytes)).length >= _writeBytes) await file.writeFrom(buffer.takeBytes());
+    }
+
+    await file.setPosition(offset);
+    await visit(root);
+    final commit = commitFrame(placeOf(root));
+    await file.writeFrom((buffer..add(commit)).takeBytes());
+    return (places, offset + commit.length);
+  }
+
+  void _adopt(Node root, Map<Node, Place> places, int length) {
+    places.forEach((node, place) => _tree.saved(node..place = place));
+    _committed = root;
+    _length = length;
+  }
+
+  Future<void> _closeWriter() async {
+    final file = _writer;
+    _writer = null;
     await file?.close();
   }
 
-  static Future<(MemoryStore, int)> _readApart(String path) => Isolate.run(() => readLog(path));
+  static Future<Node> _readApart(String path) => Isolate.run(() => readVersion1(path));
 
   static Future<void> _remove(String path) async {
     if (await File(path).exists()) await File(path).delete();
   }
 }
+
+/// Without its lock, a [FileStore] stays readable as a snapshot. Open it again before writing.
+StoreLock? lockOf(Store store) => store is FileStore ? store._lock : null;

@@ -4,10 +4,10 @@ import 'dart:convert';
 import 'dart:io';
 import 'dart:math';
 
-import 'checks.dart';
 import 'exception.dart';
 import 'http.dart';
 import 'json.dart';
+import 'log_format.dart';
 import 'timing.dart';
 import 'wire.dart';
 
@@ -29,7 +29,7 @@ final class Upload {
     try {
       _size = await onDisk(source.length);
       do {
-        await _life.retry(triesPerRound: _http.nodes.length, () async {
+        await _http.retry(_life, () async {
           final before = _offset;
           if (!_isOffsetKnown) await _create();
           if (_offset <= before && _offset < _size) await _append(source);
@@ -42,13 +42,12 @@ final class Upload {
     }
   }
 
-  Future<void> _create() {
+  Future<void> _create() async {
     final metadata = _metadata.entries.map((one) => '${one.key} ${base64.encode(utf8.encode('${one.value}'))}');
     final headers = {..._tus, 'Upload-Length': _size, 'Upload-Metadata': metadata.join(',')};
-    return _http.once(_life, 'POST', Uri(path: 'v1/uploads'), headers: headers, (response) async {
-      await _reached(response);
-      _id = response.headers.value('Location')?.split('/').last ?? (throw _missing('Location'));
-    });
+    final response = await _request('POST', 'v1/uploads', headers);
+    _reached(response);
+    _id = response.headers.value('Location')?.split('/').last ?? (throw _missing('Location'));
   }
 
   Future<void> _append(RandomAccessFile source) async {
@@ -63,18 +62,29 @@ final class Upload {
     // These two hold if the request fails.
     _isOffsetKnown = false;
     _chunk = max(_smallestChunk, tried ~/ 4);
-    await _http.once(_life, 'PATCH', Uri(path: 'v1/uploads/$_id'), headers: headers, body: body, expected: expected, (
-      response,
-    ) {
-      // The nodes accepted the length, so this is a proxy's limit for one request.
-      if (response.statusCode == HttpStatus.requestEntityTooLarge) _largest = tried ~/ 2;
-      return _reached(response);
-    });
+    final response = await _request('PATCH', 'v1/uploads/$_id', headers, body, expected);
+    // The nodes accepted the length, so this is a proxy's limit for one request.
+    if (response.statusCode == HttpStatus.requestEntityTooLarge) _largest = tried ~/ 2;
+    _reached(response);
     _chunk = (time.elapsedMilliseconds < 1000 ? tried * 2 : tried ~/ 2).clamp(_smallestChunk, _largest);
   }
 
-  Future<void> _reached(HttpClientResponse response) async {
-    await consume(_life, response);
+  Future<HttpClientResponse> _request(
+    String method,
+    String path,
+    Map<String, Object> headers, [
+    List<int> body = const [],
+    Set<int> expected = const {},
+  ]) async {
+    late HttpClientResponse result;
+    await _http.once(_life, method, Uri(path: path), headers: headers, body: body, expected: expected, (response) {
+      result = response;
+      return null;
+    });
+    return result;
+  }
+
+  void _reached(HttpClientResponse response) {
     if (response.statusCode >= 300) throw lost('HTTP ${response.statusCode}');
     _offset = int.tryParse(response.headers.value('Upload-Offset') ?? '') ?? -1;
     if (_offset < 0 || _offset > _size) throw _missing('Upload-Offset');
@@ -85,27 +95,84 @@ final class Upload {
       RoostException('other', 'the response has no valid $header; a proxy may have removed it');
 }
 
-Future<void> downloadFile(Http http, Lifetime life, Uri path, File target, void Function(int)? onProgress) async {
-  final partial = File('${target.parent.path}/${randomId()}.part');
-  final sink = await onDisk(() => partial.open(mode: FileMode.write));
-  var received = 0;
-  Future<void> copy(HttpClientResponse response) {
-    if (response.statusCode != HttpStatus.partialContent) received = 0;
-    return consume(life, response, (chunk) async {
-      await onDisk(() async => (await sink.setPosition(received)).writeFrom(chunk));
-      received += chunk.length;
-      onProgress?.call(received);
-    });
-  }
+/// The running downloads, by their partial file.
+final _downloads = <String, Future<void>>{};
 
+Future<void> downloadFile(Http http, Lifetime life, Uri path, File target, void Function(int)? onProgress) async {
+  final name = [
+    target.uri.pathSegments.last,
+    '${path.path} ${path.queryParameters['thumbnail']}',
+  ].map(utf8.encode).map((bytes) => crc32(bytes, 0, bytes.length));
+  final partial = '${target.absolute.parent.path}/roost-${name.join('-')}.part';
+  while (_downloads.containsKey(partial)) {
+    await life.wait(attempt(_downloads[partial]!));
+  }
   try {
-    await life.retry(
-      triesPerRound: http.nodes.length,
+    await (_downloads[partial] = _download(http, life, path, File(partial), target, onProgress));
+  } finally {
+    _downloads.remove(partial)?.ignore();
+  }
+}
+
+Future<void> _download(
+  Http http,
+  Lifetime life,
+  Uri path,
+  File partial,
+  File target,
+  void Function(int)? onProgress,
+) async {
+  final sink = await onDisk(() => partial.open(mode: FileMode.append));
+  try {
+    // A range must not be empty, and the file may be complete.
+    var received = max(0, await onDisk<int>(sink.length) - 1);
+    BodySink copy(HttpClientResponse response) {
+      if (response.statusCode != HttpStatus.partialContent) received = 0;
+      return (chunk) async {
+        await onDisk(() async => (await sink.setPosition(received)).writeFrom(chunk));
+        received += chunk.length;
+        onProgress?.call(received);
+      };
+    }
+
+    await http.retry(
+      life,
       () => http.once(life, 'GET', path, copy, headers: {if (received > 0) 'Range': 'bytes=$received-'}),
     );
+    await onDisk(() async => (await sink.truncate(received)).flush());
     await onDisk(() => partial.rename(target.path));
+  } catch (error) {
+    // The next client continues it.
+    if (error != closedError) await attempt(partial.delete());
+    rethrow;
   } finally {
     await sink.close();
-    if (await partial.exists()) await partial.delete();
+  }
+}
+
+/// Signed URLs, which are reused for half of their validity.
+final class FileUrls {
+  FileUrls(this._http);
+
+  final Http _http;
+  final _known = <String, (String, DateTime)>{};
+
+  Future<Uri> get(Lifetime life, Json file) async {
+    final (key, now) = (jsonEncode(file), DateTime.now());
+    _known.removeWhere((_, url) => url.$2.isBefore(now));
+    if (!_known.containsKey(key)) {
+      final ok = await _http.retry(
+        life,
+        () => _http.post(life, 'v1/file-urls', {
+          'files': [file],
+        }),
+      );
+      final url =
+          ok.list<String>('urls').firstOrNull ??
+          (throw const RoostException('not_found', 'the file is not visible there'));
+      _known[key] = (url, now.add(Duration(milliseconds: ok.integer('valid_ms') ~/ 2)));
+    }
+    // Without its leading slash, it keeps a proxy's path prefix.
+    return _http.preferred.first.resolve(_known[key]!.$1.substring(1));
   }
 }

@@ -1,8 +1,9 @@
 import 'engine.dart';
+import 'exception.dart';
 import 'model.dart';
-import 'reader.dart';
 import 'records.dart';
 import 'value_stream.dart';
+import 'window.dart';
 import 'wire.dart';
 
 /// The live messages of one conversation, at first the newest 50.
@@ -17,8 +18,16 @@ abstract interface class History {
   void close();
 }
 
+/// The other direction of a [History]. It is an extension, since applications implement that interface.
+extension NewerHistory on History {
+  /// Shows up to [count] newer messages, while the timeline `hasNewer`.
+  Future<void> newer([int count = pageSize]) async {
+    if (this case final OpenHistory history) await history._extend(history.window.newer, count);
+  }
+}
+
 final class OpenHistory implements History {
-  OpenHistory(this._engine, this._to, this._conversation) {
+  OpenHistory(this._engine, this._to, this._conversation, this.window) {
     _engine.life.check();
     _engine.views.histories.add(this);
     update(null);
@@ -27,77 +36,90 @@ final class OpenHistory implements History {
 
   final Engine _engine;
   final String? _to, _conversation;
-  Row? _row;
-  var _stored = <Message>[];
-  var _hasMoreStored = false;
-  var _wanted = pageSize;
+  final Window window;
 
-  /// Once the user has scrolled back, new messages no longer push out those from here up.
-  var _anchor = infinity;
+  /// What the expiry of the decoded messages depended on.
+  (int?, int)? _retention;
 
   @override
   final Variable<Timeline> timeline = Variable(const Timeline(null, [], [], hasOlder: false));
 
-  /// The row, if a page must be read for it.
-  Row? get lacking {
-    final row = _row;
-    if (row == null || row.tail == null || row.from <= 1) return null;
-    return _stored.length < _wanted || _stored.first.seq < row.from ? row : null;
-  }
-
   @override
-  Future<void> older([int count = pageSize]) async {
-    _engine.life.check();
-    _wanted = _stored.length + RangeError.checkValueInInterval(count, 1, infinity, 'count');
-    update(null);
-    _engine.signal();
-    await _engine.until(
-      () => lacking == null || _engine.link.session == null || !_engine.views.histories.contains(this),
-    );
-    // The last page may not be published yet.
-    update(null);
-    _anchor = _stored.firstOrNull?.seq ?? infinity;
-  }
+  Future<void> older([int count = pageSize]) => _extend(window.older, count);
 
   @override
   void close() {
     _engine.views.histories.remove(this);
+    window.attach(null);
     timeline.close();
+    _engine.signal();
   }
 
   void update(Set<String>? changed) {
+    final Engine(:cache, :views) = _engine;
+    if (!views.histories.contains(this)) return;
     // A deleted user's conversation continues under a placeholder.
-    final row = _engine.cache.find(_to, _conversation) ?? _engine.cache.rows[_row?.id];
-    final isChanged = changed == null || row != _row || changed.contains(row?.id);
-    if (isChanged) _load(_row = row);
+    final row = cache.find(_to, _conversation) ?? cache.rows[window.row?.id];
+    final isChanged = changed == null || row != window.row || changed.contains(row?.id);
+    if (row != window.row) window.attach(row == null ? null : (cache.change(row.id)..openedAt = cache.now));
+    var messages = timeline.value.messages;
+    try {
+      if (isChanged) messages = List.unmodifiable(_messages(row, checkExpiry: changed == null));
+    } on RoostException {
+      // The cache has noted the damage.
+      window.clear();
+    }
     final (id, peer) = (row?.id ?? _conversation, _to ?? row?.peer);
-    final own = _stored.where((one) => one.sender == _engine.cache.user).map((one) => one.clientId).toSet();
-    final pending = _engine.views.outbox.value.where(
-      (one) => (one.to == null ? one.conversation == id : one.to == peer) && !own.contains(one.clientId),
-    );
+    late final own = messages.reversed
+        .where((one) => one.sender == cache.user)
+        .take(pageSize)
+        .map((one) => one.clientId)
+        .toSet();
+    final pending = views.outbox.value
+        .where((one) => !window.hasNewer && (one.to == null ? one.conversation == id : one.to == peer))
+        .where((one) => (window.thread == null || one.thread == window.thread) && !own.contains(one.clientId));
     if (!isChanged && pending.isEmpty && timeline.value.pending.isEmpty) return;
     timeline.value = Timeline(
       id,
-      _stored,
+      messages,
       List.unmodifiable(pending),
-      hasOlder: _hasMoreStored || (row?.from ?? 0) > 1,
+      hasOlder: window.hasOlder,
+      hasNewer: window.hasNewer,
+      reads: Map.unmodifiable(row?.reads ?? {}),
     );
   }
 
-  void _load(Row? row) {
-    final found = <Message>[];
-    _hasMoreStored = false;
-    if (row != null) {
-      for (final json in _engine.cache.messages(row)) {
-        final message = Message.fromJson(json);
-        if (!_engine.views.isVisible(row, message)) continue;
-        _hasMoreStored = found.length >= _wanted && message.seq < _anchor;
-        if (_hasMoreStored) break;
-        found.add(
-          message.streaming ? Message.fromJson({...json, 'body': _engine.live.streamed(row.id, message)}) : message,
-        );
-      }
+  Future<void> _extend(void Function(int) side, int count) async {
+    _engine.life.check();
+    side(RangeError.checkValueInInterval(count, 1, infinity, 'count'));
+    update(null);
+    _engine.signal();
+    await _engine.until(() => window.lacking == null || _engine.link.session == null);
+    // The last page may not be published yet.
+    update(null);
+  }
+
+  List<Message> _messages(Row? row, {required bool checkExpiry}) {
+    final Engine(:cache, :views, :live) = _engine;
+    if (row == null) return (window..fit()).messages;
+    if (_retention != (row.ttlMs, row.keptTo)) window.clear();
+    _retention = (row.ttlMs, row.keptTo);
+    if (checkExpiry) window.messages.retainWhere((one) => views.isVisible(row, one));
+    window.fit();
+    final seqs = {
+      ...views.changedIn(row),
+      for (final one in window.messages)
+        if (one.streaming) one.seq,
+    };
+    if (seqs.isEmpty) return window.messages;
+    Message? changed(Message one) {
+      final json = views.withChanges(row, {
+        ...cache.message(row, one.seq)!,
+        if (one.streaming) 'body': live.streamed(row.id, one),
+      });
+      return json == null ? null : Message.fromJson(json);
     }
-    _stored = List.unmodifiable(found.reversed);
+
+    return [for (final one in window.messages) ?seqs.contains(one.seq) ? changed(one) : one];
   }
 }

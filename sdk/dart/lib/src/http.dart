@@ -9,6 +9,8 @@ import 'timing.dart';
 const httpTimeoutMs = 30000;
 const _subprotocol = 'roost.v1.json';
 
+typedef BodySink = FutureOr<void> Function(List<int>);
+
 /// The nodes, the token, and HTTP requests that move on to the next node after a failure.
 final class Http {
   Http(List<String> addresses, this._shared, this._fetchToken) : nodes = addresses.map(_parse).toList() {
@@ -17,14 +19,29 @@ final class Http {
 
   final List<Uri> nodes;
   final HttpClient? _shared;
-  final FutureOr<String> Function() _fetchToken;
-  late final _client = _shared ?? (HttpClient()..connectionTimeout = const Duration(milliseconds: httpTimeoutMs));
+  final FutureOr<String> Function()? _fetchToken;
+  late var _client = _shared ?? _newClient();
+
+  /// Clients from before a network change, whose transfers may still be running.
+  final _retired = <HttpClient>[];
+
+  /// The running requests, each with the timer that restarts it after a network change.
+  final _requests = <Lifetime, Timer?>{};
+  var _woken = Completer<void>();
+  var _hasToken = false, _hasPooled = false;
   late var _turn = random.nextInt(nodes.length);
   Future<String>? _token;
 
+  /// The nodes, beginning with the one that last worked.
+  List<Uri> get preferred => [...nodes.skip(_turn), ...nodes.take(_turn)];
+
+  void prefer(Uri node) => _turn = nodes.indexOf(node);
+
   Future<String> token(Lifetime life) async {
     try {
-      return (await life.wait(_token ??= Future.sync(_fetchToken), timeoutMs: httpTimeoutMs)).trim();
+      final token = await life.wait(_token ??= Future.sync(_fetchToken!), timeoutMs: httpTimeoutMs);
+      _hasToken = true;
+      return token.trim();
     } catch (error) {
       life.check();
       dropToken();
@@ -32,7 +49,51 @@ final class Http {
     }
   }
 
-  void dropToken() => _token = null;
+  void dropToken() {
+    _token = null;
+    _hasToken = false;
+  }
+
+  void dropPendingToken() {
+    if (!_hasToken) dropToken();
+  }
+
+  /// Drops idle sockets, ends backoffs, and restarts the requests that make no progress within two seconds.
+  void wake() {
+    if (_hasPooled) {
+      _retired.add(_client..close());
+      if (_retired.length > 8) _retired.removeAt(0).close(force: true);
+      _client = _newClient();
+      _hasPooled = false;
+    }
+    _requests.updateAll(
+      (life, timer) => timer ?? Timer(const Duration(seconds: 2), () => life.end('the network has changed')),
+    );
+    _woken.complete();
+    _woken = Completer();
+  }
+
+  Future<T> retry<T>(Lifetime life, Future<T> Function() action) =>
+      life.retry(action, triesPerRound: nodes.length, alarm: () => _woken.future);
+
+  /// Makes one attempt.
+  Future<Json> post(Lifetime life, String path, Json fields) async {
+    final body = <int>[];
+    await once(
+      life,
+      'POST',
+      Uri(path: path),
+      (_) => body.addAll,
+      headers: {'Content-Type': 'application/json'},
+      body: utf8.encode(jsonEncode(fields)),
+    );
+    try {
+      if (jsonDecode(utf8.decode(body)) case final Json json) return json;
+    } on FormatException {
+      // It is a captive portal's page.
+    }
+    throw lost('the response is no JSON object');
+  }
 
   /// Unlike one from `WebSocket.connect`, this socket is destroyed with [life] even on a dead link.
   Future<WebSocket> upgrade(Uri node, Lifetime life) async {
@@ -55,24 +116,33 @@ final class Http {
       ..done.ignore();
   }
 
-  /// Makes one attempt. [read] must consume a response that is successful or has one of the [expected] statuses.
+  /// Makes one attempt. [read] gets a response that is successful or [expected], and returns what takes its body.
   Future<void> once(
     Lifetime parent,
     String method,
     Uri path,
-    Future<void> Function(HttpClientResponse) read, {
+    BodySink? Function(HttpClientResponse) read, {
     Map<String, Object> headers = const {},
     List<int> body = const [],
     Set<int> expected = const {},
   }) async {
     final (life, index, wasCached) = (Lifetime(parent), _turn, _token != null);
+    _requests[life] = null;
     try {
-      final all = {...headers, 'Authorization': 'Bearer ${await token(life)}'};
+      final all = {...headers, if (_fetchToken != null) 'Authorization': 'Bearer ${await token(life)}'};
+      _hasPooled = _shared == null;
       final response = await life.wait(
         _send(life, method, nodes[index].resolveUri(path), body, all),
         timeoutMs: httpTimeoutMs,
       );
-      if (response.statusCode < 300 || expected.contains(response.statusCode)) return await read(response);
+      if (response.statusCode < 300 || expected.contains(response.statusCode)) {
+        final take = read(response);
+        return await _consume(life, response, (chunk) {
+          _requests[life]?.cancel();
+          _requests[life] = null;
+          return take?.call(chunk);
+        });
+      }
       final isUnauthorized = response.statusCode == HttpStatus.unauthorized;
       if (isUnauthorized) dropToken();
       throw RoostException.fromJson({...await _refusal(life, response), if (isUnauthorized) 'retry': wasCached});
@@ -81,12 +151,15 @@ final class Http {
       _turn = (index + 1) % nodes.length;
       throw asRoost(error);
     } finally {
+      _requests.remove(life)?.cancel();
       life.end(closedError);
     }
   }
 
   void close() {
-    if (_shared == null) _client.close(force: true);
+    for (final client in [..._retired, if (_shared == null) _client]) {
+      client.close(force: true);
+    }
   }
 
   Future<HttpClientResponse> _send(
@@ -101,6 +174,8 @@ final class Http {
     life
       ..onEnd(request.abort)
       ..check();
+    // The idle sockets of the application's client cannot be dropped after a network change.
+    if (_shared != null && !headers.containsKey('Upgrade')) request.persistentConnection = false;
     headers.forEach(request.headers.set);
     request
       ..contentLength = body.length
@@ -110,7 +185,7 @@ final class Http {
 
   Future<Json> _refusal(Lifetime life, HttpClientResponse response) async {
     final (status, body) = (response.statusCode, <int>[]);
-    await consume(life, response.take(64), body.addAll);
+    await _consume(life, response.take(64), body.addAll);
     final Json error = {
       'message': 'HTTP $status',
       'retry': status >= 500 || status == HttpStatus.requestTimeout || status == HttpStatus.tooManyRequests,
@@ -124,6 +199,8 @@ final class Http {
     return error;
   }
 
+  static HttpClient _newClient() => HttpClient()..connectionTimeout = const Duration(milliseconds: httpTimeoutMs);
+
   static Uri _parse(String address) {
     final text = address.contains('://') ? address.replaceFirst(RegExp('^ws'), 'http') : 'http://$address';
     final url = Uri.tryParse(text.replaceFirst(RegExp(r'(/v1/ws|/)?$'), '/'));
@@ -133,11 +210,11 @@ final class Http {
 }
 
 /// Reads a body to its end, unless it stalls or [life] ends.
-Future<void> consume(Lifetime life, Stream<List<int>> body, [FutureOr<void> Function(List<int>)? take]) async {
+Future<void> _consume(Lifetime life, Stream<List<int>> body, BodySink take) async {
   final chunks = StreamIterator(body);
   try {
     while (await life.wait(chunks.moveNext(), timeoutMs: httpTimeoutMs)) {
-      await take?.call(chunks.current);
+      await take(chunks.current);
     }
   } finally {
     chunks.cancel().ignore();

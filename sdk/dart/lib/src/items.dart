@@ -7,64 +7,114 @@ import 'model.dart';
 import 'records.dart';
 import 'wire.dart';
 
+/// A copy of a message with this reaction. A null [mine] leaves that as it is.
+Json withReaction(Json message, String text, int count, bool? mine) {
+  final reactions = {for (final one in message.list<Json>('reactions')) one['text']: one};
+  reactions[text] = {...?reactions[text], 'text': text, 'count': count, 'mine': ?mine};
+  return {...message, 'reactions': reactions.values.where((one) => one['count'] != 0).toList()};
+}
+
 /// "Applying items" in docs/clients.md. Everything here runs inside a transaction.
 extension Items on Cache {
-  void applyPush(Json push, List<RoostEvent> events) {
+  void applyPush(Json push, void Function(RoostEvent) onEvent) {
     for (final item in push.list<Json>('items')) {
       final seq = item.integer('seq');
       if (seq - 1 != meta.after) throw lost('the node skipped an item');
-      if (_apply(item) case final event?) events.add(event);
+      final event = _eventOf(item);
+      _apply(item, event);
+      if (event != null) onEvent(event);
       meta.advance(seq, push);
     }
   }
 
-  RoostEvent? _apply(Json item) {
-    late final id = item.string('conversation');
-    switch (item['kind']) {
-      case 'message':
-        return _received(change(id), item.object('message'));
-      case 'edit':
-        final (row, edited) = (stale(id), Message.fromJson(item.object('message')));
-        if (edited.seq >= row.from || message(row, edited.seq) != null) put(row, item.object('message'));
-        return MessageEdited(id, edited);
-      case 'recall':
-        return _recalled(stale(id), item.object('message'));
-      case 'reaction':
-        return _reacted(change(id), Reacted.fromJson(item.object('reaction')));
-      case 'read':
-        final marker = ReadMarker.fromJson(item.object('read'));
-        if (marker.user == user) stale(id);
-        return MessageRead(id, marker);
-      case 'member':
-        final event = MemberChanged(stale(id).id, item.string('user'), MemberChange.fromJson(item['change']));
-        final isOut = event.change == MemberChange.left || event.change == MemberChange.removed;
-        if (event.user == user) isOut ? drop(id) : meta.isListStale = true;
-        return event;
-      case 'relation':
-        return RelationChanged(Relation.fromJson(item.object('relation')));
-      case 'conversation':
-        stale(id).from = infinity;
-      case 'expired':
-        meta.isListStale = true;
+  /// Skipped items change only the messages that the server may no longer have.
+  void replay(List<Json> items, void Function(RoostEvent) onEvent) {
+    for (final item in items.takeWhile((item) => item.integer('seq') <= meta.after!)) {
+      final event = _eventOf(item);
+      final seq = switch (event) {
+        MessageEdited() => event.message.seq,
+        MessageRecalled() => event.seq,
+        ReactionChanged() => event.reaction.seq,
+        _ => null,
+      };
+      final row = rows[item['conversation']];
+      if (row != null && seq != null && seq <= row.keptTo && message(row, seq) != null) _apply(item, event);
+      if (event != null) onEvent(event);
+      meta.replayAfter = item.integer('seq');
     }
-    return null;
+    if (items.isEmpty || items.last.integer('seq') >= meta.after!) meta.replayAfter = null;
   }
 
-  RoostEvent _received(Row row, Json json) {
+  void skipAhead(Json connected) {
+    final cursor = connected.integer('cursor');
+    meta
+      ..replayAfter ??= meta.after ?? (cursor > 0 ? cursor : null)
+      ..advance(connected.integer('tail'), connected)
+      ..hasSkipped = true
+      ..isListStale = true;
+    for (final id in rows.keys) {
+      stale(id)
+        ..hasGap = true
+        ..outdate();
+    }
+  }
+
+  RoostEvent? _eventOf(Json item) {
+    late final id = item.string('conversation'), message = item.object('message');
+    return switch (item['kind']) {
+      'message' => MessageReceived(id, Message.fromJson(message)),
+      'edit' => MessageEdited(id, Message.fromJson(message)),
+      'recall' => MessageRecalled(id, message.integer('seq')),
+      'reaction' => ReactionChanged(id, Reacted.fromJson(item.object('reaction'))),
+      'read' => MessageRead(id, ReadMarker.fromJson(item.object('read'))),
+      'member' => MemberChanged(id, item.string('user'), MemberChange.fromJson(item['change'])),
+      'relation' => RelationChanged(Relation.fromJson(item.object('relation'))),
+      _ => null,
+    };
+  }
+
+  void _apply(Json item, RoostEvent? event) {
+    late final id = item.string('conversation'), json = item.object('message');
+    switch (event) {
+      case MessageReceived():
+        _received(change(id), json);
+      case MessageEdited(message: Message(:final seq)):
+        final row = stale(id);
+        if (seq >= row.from || message(row, seq) != null) put(row, json);
+      case MessageRecalled():
+        _recalled(stale(id), json);
+      case ReactionChanged():
+        _reacted(change(id), event.reaction);
+      case MessageRead(:final marker) when marker.user == user:
+        stale(id);
+      case MessageRead(:final marker) when rows.containsKey(id):
+        change(id).raiseRead(marker.user, marker.seq);
+      case MemberChanged(change: MemberChange.left || MemberChange.removed):
+        event.user == user ? drop(id) : stale(id).reads.remove(event.user);
+      case MemberChanged():
+        stale(id).hasCurrentReads = false;
+      case null when item['kind'] == 'conversation':
+        stale(id).outdate();
+      case null when item['kind'] == 'expired':
+        meta
+          ..isListStale = true
+          ..listChanges += 1;
+    }
+  }
+
+  void _received(Row row, Json json) {
     final received = put(row, json);
-    final Message(:seq, :atMs, :thread) = received;
+    final Message(:seq, :thread) = received;
     final isOwn = received.sender == user;
     row.from = min(row.from, seq);
-    if (isOwn) row.peer = dequeue(received.clientId)?.message.to ?? row.peer;
+    if (isOwn) row.peer = dequeue(received.clientId)?.to ?? row.peer;
+    if (!isOwn && thread == null && !received.system) row.raiseRead(received.sender, seq);
     final root = thread == null ? null : message(row, thread);
     if (root != null && seq > root.integer('last_reply', 0)) {
       put(row, {...root, 'last_reply': seq}..increment('reply_count'));
     }
 
     _raiseRank(row, json);
-    if (seq == row.tail && rows.values.any((other) => other != row && other.rank ~/ ranksPerMs == atMs)) {
-      meta.isListStale = true;
-    }
     if (seq - 1 != row.tail || received.silent || received.system || (isOwn && thread != null)) {
       row.isStale = true;
     } else {
@@ -73,28 +123,21 @@ extension Items on Cache {
       isOwn ? markRead(summary, seq) : summary.increment('unread');
       row.reviewAt = min(row.reviewAt, row.expiry(received));
     }
-    return MessageReceived(row.id, received);
   }
 
-  RoostEvent _recalled(Row row, Json json) {
+  void _recalled(Row row, Json json) {
     final seq = json.integer('seq');
-    if (message(row, seq)?.containsKey('thread') ?? true) row.from = max(row.from, seq);
+    if (message(row, seq)?.containsKey('thread') ?? true) row.outdate(seq);
     delete(row, seq, seq);
-    if (row.summary?.last?.seq == seq) row.edit()?['last'] = messages(row).firstOrNull;
+    if (row.summary?.last?.seq == seq) row.edit()?['last'] = messages(row, row.floor).firstOrNull;
     _raiseRank(row, json);
-    return MessageRecalled(row.id, seq);
   }
 
-  RoostEvent _reacted(Row row, Reacted change) {
+  void _reacted(Row row, Reacted change) {
     if (message(row, change.seq) case final stored?) {
-      final reactions = {for (final one in stored.list<Json>('reactions')) one['text']: one};
-      (reactions[change.text] ??= {
-        'text': change.text,
-      }).addAll({'count': change.count, if (change.user == user) 'mine': change.on});
-      put(row, stored..['reactions'] = reactions.values.where((one) => one['count'] != 0).toList());
+      put(row, withReaction(stored, change.text, change.count, change.user == user ? change.on : null));
     }
     if (row.summary?.last?.seq == change.seq) row.isStale = true;
-    return ReactionChanged(row.id, change);
   }
 
   void _raiseRank(Row row, Json message) {

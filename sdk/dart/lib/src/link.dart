@@ -3,6 +3,7 @@ import 'dart:math';
 import 'connection.dart';
 import 'engine.dart';
 import 'exception.dart';
+import 'items.dart';
 import 'json.dart';
 import 'model.dart';
 import 'reader.dart';
@@ -10,7 +11,7 @@ import 'session.dart';
 import 'timing.dart';
 import 'value_stream.dart';
 
-const _window = 1024;
+const _maxBacklog = 1000;
 const _finished = RoostException('connection_lost', 'the client ended the connection', isRetryable: true);
 
 /// "Connecting" in docs/clients.md: keeps a session with some node for as long as one is needed.
@@ -18,12 +19,19 @@ final class Link {
   Link(this._engine);
 
   final status = Variable(const Status(Phase.connecting));
+  final isCatchingUp = Variable(true);
   final restores = <Restore>[];
   final Engine _engine;
   final _allowance = Allowance();
   var _failures = 0, _abandonedConnects = 0;
   Session? session;
+  Lifetime? _attempt;
+  Connection? _connection;
 
+  /// Completes when the attempt is old enough to be given up for a new network.
+  Future<void>? _grace;
+
+  bool get isIdle => _attempt == null;
   bool get isReplaced => status.value.phase == Phase.replaced;
   int get _round => _failures ~/ _engine.http.nodes.length;
 
@@ -35,9 +43,13 @@ final class Link {
       if (!_engine.needsConnection) _report(const Status(Phase.suspended));
       await _engine.until(() => _engine.needsConnection);
       if (status.value.phase != Phase.connecting) _report(const Status(Phase.connecting));
-      final life = Lifetime(_engine.life);
+      final life = _attempt = Lifetime(_engine.life);
+      _grace = attempt(life.sleep(1000));
+      _suspend(life).ignore();
       await life.supervise(_connect(nodes[turn % nodes.length], life));
       life.end(_finished);
+      _attempt = _connection = null;
+      _engine.signal();
       _engine.life.check();
       if (life.reason == _finished) continue;
       turn++;
@@ -45,12 +57,35 @@ final class Link {
     }
   }
 
-  /// Checks the connection, or ends the backoff.
+  /// "When the network returns" in docs/clients.md.
   void wake() {
-    _failures = 0;
-    session?.connection.request('ping').ignore();
-    if (isReplaced) _report(const Status(Phase.connecting));
+    if (_engine.life.reason != null) return;
+    _failures = _allowance.ms = 0;
+    _engine.http.wake();
+    _connection?.probe();
+    final pending = _attempt;
+    _grace?.then((_) {
+      if (pending != _attempt || _connection != null) return;
+      _engine.http.dropPendingToken();
+      pending?.end('the network has changed');
+    });
     _engine.signal();
+  }
+
+  void reclaim() {
+    if (isReplaced) _report(const Status(Phase.connecting));
+    wake();
+  }
+
+  /// The store's previous holder may have abandoned a `connect`.
+  void expectLateConnect() => _abandonedConnects = max(1, _abandonedConnects);
+
+  void reportFailure(RoostException error) => _report(Status(Phase.connecting, error: error));
+
+  Future<void> _suspend(Lifetime life) async {
+    await _engine.until(() => !_engine.needsConnection, life);
+    await session?.leave();
+    life.end(_finished);
   }
 
   Future<void> _pause(RoostException error) async {
@@ -59,7 +94,7 @@ final class Link {
       _abandonedConnects--;
     }
     if (error.code == 'unauthorized') _engine.http.dropToken();
-    _report(Status(Phase.connecting, error: error));
+    reportFailure(error);
     final pause = Lifetime(_engine.life);
     final over = pause.sleep(backoffMs(_round, error));
     _failures++;
@@ -70,6 +105,8 @@ final class Link {
   Future<void> _connect(Uri node, Lifetime life) async {
     final Engine(:cache, :http) = _engine;
     final (meta, inbox, timeoutMs) = (cache.meta, <Json>[], 3000 << min(_round, 3));
+    // Sent later, an earlier logout of this device would end the new login.
+    if (!_engine.isLoggingOut) await _engine.logouts.send(life, http.preferred, _engine.isOwnLogout, isLastTry: true);
     final token = await http.token(life);
     final connection = Connection(
       await life.wait(http.upgrade(node, life), timeoutMs: timeoutMs),
@@ -86,14 +123,25 @@ final class Link {
     if (connected['user'] != meta.user) {
       throw RoostException('unauthorized', 'the token belongs to ${connected['user']}, not ${meta.user}');
     }
-    connection.watch();
-    final after = meta.after;
-    if (after == null || !connected.flag('resumed')) return Reader(cache, connection).startOver(connected, restores);
+    _connection = connection..watch();
+    http.prefer(node);
+    meta
+      ..limits = connected.object('limits')
+      ..logoutKey = connected['logout_key'] as String? ?? meta.logoutKey;
+    final (after, isResumed) = (meta.after, connected.flag('resumed'));
+    final isOnlyTrimmed = connected.integer('cursor') > 0 && !connected.flag('restored');
+    if (after != null && !isResumed && (!isOnlyTrimmed || cache.rows.values.any((row) => row.keptTo > 0))) {
+      return Reader(cache, connection).startOver(connected, restores);
+    }
+    if (after == null || !isResumed || meta.limits['window'] == 0 || connected.integer('tail') - after > _maxBacklog) {
+      return cache.write(() => cache.skipAhead(connected));
+    }
     await cache.write(() {
-      cache.rows.values.where((row) => row.applied > meta.applied).map((row) => row.id).forEach(cache.stale);
-      meta
-        ..advance(after, connected)
-        ..limits = connected.object('limits');
+      for (final row in cache.rows.values) {
+        if (row.applied > meta.applied) cache.stale(row.id);
+        row.hasCurrentReads = false;
+      }
+      meta.advance(after, connected);
     });
     life.check();
     await _serve(node, Session(_engine, connection, inbox, connected, after));
@@ -107,7 +155,9 @@ final class Link {
       'after': ?meta.after,
       'mark': ?meta.mark,
       'applied': meta.applied,
-      'window': meta.after == null ? 0 : _window,
+      'window': meta.after == null ? 0 : itemWindow,
+      'max_backlog': _maxBacklog,
+      'logout_key': true,
     });
     try {
       return await connection.life.wait(response, timeoutMs: timeoutMs);
@@ -120,15 +170,17 @@ final class Link {
   Future<void> _serve(Uri node, Session started) async {
     final (connection, stable) = (started.connection, Throttle()..hold(5000));
     session = started;
-    connection.life.onEnd((_) => session = null);
+    connection.life.onEnd((_) {
+      session = null;
+      isCatchingUp.value = true;
+    });
     _report(Status(Phase.online, node: node));
-    Future<void> suspend() async {
-      await _engine.until(() => !_engine.needsConnection, connection.life);
-      await started.leave();
-      connection.life.end(_finished);
-    }
-
-    final tasks = [started.run(), _engine.outbox.run(connection), _engine.live.run(connection), suspend()];
+    final tasks = [
+      started.run().then((_) => connection.life.end(_finished)),
+      _engine.outbox.run(started),
+      _engine.live.run(connection),
+      connection.life.retry(() => _engine.sendLogouts(connection.life)),
+    ];
     await Future.wait(tasks.map(connection.life.supervise));
     if (stable.isOpen) _failures = 0;
   }

@@ -19,13 +19,12 @@ final class _Reply {
   var isAsking = false;
 }
 
-/// What is pushed but never stored: typing, presence, profiles, signals and the text of streamed replies.
+/// What is pushed but never stored: typing, presence, signals and the text of streamed replies. It also watches profiles.
 final class Live {
   Live(this._engine);
 
   final typing = Variable<Map<String, Set<String>>>(const {});
   final presence = Variable<Map<String, Set<String>>>(const {});
-  final profiles = Variable<Map<String, Profile>>(const {});
   List<String>? watched;
 
   final Engine _engine;
@@ -58,7 +57,7 @@ final class Live {
         };
       case {'profile': {'user': final String user, 'profile': final Json profile}}:
         _overtaking?.add(push);
-        profiles.value = {...profiles.value, user: Profile.fromJson(profile)};
+        _engine.cache.write(() => _engine.cache.takeProfiles([user], {user: profile})).ignore();
       case {'signal': final Json signal}:
         _engine.events.add(SignalReceived(Signal.fromJson(signal)));
       case {'piece': final Json piece}:
@@ -104,7 +103,7 @@ final class Live {
   }
 
   void close() {
-    for (final variable in [typing, presence, profiles]) {
+    for (final variable in [typing, presence]) {
       variable
         ..value = const <String, Never>{}
         ..close();
@@ -147,7 +146,13 @@ final class Live {
     presence.value = {
       for (final user in users) user: online.list<Json>(user).map((one) => one.string('device')).toSet(),
     };
-    profiles.value = {for (final user in users.where(named.containsKey)) user: Profile.fromJson(named.object(user))};
+    final cache = _engine.cache;
+    final needed = {...users, ...cache.rows.values.expand((row) => row.people)};
+    cache
+      ..profiles.removeWhere((user, _) => !needed.contains(user))
+      ..haveProfilesChanged = true
+      ..takeProfiles(users, named);
     pushes.forEach(pushed);
+    await cache.write(() {});
   }
 }

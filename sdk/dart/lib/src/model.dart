@@ -1,6 +1,7 @@
 // The values that the SDK adds to the wire types.
 
 import 'dart:convert';
+import 'dart:io';
 import 'dart:typed_data';
 
 import 'exception.dart';
@@ -100,14 +101,44 @@ final class SignalReceived implements RoostEvent {
   final Signal signal;
 }
 
-/// A message in the outbox. With an [error], it waits for `retry` or `discard`.
+/// A file on this device, to be sent through the outbox.
+final class LocalFile {
+  LocalFile(
+    this.file, {
+    this.contentType = 'application/octet-stream',
+    String? name,
+    this.width,
+    this.height,
+    this.duration,
+    this.thumbnail,
+  }) : name = name ?? file.path.split('/').last;
+
+  final File file;
+  final String contentType, name;
+  final int? width, height;
+  final Duration? duration;
+  final LocalFile? thumbnail;
+}
+
+/// A file to forward, and the message in which the user sees it.
+typedef ForwardedFile = ({String id, String conversation, int seq});
+
+/// A message or change in the outbox. With an [error], it waits for `retry` or `discard`.
 final class Outgoing {
-  const Outgoing(this._fields, this.atMs, this.error);
+  const Outgoing(this._fields, this.atMs, this.error, {this.operation = 'send', this.localFiles = const []});
 
   final Json _fields;
   final int atMs;
   final RoostException? error;
 
+  /// `send`, `edit`, `recall`, `react` or `leave`.
+  final String operation;
+
+  /// The outbox's own copies, which exist as long as this entry.
+  final List<LocalFile> localFiles;
+
+  /// The message that a change refers to.
+  int? get seq => _fields['seq'] as int?;
   String get clientId => _fields.string('client_id');
   String? get to => _fields['to'] as String?;
   String? get conversation => _fields['conversation'] as String?;
@@ -116,7 +147,9 @@ final class Outgoing {
   int? get replyTo => _fields['reply_to'] as int?;
   int? get thread => _fields['thread'] as int?;
   Map<String, String> get data => Map.from(_fields['data'] as Json? ?? {});
-  List<String> get fileIds => _fields.list('files');
+  List<String> get fileIds => [
+    for (final file in _fields.list<Object>('files')) file is Json ? file.string('id') : '$file',
+  ];
 }
 
 /// A message that the outbox has accepted. It is sent whether or not anybody awaits [sent].
@@ -131,13 +164,26 @@ final class Delivery {
 
 /// What a chat screen shows: [messages] from oldest to newest, and then the [pending] ones.
 final class Timeline {
-  const Timeline(this.conversation, this.messages, this.pending, {required this.hasOlder});
+  const Timeline(
+    this.conversation,
+    this.messages,
+    this.pending, {
+    required this.hasOlder,
+    this.hasNewer = false,
+    this.reads = const {},
+  });
 
   /// Null until a direct conversation exists.
   final String? conversation;
   final List<Message> messages;
   final List<Outgoing> pending;
   final bool hasOlder;
+
+  /// Whether it ends before the newest message. [pending] is then empty.
+  final bool hasNewer;
+
+  /// Up to which `seq` each other member has read, in a conversation of up to 20.
+  final Map<String, int> reads;
 }
 
 /// A corrupt store was moved to [path]. [message] says what may be lost.
@@ -146,4 +192,22 @@ final class StoreLoss {
 
   final String? path;
   final String message;
+}
+
+/// The permissions to set in a group or channel; see [Terms].
+final class NewTerms {
+  const NewTerms({this.write, this.add, this.change, this.history, this.join});
+
+  final Who? write, add, change;
+  final Past? history;
+  final Joining? join;
+
+  /// Its form in the protocol.
+  Json toJson() => {
+    'write': ?write?.name,
+    'add': ?add?.name,
+    'change': ?change?.name,
+    'history': ?history?.name,
+    'join': ?join?.name,
+  };
 }

@@ -2,19 +2,26 @@ import 'dart:async';
 
 import 'cache.dart';
 import 'checks.dart';
-import 'connection.dart';
+import 'copies.dart';
 import 'engine.dart';
 import 'exception.dart';
 import 'json.dart';
 import 'model.dart';
 import 'reader.dart';
 import 'records.dart';
+import 'session.dart';
+import 'transmission.dart';
+import 'value_stream.dart';
 import 'wire.dart';
 
-const _maxEntries = 1000;
+const _maxEntries = 1000, _maxUploads = 2;
 
-Sent sentAs(String conversation, Message message, {bool duplicate = false}) =>
-    Sent.fromJson({'conversation': conversation, 'seq': message.seq, 'at_ms': message.atMs, 'duplicate': duplicate});
+Json sentAs(String conversation, Message message, {bool duplicate = false}) => {
+  'conversation': conversation,
+  'seq': message.seq,
+  'at_ms': message.atMs,
+  'duplicate': duplicate,
+};
 
 /// "The outbox" in docs/clients.md.
 final class Outbox {
@@ -22,36 +29,45 @@ final class Outbox {
 
   final Engine _engine;
   final Cache _cache;
-  final _results = <String, Completer<Sent>>{};
+  final _results = <String, Completer<Json>>{};
+  final progress = Variable<Map<String, double>>(const {});
+
+  /// Completes when the earlier calls have their places in the outbox.
+  var _admission = Future<void>.value();
 
   Iterable<Entry> get _entries => _cache.outbox.values;
 
-  Future<Delivery> accept(Json fields) async {
-    checkMessage(fields, _engine.limits);
-    if (_entries.length >= _maxEntries) {
-      throw const RoostException('outbox_full', 'the outbox has $_maxEntries messages');
-    }
-    final entry = _cache.newEntry(fields);
-    // This saves a second commit for a message that is transmitted at once.
-    if (_engine.link.session != null && _entries.every((other) => other.sent != null)) entry.triedMs = _cache.now;
-    final delivery = _delivery(entry);
+  Future<Delivery> send(Json fields, List<LocalFile> files) async {
+    final (entry, result) = await _accept({'fields': fields}, files, null);
+    return Delivery(entry.clientId, result.then(Sent.fromJson)..ignore());
+  }
+
+  /// Completes with the node's response. It is transmitted after the [earlier] calls.
+  Future<Json> change(String operation, Json fields, Future<void>? earlier) async {
+    checkChange(operation, fields);
+    final (entry, result) = await _accept({'operation': operation, 'id': randomId(), 'fields': fields}, [], earlier);
     try {
-      await _cache.write(() => _cache.save(entry));
-    } on RoostException {
-      _results.remove(entry.clientId);
-      await _cache.write(() => _cache.dequeue(entry.clientId)).catchError((Object _) {});
+      return await result;
+    } on RoostException catch (error) {
+      if (error != closedError) await attempt(_engine.turns.hold(() => discard(entry.clientId)));
       rethrow;
     }
-    entry.isAccepted = true;
-    _engine.signal();
-    return delivery;
   }
 
   Future<Delivery> retry(String clientId) async {
     _engine.life.check();
     final entry = _cache.outbox[clientId] ?? (throw RoostException('not_found', 'the outbox has no message $clientId'));
     if (entry.error?.code == 'restored') throw restoredError;
-    final delivery = _delivery(entry);
+    final place = {
+      'conversation': entry.conversation,
+      'seq': entry.fields['seq'] ?? 0,
+      'at_ms': entry.atMs,
+      'duplicate': false,
+    };
+    final sent = entry.sent == null
+        ? _result(entry).then((ok) => Sent.fromJson(entry.isSend ? ok : place))
+        : Future.value(entry.sent!);
+    final delivery = Delivery(clientId, sent..ignore());
     if (entry.error != null) {
       await _cache.write(
         () => _cache.save(
@@ -67,14 +83,36 @@ final class Outbox {
   Future<bool> discard(String clientId) async {
     final entry = _cache.outbox[clientId];
     if (entry == null || (entry.error == null && entry.triedMs != null)) return false;
+    const discarded = RoostException('discarded', 'the message was discarded');
+    entry.transfer?.end(discarded);
     await _cache.write(() => _cache.dequeue(clientId));
-    _results.remove(clientId)?.completeError(const RoostException('discarded', 'the message was discarded'));
+    _results.remove(clientId)?.completeError(discarded);
     return true;
   }
 
-  bool isWaiting(Entry entry) => _cache.outbox.containsKey(entry.clientId) && entry.error == null && entry.sent == null;
+  /// The entries, including those of the calls so far.
+  Future<Set<String>> admitted() => _admission.then((_) => _cache.outbox.keys.toSet());
 
-  void confirm(String clientId, Sent sent) => _results.remove(clientId)?.complete(sent);
+  void confirm(String clientId, Json ok) => _results.remove(clientId)?.complete(ok);
+
+  /// Answers the callers whose entries another client has finished. [before] has the entries as this one left them.
+  void reconcile(Iterable<Outgoing> before) {
+    for (final one in before.where(
+      (one) => _results.containsKey(one.clientId) && !_cache.outbox.containsKey(one.clientId),
+    )) {
+      final row = _cache.find(one.to, one.conversation);
+      final stored = row == null || one.operation != 'send' ? <Json>[] : _cache.messages(row).take(_maxEntries);
+      final json = stored
+          .where((json) => json['client_id'] == one.clientId && json['sender'] == _cache.user)
+          .firstOrNull;
+      if (json != null) confirm(one.clientId, sentAs(row!.id, Message.fromJson(json)));
+      if (one.operation != 'send') confirm(one.clientId, {});
+      _results
+          .remove(one.clientId)
+          ?.completeError(const RoostException('unconfirmed', 'another client has sent or discarded it'));
+    }
+    reportFailures();
+  }
 
   void reportFailures() {
     for (final entry in _entries) {
@@ -93,18 +131,24 @@ final class Outbox {
     if (passed.isNotEmpty) await _cache.write(() => passed.forEach(_cache.dequeue));
   }
 
-  void close() => _results
-    ..forEach((_, result) => result.completeError(closedError))
-    ..clear();
+  void close() {
+    _results
+      ..forEach((_, result) => result.completeError(closedError))
+      ..clear();
+    progress.close();
+  }
 
-  Future<void> run(Connection connection) async {
+  Future<void> run(Session session) async {
+    final connection = session.connection;
     final busy = <Entry, Future<void>>{};
     try {
       while (true) {
         final lanes = busy.keys.map(_lane).toSet();
         final next = _entries.where((entry) => entry.error == null && entry.sent == null && lanes.add(_lane(entry)));
-        for (final entry in next.where((entry) => entry.isAccepted).take(atATime - busy.length).toList()) {
-          busy[entry] = connection.life.supervise(_deliver(connection, entry)).whenComplete(() {
+        for (final entry in next.where((entry) => entry.isAccepted).toList()) {
+          if (busy.length >= atATime) break;
+          if (entry.needsUpload && busy.keys.where((other) => other.needsUpload).length >= _maxUploads) continue;
+          busy[entry] = connection.life.supervise(Transmission(_engine, session, entry).run()).whenComplete(() {
             busy.remove(entry);
             _engine.signal();
           });
@@ -119,54 +163,50 @@ final class Outbox {
     }
   }
 
-  Delivery _delivery(Entry entry) {
-    if (entry.sent case final sent?) return Delivery(entry.clientId, Future.value(sent));
-    return Delivery(entry.clientId, (_results[entry.clientId] ??= Completer()).future..ignore());
+  Future<(Entry, Future<Json>)> _accept(Json json, List<LocalFile> files, Future<void>? earlier) =>
+      _engine.turns.hold(() async {
+        checkMessage(json.object('fields'), _engine.limits, files.length);
+        final (previous, admitted) = (_admission, Completer<void>());
+        _admission = admitted.future;
+        try {
+          await previous;
+          // An application may never look at failed changes, so they give way.
+          final failed = _entries.length < _maxEntries
+              ? null
+              : _entries.firstWhere(
+                  (entry) => !entry.isSend && entry.error != null,
+                  orElse: () => throw const RoostException('outbox_full', 'the outbox has $_maxEntries entries'),
+                );
+          if (failed != null) await discard(failed.clientId);
+          if (files.isNotEmpty) {
+            json['local_files'] = await _cache.copies.add(files, sizeOf(_entries.expand((entry) => entry.localFiles)));
+          }
+        } finally {
+          admitted.complete();
+        }
+        return _commit(_cache.newEntry(json)..earlier = earlier);
+      });
+
+  Future<(Entry, Future<Json>)> _commit(Entry entry) async {
+    // This saves a second commit for a message that is transmitted at once.
+    final isNext = _engine.link.session != null && _entries.every((other) => other.sent != null);
+    if (isNext && entry.isSend && !entry.needsUpload) entry.triedMs = _cache.now;
+    final result = _result(entry);
+    try {
+      await _cache.write(() => _cache.save(entry));
+    } on RoostException {
+      _results.remove(entry.clientId);
+      await _cache.copies.remove(entry.localFiles);
+      await attempt(_cache.write(() => _cache.dequeue(entry.clientId)));
+      rethrow;
+    }
+    return (entry..isAccepted = true, result);
   }
+
+  Future<Json> _result(Entry entry) => (_results[entry.clientId] ??= Completer()).future..ignore();
 
   (String?, String?) _lane(Entry entry) {
-    final peer = entry.message.to ?? _cache.rows[entry.message.conversation]?.peer;
-    return (peer, peer == null ? entry.message.conversation : null);
-  }
-
-  Future<void> _deliver(Connection connection, Entry entry) async {
-    if (entry.triedMs == null) await _cache.write(() => _cache.save(entry..triedMs = _cache.now));
-    final Sent? sent;
-    try {
-      sent = await connection.life.retry<Sent?>(() async {
-        if (!_cache.outbox.containsKey(entry.clientId)) return null;
-        final isRemembered = _cache.now - entry.triedMs! < _engine.limits.dedupWindowMs * 0.95;
-        return isRemembered
-            ? Sent.fromJson(await connection.request('send', entry.fields))
-            : await _search(connection, entry);
-      });
-    } on RoostException catch (error) {
-      connection.life.check();
-      if (_cache.outbox.containsKey(entry.clientId)) await _cache.write(() => _cache.save(entry..error = error));
-      return;
-    }
-    if (sent == null) return;
-    final id = sent.conversation;
-    if (!_cache.rows.containsKey(id)) await _cache.write(() => _cache.change(id).peer = entry.message.to);
-    confirm(entry.clientId, entry.sent = sent);
-  }
-
-  /// Finds a message whose `client_id` the cluster may have forgotten.
-  Future<Sent> _search(Connection connection, Entry entry) async {
-    await _engine.until(() => connection.isCaughtUp, connection.life);
-    final id = entry.message.conversation ?? _cache.find(entry.message.to, null)?.id;
-    for (int? before; id != null;) {
-      final page = await connection.about(id, 'history', {'before': ?before});
-      if (page == null) break;
-      final HistoryPage(:messages, :more) = HistoryPage.fromJson(page);
-      final found = messages.where((one) => one.clientId == entry.clientId && one.sender == _cache.user).firstOrNull;
-      if (found != null) return sentAs(id, found, duplicate: true);
-      if (!more || messages.isEmpty || messages.first.atMs < entry.triedMs! - Duration.millisecondsPerHour) break;
-      before = messages.first.seq;
-    }
-    throw const RoostException(
-      'unconfirmed',
-      'the message may have been stored, and it is too late to repeat it safely',
-    );
+    final peer = entry.to ?? _cache.rows[entry.conversation]?.peer;
+    return (peer, peer == null ? entry.conversation : null);
   }
 }

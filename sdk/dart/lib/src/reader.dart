@@ -7,9 +7,9 @@ import 'json.dart';
 import 'records.dart';
 import 'responses.dart';
 import 'timing.dart';
+import 'window.dart';
 import 'wire.dart';
 
-const pageSize = 50;
 const atATime = 32;
 
 Iterable<List<T>> batches<T>(List<T> all) sync* {
@@ -31,13 +31,29 @@ final class Restore {
       fields.list<Json>('files').any((file) => file['seq'] != null);
 }
 
+/// The progress of reading the list.
+final class _Listing {
+  _Listing(this.changes);
+
+  final int changes;
+  final seen = <String>{};
+  Object? next;
+}
+
 /// Asks a node for what items do not say. No item may be applied while one of its methods runs.
 final class Reader {
   Reader(this._cache, this._connection);
 
   final Cache _cache;
   final Connection _connection;
-  final _listReads = Throttle();
+  final _listReads = Throttle(), _writes = Throttle();
+
+  /// The users whose profiles were read on this connection.
+  final _named = <String>{};
+  _Listing? _listing;
+
+  /// The queue's tail when the list was complete, after skipping ahead.
+  int? listedAt;
 
   Iterable<Row> get _rows => _cache.rows.values;
 
@@ -67,10 +83,21 @@ final class Reader {
       }
       gone.map((row) => row.id).forEach(_cache.drop);
       for (final row in _rows) {
-        _cache.delete(row..from = infinity, (kept[row.id] ?? 0) + 1, infinity);
+        _cache.delete(
+          row
+            ..outdate()
+            ..hasGap = true
+            ..reads.clear(),
+          (kept[row.id] ?? 0) + 1,
+          infinity,
+        );
         if (isRestored || mayBeAnotherUser) row.unsentRead = 0;
       }
       _cache.takeList(list, connected.integer('server_time_ms'));
+      _cache.meta
+        ..isListStale = false
+        ..hasSkipped = false
+        ..replayAfter = isRestored || cursor == 0 ? null : _cache.meta.replayAfter ?? _cache.meta.after;
       _cache.meta.advance(
         cursor > 0 && cursor >= connected.integer('head') - 1 ? cursor : connected.integer('tail'),
         connected,
@@ -83,51 +110,98 @@ final class Reader {
     });
   }
 
-  /// Reads the next older page of each row.
-  Future<void> pages(Iterable<Row> rows) async {
-    final pages = await _each(
-      rows.take(atATime),
-      (row) => _connection.about(row.id, 'history', {if (row.from < infinity) 'before': row.from, 'limit': pageSize}),
-    );
-    if (pages.isEmpty) return;
+  /// Reads at most one page of each row.
+  Future<void> pages(Iterable<PageRequest> requests) async {
+    final chosen = {for (final request in requests) request.row: request};
+    final rows = chosen.keys.take(atATime).toList();
+    if (rows.isEmpty) return;
+    if (rows.any((row) => row.hasGap)) return _refresh(rows.where((row) => row.hasGap).toList());
+    final pages = await _each(rows, (row) => _page(chosen[row]!));
     // The server may have released them under a retention that the row does not have yet.
-    _cache.keepDelivered(await _summaries(_rows.where((row) => _cache.losesOldest(row, pages[row.id]))));
-    await _cache.write(
-      () => pages.forEach((id, page) => page == null ? _cache.drop(id) : _cache.takePage(_cache.change(id), page)),
-    );
+    final losing = pages.values.nonNulls.where((page) => _cache.missingFrom(page).isNotEmpty);
+    _cache.keepDelivered(await _summaries(losing.map((page) => page.request.row)));
+    await _cache.write(() => pages.forEach((id, page) => page == null ? _cache.drop(id) : _cache.takePage(page)));
   }
 
-  Future<void> sendReadPositions() => _each<void>(_rows.where((row) => row.unsentRead > 0), (row) async {
-    final seq = row.unsentRead;
-    try {
-      await _connection.request('read', {'conversation': row.id, 'seq': seq});
-      if (row.edit() case final summary?) markRead(summary, seq);
-    } on RoostException catch (error) {
-      if (error.isRetryable) rethrow;
-    }
+  Future<void> receipts() async {
+    final rows = _rows.where(
+      (row) => row.windows.isNotEmpty && !row.hasCurrentReads && row.tail != null && row.hasReceipts,
+    );
+    final pages = await _each(rows.take(atATime), (row) => _connection.about(row.id, 'members'));
+    if (pages.isEmpty) return;
     await _cache.write(() {
-      if (_cache.stale(row.id).unsentRead == seq) row.unsentRead = 0;
+      for (final MapEntry(key: id, value: page) in pages.entries) {
+        final members = page == null ? <Member>[] : MembersPage.fromJson(page).members;
+        _cache.change(id)
+          ..hasCurrentReads = true
+          ..reads = ({for (final one in members) one.user: one.read}..remove(_cache.user));
+      }
     });
-  });
+  }
 
-  /// Reads the rows that are due, and purges.
+  /// Reads some of the profiles that rows lack, and refreshes those of the rows [onScreen].
+  Future<void> names(Iterable<Row> onScreen) async {
+    final unknown = _rows.expand((row) => row.people).where((user) => !_cache.profiles.containsKey(user)).take(200);
+    await _name([...onScreen.expand((row) => row.people), ...unknown]);
+    if (_cache.haveProfilesChanged) await _cache.write(() {});
+  }
+
+  Future<void> sendReadPositions() =>
+      _each<void>(_rows.where((row) => row.unsentRead > 0 && _writes.isOpen), (row) async {
+        final seq = row.unsentRead;
+        try {
+          await _connection.request('read', {'conversation': row.id, 'seq': seq});
+          if (row.edit() case final summary?) markRead(summary, seq);
+        } on RoostException catch (error) {
+          // A cluster that refuses writes may still answer reads.
+          if (error.isRetryable) return _writes.hold(max(1000, error.retryAfterMs));
+        }
+        await _cache.write(() {
+          if (_cache.stale(row.id).unsentRead == seq) row.unsentRead = 0;
+        });
+      });
+
+  /// Reads the rows that are due or a page of the list, and purges.
   Future<void> rows() async {
     final now = _cache.now;
-    final due = _rows.where((row) => (row.isStale || row.reviewAt <= now) && row.reads.isOpen).toList();
-    final needsList = _cache.meta.isListStale || due.length > atATime;
-    if (needsList ? !_listReads.isOpen : due.isEmpty && _purgeable(now).isEmpty) return;
-    final asked = {for (final row in needsList ? _rows : due) row.id};
-    final nodeTime = (await _connection.request('ping')).integer('server_time_ms');
-    final found = await (needsList ? _completeList() : _summaries(due));
+    var due = _rows.where((row) => (row.isStale || row.reviewAt <= now) && row.refresh.isOpen);
+    final needsList = _cache.meta.isListStale || (_cache.meta.hasSkipped && listedAt == null) || due.length > atATime;
+    if (!needsList) _listing = null;
+    if (needsList && _listReads.isOpen) _listing ??= _Listing(_cache.meta.listChanges);
+    if (_listing case final listing?) {
+      await _continueList(listing);
+      due = due.where((row) => row.tail == null || listing.seen.contains(row.id));
+    }
+    if (due.isNotEmpty || _purgeable(now).isNotEmpty) await _refresh(due.take(atATime).toList());
+  }
+
+  Future<void> _continueList(_Listing listing) async {
+    final (meta, nodeTime) = (_cache.meta, await _nodeTime());
+    final (list, next) = await _listPage(listing.next);
+    await _name(_people(list));
+    await _cache.write(() => _cache.takeList(list, nodeTime));
+    listing.seen.addAll(list.map((one) => one.value.id));
+    if (next != null) {
+      listing.next = next;
+      return;
+    }
+    final unlisted = _rows.where((row) => !listing.seen.contains(row.id)).toList();
+    if (unlisted.isNotEmpty) await _refresh(unlisted);
+    if (meta.hasSkipped) listedAt ??= await _connection.tail();
+    _listing = null;
+    _listReads.hold();
+    await _cache.write(() => meta.isListStale = meta.listChanges != listing.changes);
+  }
+
+  Future<void> _refresh(List<Row> rows) async {
+    final nodeTime = await _nodeTime();
+    final found = await _summaries(rows);
+    await _name(_people(found));
     await _cache.write(() {
+      final asked = {for (final row in rows) row.id};
       asked.difference({for (final one in found) one.value.id}).forEach(_cache.drop);
-      if (needsList) {
-        _cache.takeList(found, nodeTime);
-        _listReads.hold();
-      } else {
-        for (final summary in found) {
-          _cache.takeSummary(summary, nodeTime);
-        }
+      for (final summary in found) {
+        _cache.takeSummary(summary, nodeTime);
       }
       for (final row in _purgeable(nodeTime)) {
         _cache.purge(_cache.change(row.id), nodeTime);
@@ -135,24 +209,55 @@ final class Reader {
     });
   }
 
+  Future<Page?> _page(PageRequest request) async {
+    final (:row, :thread, :seq, :isOlder) = request;
+    final fields = {
+      if (!isOlder) 'after': seq - 1 else if (seq < infinity) 'before': seq,
+      'thread': ?thread,
+      'limit': pageSize,
+    };
+    final page = await _connection.about(row.id, 'history', fields);
+    // A missing thread says nothing about its conversation.
+    return page == null && thread == null ? null : Page(request, page ?? {});
+  }
+
+  Future<(List<Summary>, Object?)> _listPage(Object? after) async {
+    final fields = {'order': 'activity', 'times': true, 'after': ?after, 'limit': after == null ? pageSize : 200};
+    final page = await _connection.request('conversations', fields);
+    final list = [for (final json in page.list<Json>('conversations')) Summary(json, page.integer('applied'))];
+    return (list, page.flag('more') ? page['next'] : null);
+  }
+
+  Future<void> _name(Iterable<String> users) => Future.wait(
+    batches(users.where((user) => !_named.contains(user) || !_cache.profiles.containsKey(user)).toSet().toList()).map((
+      some,
+    ) async {
+      _cache.takeProfiles(some, await _connection.request('profiles', {'users': some}));
+      _named.addAll(some);
+    }),
+  );
+
+  Iterable<String> _people(List<Summary> list) => list.expand((one) => [?one.value.peer, ?one.value.last?.sender]);
+
+  Future<int> _nodeTime() async => (await _connection.request('ping')).integer('server_time_ms');
+
   Iterable<Row> _purgeable(int time) => _rows.where((row) => !row.isStale && row.purgeAt <= time);
 
   /// A conversation that moves to the front between two pages is on neither.
   Future<List<Summary>> _completeList() async {
     final listed = <String, Summary>{};
-    Json page = {};
+    Object? after;
     do {
-      page = await _connection.request('conversations', {'order': 'activity', 'after': ?page['next'], 'limit': 200});
-      for (final json in page.list<Json>('conversations')) {
-        listed[json.string('id')] = Summary(json, page.integer('applied'));
-      }
-    } while (page.flag('more'));
+      final (list, next) = await _listPage(after);
+      listed.addAll({for (final one in list) one.value.id: one});
+      after = next;
+    } while (after != null);
     final moved = await _summaries(_rows.where((row) => !listed.containsKey(row.id)));
     return [...moved..sort((a, b) => b.rank.compareTo(a.rank)), ...listed.values];
   }
 
   Future<List<Summary>> _summaries(Iterable<Row> rows) async {
-    final responses = await _each(rows, (row) => _connection.about(row.id, 'conversation'));
+    final responses = await _each(rows, (row) => _connection.about(row.id, 'conversation', {'times': true}));
     return [for (final ok in responses.values.nonNulls) Summary(ok.object('conversation'), ok.integer('applied'))];
   }
 

@@ -4,11 +4,13 @@ import 'dart:math';
 
 import 'exception.dart';
 import 'json.dart';
-import 'model.dart';
 import 'timing.dart';
+import 'window.dart';
 import 'wire.dart';
 
 const infinity = (1 << 53) - 1;
+const pageSize = 50;
+const maxReceiptMembers = 20;
 const ranksPerMs = 1024;
 const _undeliveredMs = 30 * Duration.millisecondsPerDay;
 
@@ -23,6 +25,11 @@ final class Row {
       _source = json['summary'] as Json?,
       peer = json['peer'] as String?,
       isStale = json['stale'] != false,
+      hasGap = json.flag('gap'),
+      reads = Map.from(json['reads'] as Json? ?? {}),
+      bytes = json.integer('bytes', 0),
+      openedAt = json.integer('opened_at', 0),
+      floor = json.integer('floor', 0),
       applied = json.integer('applied', 0),
       from = json.integer('from', infinity),
       keptTo = json.integer('kept_to', 0),
@@ -33,12 +40,20 @@ final class Row {
 
   final int key;
   final String id;
-  final reads = Throttle();
+  final refresh = Throttle();
+  final windows = <Window>[];
+  Map<String, int> reads;
   Json? _source;
   Conversation? _parsed;
   String? peer;
-  bool isStale;
-  int applied, from, keptTo, rank, unsentRead, reviewAt, purgeAt;
+  bool isStale, hasGap;
+  int applied, from, keptTo, rank, unsentRead, reviewAt, purgeAt, bytes, openedAt, floor;
+
+  /// The bytes that the last eviction had to leave.
+  var unevictable = 0;
+
+  /// Whether [reads] was read on this connection.
+  var hasCurrentReads = false;
 
   /// Parsed on demand. The getters below it are for code that runs for each item.
   Conversation? get summary => _source == null ? null : _parsed ??= Conversation.fromJson(_source!);
@@ -49,7 +64,31 @@ final class Row {
     _ => null,
   };
 
-  bool get lacksUnread => (summary?.unread ?? 0) > 0 && from > summary!.read + 1;
+  Json? get last => _source?['last'] as Json?;
+  bool get hasReceipts => (_source?.integer('member_count') ?? 0) <= maxReceiptMembers;
+
+  /// The users whose names the list shows.
+  List<String> get people => [?peer, ?last?.string('sender')];
+
+  /// Whether an acknowledgement would release messages that the device does not have.
+  bool get lacksUndelivered => keptTo == infinity && from > 1;
+
+  void keepAll() {
+    keptTo = infinity;
+    bytes = 0;
+  }
+
+  /// The messages below [seq] must be read again.
+  void outdate([int seq = infinity]) {
+    from = max(from, seq);
+    for (final window in windows) {
+      window.outdate(seq);
+    }
+  }
+
+  void raiseRead(String user, int seq) {
+    if (hasReceipts) reads[user] = max(seq, reads[user] ?? 0);
+  }
 
   void replace(Json summary) {
     _source = summary;
@@ -63,9 +102,9 @@ final class Row {
   }
 
   /// The summary with the read position that waits.
-  Conversation? shown({required bool hideLast}) {
-    if (!hideLast && unsentRead == 0) return summary;
-    final json = {...?_source, if (hideLast) 'last': null};
+  Conversation? shown(Json? shownLast) {
+    if (shownLast == last && unsentRead == 0) return summary;
+    final json = {...?_source, 'last': shownLast};
     if (unsentRead > 0) markRead(json, unsentRead);
     return Conversation.fromJson(json);
   }
@@ -80,6 +119,11 @@ final class Row {
     'summary': ?_source,
     'peer': ?peer,
     'stale': isStale,
+    'gap': hasGap,
+    'reads': reads,
+    'bytes': bytes,
+    'opened_at': openedAt,
+    'floor': floor,
     'applied': applied,
     'from': from,
     'kept_to': keptTo,
@@ -93,13 +137,22 @@ final class Row {
 final class Entry {
   Entry(this.key, Json json)
     : fields = json.object('fields'),
-      _atMs = json.integer('at_ms'),
+      operation = json['operation'] as String? ?? 'send',
+      clientId = json['id'] as String? ?? json.object('fields').string('client_id'),
+      localFiles = json.list('local_files'),
+      uploaded = json.list('uploaded'),
+      atMs = json.integer('at_ms'),
       triedMs = json['tried_ms'] as int?,
       error = json['error'] == null ? null : RoostException.fromJson(json.object('error'));
 
   final int key;
   final Json fields;
-  final int _atMs;
+  final String operation, clientId;
+  final List<Json> localFiles;
+  final int atMs;
+
+  /// The IDs of [localFiles] at the server.
+  List<String> uploaded;
   int? triedMs;
   RoostException? error;
 
@@ -109,12 +162,26 @@ final class Entry {
   /// The response on this connection. It is not stored.
   Sent? sent;
 
-  Outgoing get message => Outgoing(fields, _atMs, error);
-  String get clientId => fields.string('client_id');
+  /// Ends its uploads.
+  Lifetime? transfer;
+
+  /// The earlier calls in its conversation.
+  Future<void>? earlier;
+
+  bool get isSend => operation == 'send';
+  bool get needsUpload => uploaded.length < localFiles.length;
+  String? get to => fields['to'] as String?;
+  String? get conversation => fields['conversation'] as String?;
+  Json get request => {
+    ...fields,
+    if (uploaded.isNotEmpty) 'files': [...fields.list<Object>('files'), ...uploaded],
+  };
 
   Json toJson() => {
+    if (!isSend) ...{'operation': operation, 'id': clientId},
+    if (localFiles.isNotEmpty) ...{'local_files': localFiles, 'uploaded': uploaded},
     'fields': fields,
-    'at_ms': _atMs,
+    'at_ms': atMs,
     'tried_ms': ?triedMs,
     if (error case final error?) 'error': {'code': error.code, 'message': error.message},
   };
@@ -127,18 +194,25 @@ final class Meta {
       limits = json['limits'] as Json? ?? {},
       clockOffset = json.integer('clock_offset', 0),
       isListStale = json.flag('list_stale'),
+      hasSkipped = json.flag('skipped'),
+      replayAfter = json['replay_after'] as int?,
+      logoutKey = json['logout_key'] as String?,
+      turn = json['turn'] as String?,
       after = json['after'] as int?,
       mark = json['mark'] as String?,
       applied = json.integer('applied', 0);
 
-  static const version = 1;
+  static const version = 2;
 
   final String user, device;
   Json limits;
   int clockOffset, applied;
-  bool isListStale;
-  int? after;
-  String? mark;
+  bool isListStale, hasSkipped;
+  int? after, replayAfter;
+  String? mark, logoutKey, turn;
+
+  /// Counts the items that made the list stale, to notice one between its pages.
+  var listChanges = 0;
 
   /// Sets the position, with the push or response that it comes from.
   void advance(int seq, Json source) {
@@ -154,6 +228,10 @@ final class Meta {
     'limits': limits,
     'clock_offset': clockOffset,
     'list_stale': isListStale,
+    'skipped': hasSkipped,
+    'replay_after': ?replayAfter,
+    'logout_key': ?logoutKey,
+    'turn': ?turn,
     'after': ?after,
     'mark': ?mark,
     'applied': applied,

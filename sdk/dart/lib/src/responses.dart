@@ -4,6 +4,7 @@ import 'cache.dart';
 import 'json.dart';
 import 'records.dart';
 import 'retention.dart';
+import 'window.dart';
 import 'wire.dart';
 
 const _counted = 1000;
@@ -17,7 +18,26 @@ final class Summary {
   final int applied;
   final Conversation value;
 
-  int get rank => (value.last?.atMs ?? 0) * ranksPerMs;
+  /// Older nodes report neither `active_at_ms` nor `stale_at_ms`.
+  bool get hasTimes => json['active_at_ms'] != null;
+  int get rank => json.integer('active_at_ms', value.last?.atMs ?? 0) * ranksPerMs;
+}
+
+/// A response of `history`.
+final class Page {
+  Page(this.request, Json json) : messages = json.list('messages'), _hasMore = json.flag('more');
+
+  final PageRequest request;
+  final List<Json> messages;
+  final bool _hasMore;
+
+  /// The range in which the server has no other messages.
+  Span get span {
+    final isLast = !_hasMore || messages.isEmpty;
+    return request.isOlder
+        ? (first: isLast ? 0 : messages.first.integer('seq'), last: request.seq - 1)
+        : (first: request.seq, last: isLast ? infinity : messages.last.integer('seq'));
+  }
 }
 
 /// What summaries, pages and a node's time do to the store. Whatever writes here runs inside a transaction.
@@ -26,10 +46,10 @@ extension Responses on Cache {
     Row? below;
     for (final summary in list.reversed) {
       final row = takeSummary(summary, nodeTime);
-      row.rank = max(summary.rank, below == null ? 0 : below.rank + (row.id.compareTo(below.id) < 0 ? 0 : 1));
+      final least = below == null ? 0 : below.rank + (row.id.compareTo(below.id) < 0 ? 0 : 1);
+      if (!summary.hasTimes) row.rank = max(summary.rank, least);
       below = row;
     }
-    meta.isListStale = false;
   }
 
   Row takeSummary(Summary summary, int nodeTime) {
@@ -39,43 +59,60 @@ extension Responses on Cache {
     row
       ..replace(summary.json)
       ..isStale = false
-      ..reads.hold()
+      ..refresh.hold()
       ..applied = summary.applied
       ..peer = summary.value.peer
-      ..keptTo = retention == Retention.untilDelivered ? infinity : min(row.keptTo, tail)
-      ..from = min(row.from, last?.seq ?? 0)
-      ..rank = max(row.rank, summary.rank);
+      ..rank = summary.hasTimes ? summary.rank : max(row.rank, old == null ? nodeTime * ranksPerMs : summary.rank);
     delete(row, 1, row.clearedTo);
     delete(row, tail + 1, infinity);
+    retention == Retention.untilDelivered ? row.keepAll() : row.keptTo = min(row.keptTo, tail);
+    // The server has deleted these, and no page would cover them.
+    final gone = max(row.keptTo, last?.seq ?? 0) + 1;
+    if (messages(row, gone, tail).any((one) => one['thread'] != null)) row.outdate();
+    delete(row, gone, tail);
+    if (row.hasGap) _closeGap(row, last?.seq ?? tail);
+    if (!row.hasReceipts) row.reads.clear();
+    row.from = min(row.from, last?.seq ?? 0);
     if (last != null) put(row, summary.json.object('last'));
     if ((old?.retention ?? Retention.forever) != retention) row.purgeAt = 0;
-    _review(row, summary.value, nodeTime);
-    if (tail > (old?.tail ?? 0) && tail != last?.seq) meta.isListStale = true;
+    _review(row, summary, nodeTime);
     return row;
   }
 
   /// Notes where the device may hold the only copy. It is saved with the row's next change.
   void keepDelivered(List<Summary> summaries) {
     for (final one in summaries.where((one) => one.value.retention == Retention.untilDelivered)) {
-      rows[one.value.id]?.keptTo = infinity;
+      rows[one.value.id]?.keepAll();
     }
   }
 
-  /// Whether [takePage] may delete messages that are older than all of the server's.
-  bool losesOldest(Row row, Json? page) {
-    if (page == null || page.flag('more') || row.keptTo == infinity) return false;
-    return hasBelow(row, page.list<Json>('messages').firstOrNull?.integer('seq') ?? row.from);
+  /// The stored messages that [takePage] would delete.
+  List<int> missingFrom(Page page) {
+    final (row, seqs) = (page.request.row, page.messages.map((one) => one['seq']).toSet());
+    final stored = messages(row, max(page.span.first, row.keptTo + 1), page.span.last, page.request.thread);
+    return stored.map((one) => one.integer('seq')).where((seq) => !seqs.contains(seq)).toList();
   }
 
-  void takePage(Row row, Json page) {
-    final messages = page.list<Json>('messages');
-    final from = page.flag('more') && messages.isNotEmpty ? messages.first.integer('seq') : 0;
-    if (row.lacksUnread) row.isStale = true;
-    delete(row, max(from, row.keptTo + 1), row.from - 1);
-    for (final message in messages) {
-      put(row, message);
+  void takePage(Page page) {
+    final (row, span) = (change(page.request.row.id), page.span);
+    final readers = row.windows.where((window) => window.lacking == page.request).toList();
+    final adjoins = page.request.thread == null && span.last + 1 >= row.from;
+    for (final seq in missingFrom(page)) {
+      delete(row, seq, seq);
     }
-    row.from = from;
+    for (final json in page.messages) {
+      final seq = json.integer('seq');
+      if (!adjoins && seq < row.from && keys(row, seq, seq).isEmpty) row.floor = max(row.floor, seq + 1);
+      put(row, json);
+    }
+    for (final window in readers) {
+      window.cover(span);
+    }
+    if (!adjoins) return;
+    // The unread messages that only this device has must be counted again.
+    if (row.lacksUndelivered && span.first <= 1 && (row.summary?.unread ?? 0) > 0) row.isStale = true;
+    row.from = min(row.from, span.first);
+    row.floor = min(row.floor, row.from);
   }
 
   void purge(Row row, int nodeTime) {
@@ -83,7 +120,7 @@ extension Responses on Cache {
     for (final message in messages(row).map(Message.fromJson)) {
       if (row.expiry(message) <= nodeTime) {
         delete(row, message.seq, message.seq);
-        if (message.thread != null) row.from = max(row.from, message.seq);
+        if (message.thread != null) row.outdate(message.seq);
       } else {
         next = min(next, row.expiry(message));
         earliest += _purgePauseMsPerMessage;
@@ -92,9 +129,21 @@ extension Responses on Cache {
     row.purgeAt = max(next, earliest);
   }
 
+  /// Any stored message may have been recalled by a skipped item.
+  void _closeGap(Row row, int newest) {
+    delete(row, row.keptTo + 1, row.from - 1);
+    row
+      ..hasGap = false
+      ..floor = min(row.from, newest);
+    for (final window in row.windows) {
+      window.restart();
+    }
+  }
+
   /// Adds what only this device has, and finds when expiry next changes the summary.
-  void _review(Row row, Conversation summary, int nodeTime) {
-    final stored = messages(row).take(row.keptTo > 0 || row.purgeAt < infinity ? _counted : 0);
+  void _review(Row row, Summary reported, int nodeTime) {
+    final summary = reported.value;
+    final stored = messages(row).take(row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < infinity) ? _counted : 0);
     final unread = stored
         .map(Message.fromJson)
         .takeWhile((one) => one.seq > summary.read)
@@ -110,7 +159,9 @@ extension Responses on Cache {
     row.reviewAt = [
       ...[...unread, ?row.summary?.last].map(row.expiry),
       ?summary.mutedUntilMs,
-      if (row.ttlMs != null && summary.unread > unread.length) nodeTime + Duration.millisecondsPerMinute,
+      max(nodeTime + 1, reported.json.integer('stale_at_ms', infinity)),
+      if (!reported.hasTimes && row.ttlMs != null && summary.unread > unread.length)
+        nodeTime + Duration.millisecondsPerMinute,
     ].where((end) => end > nodeTime).fold(infinity, min);
   }
 }

@@ -4,16 +4,21 @@ import 'dart:io';
 
 import 'cache.dart';
 import 'checks.dart';
+import 'copies.dart';
 import 'engine.dart';
 import 'exception.dart';
+import 'file_store.dart';
 import 'files.dart';
 import 'history.dart';
 import 'http.dart';
 import 'json.dart';
+import 'logouts.dart';
 import 'model.dart';
+import 'records.dart';
 import 'store.dart';
 import 'timing.dart';
 import 'value_stream.dart';
+import 'window.dart';
 import 'wire.dart';
 
 /// One device of one user.
@@ -29,6 +34,9 @@ final class Roost {
   /// Each of [nodes] is `host:port` or a URL, such as `https://chat.example.com`. [token] fetches the user's token from
   /// your backend, at first and whenever a node refuses the last one. [device] is the ID for a new store, and random by
   /// default. [inBackground] starts as after [background]. [httpClient] is for your own certificates or proxy.
+  ///
+  /// [cacheBytes] limits the stored messages that the server also has. With your own [Store], pass a [storePath] for this
+  /// user: local files and unfinished logouts are kept beside it.
   static Future<Roost> open({
     required List<String> nodes,
     required String user,
@@ -37,17 +45,32 @@ final class Roost {
     String? device,
     bool inBackground = false,
     HttpClient? httpClient,
+    int cacheBytes = 8 << 20,
+    String? storePath,
   }) async {
     if (![user, ?device].every(isId)) throw ArgumentError('user and device must have 1 to 64 bytes');
-    final (http, cache) = (Http(nodes, httpClient, token), Cache(store, user, device ?? randomId()));
+    RangeError.checkNotNegative(cacheBytes, 'cacheBytes');
+    final path = store is FileStore ? store.path : storePath;
+    final copies = Copies(path, isTemporary: store is MemoryStore);
+    final (http, cache) = (
+      Http(nodes, httpClient, token),
+      Cache(store, user, device ?? randomId(), copies, cacheBytes),
+    );
+    final logouts = Logouts(path == null ? null : File(path).parent, httpClient);
     try {
       await cache.open();
-      return Roost._(Engine(http, cache, isInBackground: inBackground));
+      return Roost._(Engine(http, cache, logouts, lockOf(store), isInBackground: inBackground));
     } catch (_) {
       await cache.close(erase: false);
       rethrow;
     }
   }
+
+  /// Sends the logouts that were made offline with stores in [folder], and returns whether none is left.
+  ///
+  /// Every client does this by itself, so it is for the time when nobody is signed in.
+  static Future<bool> finishLogouts(Directory folder, {HttpClient? httpClient}) =>
+      Logouts(folder, httpClient).send(Lifetime(), [], (_) => true).onError<RoostException>((_, _) => false);
 
   /// The user's ID.
   String get user => _engine.cache.user;
@@ -55,11 +78,14 @@ final class Roost {
   /// This device's ID.
   String get device => _engine.cache.meta.device;
 
-  /// Set if [open] replaced a corrupt store.
+  /// Set once a corrupt store was replaced, in [open] or later.
   StoreLoss? get storeLoss => _engine.cache.loss;
 
   /// The state of the connection.
   ValueStream<Status> get status => _engine.link.status;
+
+  /// Whether the list may be behind the server, which it also is without a connection.
+  ValueStream<bool> get isCatchingUp => _engine.link.isCatchingUp;
 
   /// Pinned conversations first, and then the most recently active. Hidden ones are omitted.
   ValueStream<List<Conversation>> get conversations => _engine.views.conversations;
@@ -67,7 +93,13 @@ final class Roost {
   /// The waiting and failed messages of all conversations.
   ValueStream<List<Outgoing>> get outbox => _engine.views.outbox;
 
-  /// What arrives while this has a listener, once it is stored. Nothing is replayed.
+  /// The edits, recalls, reactions and departures that wait, or that failed with no caller to tell.
+  ValueStream<List<Outgoing>> get pendingChanges => _engine.views.pendingChanges;
+
+  /// From 0 to 1 for each message whose local files are being uploaded, by its client ID.
+  ValueStream<Map<String, double>> get uploadProgress => _engine.outbox.progress;
+
+  /// Each item that arrives while this has a listener, in order. A listener makes the client download a whole backlog.
   Stream<RoostEvent> get events => _engine.events.stream;
 
   /// Who is typing, by conversation.
@@ -76,19 +108,33 @@ final class Roost {
   /// The connected devices of each user in [watch], as last known.
   ValueStream<Map<String, Set<String>>> get presence => _engine.live.presence;
 
-  /// The profiles of the users in [watch].
-  ValueStream<Map<String, Profile>> get profiles => _engine.live.profiles;
+  /// The profiles of the list's peers and last senders, also offline, and of the users in [watch].
+  ValueStream<Map<String, Profile>> get profiles => _engine.views.profiles;
 
   /// Opens a [conversation], or the direct one with the user [to], from the store.
-  History history({String? to, String? conversation}) {
+  ///
+  /// It starts at the newest message, or [around] a `seq`. With [thread], it has only that message's replies. Past
+  /// [maxLength], extending one end shortens the other.
+  History history({String? to, String? conversation, int? around, int? thread, int? maxLength}) {
     _checkTarget(to, conversation);
-    return OpenHistory(_engine, to, conversation);
+    if ([?around, ?thread].any((seq) => seq < 1 || seq >= infinity) || (maxLength ?? 2) < 2) {
+      throw ArgumentError('around and thread must be sequence numbers, and maxLength at least 2');
+    }
+    final window = Window(
+      _engine.cache,
+      _engine.views.isVisible,
+      around,
+      thread,
+      (maxLength ?? infinity).clamp(2, infinity),
+    );
+    return OpenHistory(_engine, to, conversation, window);
   }
 
   /// Sends a message to a [conversation] or the user [to]. It completes once the message is in the outbox, also offline.
   ///
   /// [bytes] is a binary body, instead of [body]. [files] come from [upload]. With [keepUnread], a reply in a [thread]
-  /// leaves earlier messages unread.
+  /// leaves earlier messages unread. [localFiles] are copied into the outbox, which uploads them. A [streaming] message
+  /// grows with `append`, and ends with `edit`.
   Future<Delivery> send({
     String? to,
     String? conversation,
@@ -96,6 +142,9 @@ final class Roost {
     List<int>? bytes,
     String? contentType,
     List<Attachment> files = const [],
+    List<LocalFile> localFiles = const [],
+    List<ForwardedFile> forwarded = const [],
+    bool streaming = false,
     int? replyTo,
     int? thread,
     bool keepUnread = true,
@@ -111,7 +160,12 @@ final class Roost {
       'conversation': ?conversation,
       if (bytes == null) 'body': body else 'body_base64': base64.encode(bytes),
       'content_type': ?contentType,
-      if (files.isNotEmpty) 'files': [for (final file in files) file.id],
+      if (files.isNotEmpty || forwarded.isNotEmpty)
+        'files': [
+          for (final file in files) file.id,
+          for (final file in forwarded) {'id': file.id, 'conversation': file.conversation, 'seq': file.seq},
+        ],
+      if (streaming) 'streaming': true,
       'reply_to': ?replyTo,
       if (thread != null) ...{'thread': thread, 'keep_unread': keepUnread},
       'mentions': ?mentions,
@@ -119,23 +173,23 @@ final class Roost {
       if (silent) 'silent': true,
       'ttl_ms': ?ttl?.inMilliseconds,
     });
-    return _engine.outbox.accept(fields);
+    return _engine.outbox.send(fields, [...localFiles]);
   }
 
   /// Sends a failed message again. An `unconfirmed` one may then be stored twice, and a `restored` one is refused.
-  Future<Delivery> retry(String clientId) => _engine.outbox.retry(clientId);
+  Future<Delivery> retry(String clientId) => _engine.turns.hold(() => _engine.outbox.retry(clientId));
 
   /// Removes a message that failed or was never transmitted. Returns false for any other.
-  Future<bool> discard(String clientId) => _engine.outbox.discard(clientId);
+  Future<bool> discard(String clientId) => _engine.turns.hold(() => _engine.outbox.discard(clientId));
 
   /// Marks a conversation as read up to [seq]. It completes once that is stored on the device, also offline.
-  Future<void> read(String conversation, int seq) async {
+  Future<void> read(String conversation, int seq) => _engine.turns.hold(() async {
     if (!isId(conversation)) throw ArgumentError.value(conversation, 'conversation');
     final cache = _engine.cache;
     final (row, summary) = (cache.rows[conversation], cache.rows[conversation]?.summary);
     if (seq <= (row?.unsentRead ?? 0) || (summary != null && seq <= summary.read && !summary.markedUnread)) return;
     await cache.write(() => cache.change(conversation).unsentRead = seq);
-  }
+  });
 
   /// Tells the other members that the user is typing. Call it at each keystroke.
   void sendTyping(String conversation) => _engine.live.sendTyping(conversation);
@@ -199,38 +253,58 @@ final class Roost {
     return _transfer(cancel, (life) => downloadFile(_engine.http, life, path, target, onProgress));
   }
 
-  /// Performs any operation of the protocol, with retries, and returns its `ok`. It does not outlast the process.
+  /// A URL for an image loader or player, which needs no token for at least five minutes. See [download] for the arguments.
+  Future<Uri> fileUrl(
+    String id, {
+    String? conversation,
+    int? seq,
+    String? profile,
+    bool thumbnail = false,
+    Future<void>? cancel,
+  }) {
+    final file = {
+      'id': id.replaceFirst('roost-file:', ''),
+      'conversation': ?conversation,
+      'seq': ?seq,
+      'profile': ?profile,
+      'thumbnail': thumbnail,
+    };
+    return _transfer(cancel, (life) => _engine.fileUrls.get(life, file));
+  }
+
+  /// Performs any operation of the protocol, with retries, and returns its `ok`.
+  ///
+  /// `edit`, `recall`, `react` and `leave` go through the outbox. Any other does not outlast the process.
   Future<Json> call(String operation, [Json fields = const {}]) async {
     if (const {'connect', 'ack', 'id'}.contains(operation)) throw ArgumentError('$operation is reserved for the SDK');
     return _engine.call(operation, requestFields(operation, fields));
   }
 
-  /// Waits until the store has all that happened before this call. It also connects in the background.
-  Future<void> sync() => _engine.sync();
+  /// Sends the outbox and catches up, also in the background. After [timeout] it fails with `timeout`, and keeps its progress.
+  Future<void> sync({Duration timeout = const Duration(seconds: 25)}) => _engine.sync(timeout);
 
-  /// Disconnects once nothing waits to be sent, so that the device gets push notifications.
+  /// Lets new messages cause push notifications. Once nothing waits to be sent, it disconnects and releases the store.
   void background() {
     _engine.isInBackground = true;
     _engine.signal();
   }
 
-  /// Connects at once, and stays connected. Also call it when the network returns.
+  /// Connects at once, and stays connected.
   void foreground() {
     _engine.isInBackground = false;
-    _engine.link.wake();
+    _engine.link.reclaim();
   }
+
+  /// Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background.
+  void reconnect() => _engine.link.wake();
 
   /// Ends the client and its streams. The next one on this store sends what is in the outbox.
-  Future<void> close() => _engine.close(erase: false);
+  Future<void> close() => _engine.close();
 
-  /// Ends the client, and erases the store with its outbox. Returns whether a node removed the push token within five seconds.
-  Future<bool> logout() async {
-    _engine.link.wake();
-    final removal = call('set_push').timeout(const Duration(seconds: 5));
-    final isRemoved = await removal.then((_) => true, onError: (Object _) => false);
-    await _engine.close(erase: true);
-    return isRemoved;
-  }
+  /// Ends the client, erases the store with its outbox, and removes the device with its push token.
+  ///
+  /// Returns whether a node removed the token within five seconds. If not, the next client in the store's folder does.
+  Future<bool> logout() => _engine.logout();
 
   Future<T> _transfer<T>(Future<void>? cancel, Future<T> Function(Lifetime) action) {
     final life = Lifetime(_engine.life);

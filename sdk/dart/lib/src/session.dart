@@ -2,6 +2,7 @@ import 'dart:math';
 
 import 'connection.dart';
 import 'engine.dart';
+import 'eviction.dart';
 import 'exception.dart';
 import 'items.dart';
 import 'json.dart';
@@ -9,40 +10,47 @@ import 'reader.dart';
 import 'records.dart';
 import 'timing.dart';
 
-const _ackItems = 128;
+const itemWindow = 1024;
+const _ackItems = 128, _smallestReplay = 16, _largestReplay = 500;
 
 /// "The loop" of docs/clients.md, on one connection.
 final class Session {
   Session(this._engine, this.connection, this._inbox, Json connected, this.committed)
     : _reader = Reader(_engine.cache, connection),
       _tail = connected.integer('tail'),
+      _start = committed,
       _acknowledged = min(connected.integer('cursor'), committed);
 
   final Connection connection;
   final Engine _engine;
   final Reader _reader;
   final List<Json> _inbox;
-  final int _tail;
+  final int _tail, _start;
   final _acks = Throttle(), _reads = Throttle();
   int _acknowledged;
+  var _replayLimit = _smallestReplay;
+
+  /// The newest item that may be acknowledged. It does not advance in the background.
+  var _seen = 0;
 
   /// The newest item that is durable.
   int committed;
 
   Iterable<Row> get _rows => _engine.cache.rows.values;
 
-  /// Rows with messages that an acknowledgement would release before the device has them.
-  Iterable<Row> get _undelivered => _rows.where((row) => row.keptTo == infinity && row.from > 1);
+  Meta get _meta => _engine.cache.meta;
+  Iterable<Row> get _undelivered => _rows.where((row) => row.lacksUndelivered);
+  bool get _canAcknowledge => _seen > _acknowledged && !_meta.hasSkipped && _undelivered.isEmpty;
+  bool get _isWindowFull => committed >= max(_start, _acknowledged) + itemWindow;
 
+  /// Returns when the node would push nothing more on this connection.
   Future<void> run() async {
     while (true) {
       final changed = _engine.nextChange;
       await _applyItems();
+      if (_acks.isOpen || _seen - _acknowledged >= _ackItems) _acknowledge().ignore();
+      if (_engine.isInBackground && _isWindowFull) return;
       try {
-        while (_reads.isOpen && _undelivered.isNotEmpty) {
-          await _reader.pages(_undelivered);
-        }
-        if (_acks.isOpen || committed - _acknowledged >= _ackItems) _acknowledge().ignore();
         if (_reads.isOpen) await _read();
       } on RoostException catch (error) {
         if (!error.isRetryable) rethrow;
@@ -53,9 +61,9 @@ final class Session {
     }
   }
 
-  /// Acknowledges what is stored, so that it causes no push notification.
+  /// Acknowledges what the user has seen, so that it causes no push notification.
   Future<void> leave() async {
-    if (committed <= _acknowledged || _undelivered.isNotEmpty) return;
+    if (!_canAcknowledge) return;
     // A page may still be on its way to the disk.
     await connection.life.supervise(_engine.cache.write(() {}));
     await _acknowledge().timeout(const Duration(seconds: 1), onTimeout: () {});
@@ -66,20 +74,25 @@ final class Session {
     if (_inbox.isNotEmpty) {
       await cache.write(() {
         for (final push in _inbox) {
-          cache.applyPush(push, _engine.unannounced);
+          cache.applyPush(push, (event) => _engine.unannounced.add((event, isDue: _meta.replayAfter == null)));
         }
         _inbox.clear();
       });
-      committed = cache.meta.after!;
+      committed = _meta.after!;
       _engine.signal();
     }
-    _engine.announce();
+    _announce();
     connection.isCaughtUp = committed >= _tail;
   }
 
+  void _announce() {
+    _engine.announce();
+    if (!_engine.isInBackground) _seen = _meta.replayAfter ?? committed;
+  }
+
   Future<void> _acknowledge() async {
-    if (committed <= _acknowledged || _undelivered.isNotEmpty) return;
-    final seq = _acknowledged = committed;
+    if (!_canAcknowledge) return;
+    final seq = _acknowledged = _seen;
     _acks.hold();
     try {
       // Listeners get their events first.
@@ -92,10 +105,37 @@ final class Session {
   }
 
   Future<void> _read() async {
-    await _reader.pages({for (final history in _engine.views.histories) ?history.lacking});
-    if (!connection.isCaughtUp) return;
-    await _reader.sendReadPositions();
-    await _reader.pages(_rows.where((row) => row.lacksUnread && row.tail! - row.from < 2 * pageSize));
-    await _reader.rows();
+    final Engine(:cache, :views, :link) = _engine;
+    await _reader.pages(views.histories.map((history) => history.window.lacking).nonNulls);
+    if (connection.isCaughtUp) {
+      await _reader.sendReadPositions();
+      await _reader.rows();
+      await cache.evict();
+      await _reader.receipts();
+      await _reader.names([
+        for (final one in views.conversations.value.take(pageSize)) ?cache.rows[one.id],
+        for (final history in views.histories) ?history.window.row,
+      ]);
+      if (link.isCatchingUp.value && !_meta.isListStale && link.session == this) link.isCatchingUp.value = false;
+    }
+    if (_meta.hasSkipped) return _finishSkipping();
+    await _reader.pages(_undelivered.map((row) => (row: row, thread: null, seq: row.from, isOlder: true)));
+    if (_meta.replayAfter case final after?) await _replay(after);
+  }
+
+  /// A conversation that was on no page of the list has an item by now. Its retention must be known before an `ack`.
+  Future<void> _finishSkipping() async {
+    final tail = _reader.listedAt;
+    if (tail == null || (committed < tail && !_isWindowFull) || _rows.any((row) => row.tail == null)) return;
+    await _engine.cache.write(() => _meta.hasSkipped = false);
+  }
+
+  Future<void> _replay(int after) async {
+    final (cache, slow) = (_engine.cache, Throttle()..hold());
+    final isNeeded = after < committed && (_engine.events.hasListener || _rows.any((row) => row.keptTo > 0));
+    final page = isNeeded ? await connection.request('pull', {'after': after, 'limit': _replayLimit}) : Json();
+    _replayLimit = (slow.isOpen ? _replayLimit ~/ 2 : _replayLimit * 2).clamp(_smallestReplay, _largestReplay);
+    await cache.write(() => cache.replay(page.list('items'), (event) => _engine.unannounced.add((event, isDue: true))));
+    _announce();
   }
 }

@@ -50,7 +50,7 @@ final class Lifetime {
   }
 
   /// Ends this if [task] fails.
-  Future<void> supervise(Future<void> task) => task.catchError(end);
+  Future<void> supervise(Future<void> task) => task.then<void>((_) {}, onError: end);
 
   Future<T> wait<T>(Future<T> future, {int? timeoutMs}) {
     final result = Completer<T>();
@@ -71,15 +71,23 @@ final class Lifetime {
     return wait(done.future).whenComplete(Timer(Duration(milliseconds: ms), done.complete).cancel);
   }
 
-  /// Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them.
-  Future<T> retry<T>(Future<T> Function() action, {int triesPerRound = 1}) async {
+  /// Sleeps until [alarm] completes, and if [timed], for at most [ms].
+  Future<void> nap(int ms, Future<void> alarm, {bool timed = true}) async {
+    await attempt(wait(alarm, timeoutMs: timed ? ms : null));
+    check();
+  }
+
+  /// Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them, and [alarm] ends it.
+  Future<T> retry<T>(Future<T> Function() action, {int triesPerRound = 1, Future<void> Function()? alarm}) async {
     for (var tries = 0; ; tries++) {
       check();
+      final early = alarm?.call();
       try {
         return await action();
       } on RoostException catch (error) {
         if (!error.isRetryable) rethrow;
-        await sleep(backoffMs(tries ~/ triesPerRound, error));
+        final ms = backoffMs(tries ~/ triesPerRound, error);
+        await (early == null ? sleep(ms) : nap(ms, early));
       }
     }
   }

@@ -1,7 +1,10 @@
 import 'dart:math';
 
 import 'cache.dart';
+import 'exception.dart';
 import 'history.dart';
+import 'items.dart';
+import 'json.dart';
 import 'model.dart';
 import 'records.dart';
 import 'value_stream.dart';
@@ -14,17 +17,36 @@ final class Views {
   final Cache _cache;
   final conversations = Variable<List<Conversation>>(const []);
   final outbox = Variable<List<Outgoing>>(const []);
+  final pendingChanges = Variable<List<Outgoing>>(const []);
+  final profiles = Variable<Map<String, Profile>>(const {});
   final histories = <OpenHistory>{};
   var _lastExpiry = 0, _nextExpiry = infinity;
 
+  /// The edits, recalls, reactions and departures that wait, by conversation.
+  var _changes = <String, List<Entry>>{};
+
   /// [changed] has the IDs of conversations, or is null for all.
   void publish(Set<String>? changed) {
-    if (changed == null || changed.isNotEmpty) {
-      final listed = _cache.rows.values.where((row) => row.summary?.hidden == false).toList()..sort(_order);
-      conversations.value = List.unmodifiable(listed.map(_shown));
+    final before = _changes.keys;
+    _changes = {};
+    for (final entry in _cache.outbox.values.where((entry) => !entry.isSend && entry.error == null)) {
+      (_changes[entry.conversation!] ??= []).add(entry);
     }
-    if (outbox.value.isNotEmpty || _cache.outbox.isNotEmpty) {
-      outbox.value = List.unmodifiable(_cache.outbox.values.map((entry) => entry.message));
+    if (changed != null) changed = {...changed, ...before, ..._changes.keys};
+    if (_cache.haveProfilesChanged) {
+      _cache.haveProfilesChanged = false;
+      profiles.value = {
+        for (final MapEntry(:key, :value) in _cache.profiles.entries)
+          if (value != null) key: Profile.fromJson(value),
+      };
+    }
+    if (changed == null || changed.isNotEmpty) {
+      final listed = _cache.rows.values.where(_isListed).toList()..sort(_order);
+      conversations.value = List.unmodifiable(listed.map((row) => row.shown(_last(row))));
+    }
+    for (final view in [outbox, pendingChanges]) {
+      final entries = _cache.outbox.values.where((entry) => entry.isSend == (view == outbox));
+      if (view.value.isNotEmpty || entries.isNotEmpty) view.value = List.unmodifiable(entries.map(_outgoing));
     }
     for (final history in histories) {
       history.update(changed);
@@ -34,7 +56,10 @@ final class Views {
   /// Also shows again what a wrong clock has hidden.
   void expire() {
     if (_lastExpiry <= _cache.now && _cache.now < _nextExpiry) return;
-    _lastExpiry = 0;
+    for (final history in histories) {
+      if (_cache.now < _lastExpiry) history.window.clear();
+    }
+    if (_cache.now < _lastExpiry) _lastExpiry = 0;
     _nextExpiry = infinity;
     publish(null);
   }
@@ -47,18 +72,69 @@ final class Views {
     return isVisible;
   }
 
+  Iterable<int> changedIn(Row row) => (_changes[row.id] ?? []).map((entry) => entry.fields['seq']).whereType();
+
+  /// A message with the effects of the outbox. Null if it is being recalled.
+  Json? withChanges(Row row, Json message) {
+    for (final Entry(:operation, :fields, :atMs) in _changes[row.id] ?? const <Entry>[]) {
+      if (fields['seq'] != message['seq']) continue;
+      if (operation == 'recall') return null;
+      if (operation == 'react') {
+        final (text, isOn) = (fields.string('reaction'), fields['on'] != false);
+        final old = message.list<Json>('reactions').where((one) => one['text'] == text).firstOrNull ?? {};
+        if (old.flag('mine') != isOn) {
+          message = withReaction(message, text, old.integer('count', 0) + (isOn ? 1 : -1), isOn);
+        }
+      } else {
+        message = {
+          ...message,
+          'data': ?fields['data'],
+          if ((fields['body'] ?? fields['body_base64']) != null) ...{
+            'body': fields['body'],
+            'body_base64': fields['body_base64'],
+            'edited_at_ms': atMs,
+          },
+        };
+      }
+    }
+    return message;
+  }
+
   void close() {
     conversations.close();
     outbox.close();
+    pendingChanges.close();
+    profiles
+      ..value = const {}
+      ..close();
     while (histories.isNotEmpty) {
       histories.first.close();
     }
   }
 
-  Conversation? _shown(Row row) {
+  bool _isListed(Row row) =>
+      row.summary?.hidden == false && !(_changes[row.id]?.any((entry) => entry.operation == 'leave') ?? false);
+
+  Json? _last(Row row) {
     final last = row.summary?.last;
-    return row.shown(hideLast: last != null && !isVisible(row, last));
+    if (last == null || !isVisible(row, last)) return null;
+    if (withChanges(row, row.last!) case final shown?) return shown;
+    try {
+      final visible = _cache.messages(row, row.floor).where((json) => isVisible(row, Message.fromJson(json)));
+      return visible.map((json) => withChanges(row, json)).nonNulls.firstOrNull;
+    } on RoostException {
+      // The cache has noted the damage.
+      return null;
+    }
   }
+
+  Outgoing _outgoing(Entry entry) => Outgoing(
+    entry.isSend ? entry.fields : {...entry.fields, 'client_id': entry.clientId},
+    entry.atMs,
+    entry.error,
+    operation: entry.operation,
+    localFiles: entry.localFiles.map(_cache.copies.describe).toList(),
+  );
 
   int _order(Row a, Row b) {
     if (a.summary!.pinned != b.summary!.pinned) return a.summary!.pinned ? -1 : 1;

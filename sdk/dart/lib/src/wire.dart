@@ -362,6 +362,100 @@ final class Signal {
   final Map<String, String> data;
 }
 
+/// The result of a change to a conversation.
+final class ConversationVersion {
+  /// Ignores unknown fields.
+  ConversationVersion.fromJson(Json json) :
+    version = json['version'] as int,
+    done = json['done'] as bool;
+
+  /// Its version now.
+  final int version;
+
+  /// False if it had another `version` than the request named.
+  final bool done;
+}
+
+/// A page of those who react to a message.
+final class ReactionsPage {
+  /// Ignores unknown fields.
+  ReactionsPage.fromJson(Json json) :
+    reactions = List<Reacting>.unmodifiable((json['reactions'] as List<Object?>).map((it) => Reacting.fromJson(it as Json))),
+    more = json['more'] as bool,
+    next = json['next'] == null ? null : json['next'] as String;
+
+  /// In the order of their ids.
+  final List<Reacting> reactions;
+
+  /// Whether there are more.
+  final bool more;
+
+  /// The next page's `after`; none when there is no more.
+  final String? next;
+}
+
+/// A page of a message's readers or non-readers. Its sender and later members are neither.
+final class ReadersPage {
+  /// Ignores unknown fields.
+  ReadersPage.fromJson(Json json) :
+    readCount = json['read_count'] as int,
+    unreadCount = json['unread_count'] as int,
+    users = List<String>.unmodifiable((json['users'] as List<Object?>).map((it) => it as String)),
+    more = json['more'] as bool,
+    next = json['next'] == null ? null : json['next'] as String;
+
+  /// How many members have read the message.
+  final int readCount;
+
+  /// How many have not.
+  final int unreadCount;
+
+  /// In the order of their IDs.
+  final List<String> users;
+
+  /// Whether there are more.
+  final bool more;
+
+  /// The next page's `after`; none when there is no more.
+  final String? next;
+}
+
+/// A page of the user's relations.
+final class RelationsPage {
+  /// Ignores unknown fields.
+  RelationsPage.fromJson(Json json) :
+    relations = List<Relation>.unmodifiable((json['relations'] as List<Object?>).map((it) => Relation.fromJson(it as Json))),
+    more = json['more'] as bool,
+    next = json['next'] == null ? null : json['next'] as String;
+
+  /// In the order of the others' ids.
+  final List<Relation> relations;
+
+  /// Whether there are more.
+  final bool more;
+
+  /// The next page's `after`; none when there is no more.
+  final String? next;
+}
+
+/// A page of the user's conversations.
+final class ConversationsPage {
+  /// Ignores unknown fields.
+  ConversationsPage.fromJson(Json json) :
+    conversations = List<Conversation>.unmodifiable((json['conversations'] as List<Object?>).map((it) => Conversation.fromJson(it as Json))),
+    more = json['more'] as bool,
+    next = json['next'] == null ? null : json['next'] as String;
+
+  /// In the order that was asked for.
+  final List<Conversation> conversations;
+
+  /// Whether there are more.
+  final bool more;
+
+  /// The next page's `after`; none when there is no more.
+  final String? next;
+}
+
 enum ConversationKind {
   direct,
   group,
@@ -569,6 +663,19 @@ final class SearchHit {
 
   /// Its files whose names matched.
   final List<FileHit> files;
+}
+
+/// How one member reacts to a message.
+final class Reacting {
+  /// Ignores unknown fields.
+  Reacting.fromJson(Json json) :
+    user = json['user'] as String,
+    texts = List<String>.unmodifiable((json['texts'] as List<Object?>).map((it) => it as String));
+
+  final String user;
+
+  /// What with.
+  final List<String> texts;
 }
 
 /// A reaction to a message.

@@ -10,13 +10,18 @@ internal const val CORRUPT = "store_corrupt"
 internal fun randomId() = UUID.randomUUID().toString()
 
 /** The store's content, of which all but the messages is also in memory. Like all internal state, it belongs to the client's thread. */
-internal class Cache(private val store: Store, val user: String, device: String?) {
-    var meta = Meta(json("user" to user, "device" to (device ?: randomId())))
+internal class Cache(private val store: Store, val user: String, device: String?, val maxBytes: Long) {
+    @Volatile var meta = Meta(json("user" to user, "device" to (device ?: randomId())))
         private set
     val rows = HashMap<String, Row>()
     val outbox = LinkedHashMap<String, Entry>()
     val loss = MutableStateFlow<StoreLoss?>(null)
     val now get() = System.currentTimeMillis() + meta.clockOffset
+    val copies = Copies(store.path)
+
+    /** Null for a user who has none. Each row is saved with those of its people. */
+    val profiles = HashMap<String, JSONObject?>()
+    var haveProfilesChanged = true
 
     /** Gets the IDs of the conversations that a commit changed. */
     var onCommit: (Set<String>) -> Unit = {}
@@ -27,20 +32,23 @@ internal class Cache(private val store: Store, val user: String, device: String?
     private val changed = HashSet<String>()
     private var nextKey = ROWS + 1
     private var isLoaded = false
+    private val unusedFiles = ArrayList<JSONObject>()
+    private var turn = ""
 
-    fun open() {
-        store.open()
+    /** Begins a turn at the store. Returns whether it had to be loaded. */
+    fun open(isAgain: Boolean): Boolean {
+        turn = randomId()
         try {
-            try {
-                load()
-            } catch (error: RoostException) {
-                if (error.code != CORRUPT) throw error
-                startAgain(error, isOutboxLost = true)
-            }
-        } catch (error: Exception) {
-            store.close(erase = false)
-            throw error
+            if (isAgain && isLoaded && all(META).firstOrNull()?.second?.text("turn") == meta.turn) return false
+            load()
+            copies.sweep(outbox.values.flatMap { it.localFiles })
+        } catch (error: RoostException) {
+            if (error.code != CORRUPT) throw error
+            startAgain(error, isOutboxLost = true)
         }
+        // An older format is converted now, unless the disk is full.
+        if (meta.turn == null) orNull { write {} }
+        return true
     }
 
     /** Runs one transaction. */
@@ -64,9 +72,27 @@ internal class Cache(private val store: Store, val user: String, device: String?
     fun recover(error: RoostException) {
         onFailure(error)
         store.rollback()
+        unusedFiles.clear()
         isLoaded = false
         val failure = runCatching { load() }.exceptionOrNull()?.asRoost()
         if (error.code == CORRUPT || failure?.code == CORRUPT) runCatching { startAgain(error, isOutboxLost = false) }
+    }
+
+    /** Reads outside a transaction. Null after a failure. */
+    fun <T> read(action: () -> T): T? = try {
+        action()
+    } catch (error: RoostException) {
+        recover(error)
+        null
+    }
+
+    /** Takes the profiles of [users] from a response. The next commit saves them. */
+    fun takeProfiles(users: Collection<String>, found: JSONObject) {
+        val new = users.associateWith(found::optJSONObject).filter { (user, profile) -> user !in profiles || "$profile" != "${profiles[user]}" }
+        if (new.isEmpty()) return
+        profiles += new
+        changed += rows.filterValues { it.people.any(new::containsKey) }.keys
+        haveProfilesChanged = true
     }
 
     /** The row, created if necessary, which this transaction will save. */
@@ -84,21 +110,32 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     fun find(to: String?, conversation: String?) = if (to == null) rows[conversation] else rows.values.find { it.peer == to }
 
-    /** Newest first. */
-    fun messages(row: Row): Sequence<JSONObject> = records(row.key).map { it.second }
+    /** Newest first, by default. With [thread], only its replies. */
+    fun messages(row: Row, seqs: LongRange = 0..INFINITY, thread: Long? = null, ascending: Boolean = false) = records(row.key, seqs, ascending)
+        .filter { thread == null || "\"thread\":$thread" in it.second }.map { JSONObject(it.second) }
+        .filter { thread == null || it.long("thread") == thread }
 
-    fun message(row: Row, seq: Long) = store.read(row.key, seq + 1, 1).find { it.first == seq }?.let { JSONObject(it.second) }
+    fun message(row: Row, seq: Long) = messages(row, seq..seq).firstOrNull()
 
-    fun hasBelow(row: Row, seq: Long) = store.read(row.key, seq, 1).isNotEmpty()
+    fun keys(row: Row) = records(row.key).map { it.first }
+
+    fun has(row: Row, seqs: LongRange) = records(row.key, seqs).any()
 
     fun put(row: Row, json: JSONObject, message: Message = Message.fromJson(json)) {
-        if (message.seq <= row.clearedTo) return
-        store.put(row.key, message.seq, json.toString())
+        val (seq, text) = message.seq to json.toString()
+        if (seq <= row.clearedTo) return
+        if (seq > row.keptTo) row.bytes += text.toByteArray().size - size(row, seq..seq)
+        store.put(row.key, seq, text)
         row.purgeAt = minOf(row.purgeAt, row.expiry(message))
+        if (row.last?.long("seq") == seq) row.edit { put("last", json) }
+        for (window in row.windows) window.put(message)
     }
 
     fun delete(row: Row, seqs: LongRange) {
-        if (!seqs.isEmpty()) store.delete(row.key, seqs)
+        if (seqs.isEmpty()) return
+        row.bytes -= size(row, seqs)
+        store.delete(row.key, seqs)
+        for (window in row.windows) window.delete(seqs)
     }
 
     fun enqueue(json: JSONObject) = Entry(nextKey++, json).also {
@@ -108,27 +145,55 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     fun save(entry: Entry) = store.put(OUTBOX, entry.key, entry.toJson().toString())
 
-    fun dequeue(clientId: String) = outbox.remove(clientId)?.also { store.delete(OUTBOX, it.key..it.key) }
-
-    private fun commit() {
-        for (id in changed) rows[id]?.let { store.put(ROWS, it.key, it.toJson().toString()) }
-        store.put(META, 0, meta.toJson().toString())
-        store.commit()
+    fun dequeue(clientId: String) = outbox.remove(clientId)?.also {
+        store.delete(OUTBOX, it.key..it.key)
+        unusedFiles += it.localFiles
     }
 
-    private fun records(space: Long) =
-        generateSequence(store.read(space, INFINITY, BATCH)) { if (it.size < BATCH) null else store.read(space, it.last().first, BATCH) }
-            .flatten().map { (key, value) -> key to JSONObject(value) }
+    private fun commit() {
+        for (row in changed.mapNotNull(rows::get)) {
+            val known = row.people.filter(profiles::containsKey).associateWith { profiles[it] ?: JSONObject.NULL }
+            store.put(ROWS, row.key, row.toJson().put("profiles", json(known)).toString())
+        }
+        meta.turn = turn
+        store.put(META, 0, meta.toJson().put("records", rows.size + outbox.size).toString())
+        store.commit()
+        copies.remove(unusedFiles)
+        unusedFiles.clear()
+    }
+
+    private fun size(row: Row, seqs: LongRange) = if (seqs.last > row.keptTo) store.size(row.key, maxOf(seqs.first, row.keptTo + 1)..seqs.last) else 0
+
+    /** Most callers need only the first record. */
+    private fun records(space: Long, keys: LongRange = 0..INFINITY, ascending: Boolean = false) = sequence {
+        var (left, limit) = keys to 1
+        while (!left.isEmpty()) {
+            val batch = store.read(space, left, limit, ascending)
+            yieldAll(batch)
+            if (batch.size < limit) break
+            left = if (ascending) batch.last().first + 1..left.last else left.first..<batch.last().first
+            limit = BATCH
+        }
+    }
+
+    private fun all(space: Long) = records(space, ascending = true).map { (key, value) -> key to JSONObject(value) }.toList()
 
     private fun load() = try {
-        val stored = records(META).firstOrNull()?.second?.let(::checked)
-        val storedRows = records(ROWS).map { (key, json) -> Row(key, json) }.toList()
-        val entries = records(OUTBOX).map { (key, json) -> Entry(key, json) }.toList().asReversed()
-        if (stored == null && storedRows.size + entries.size > 0) throw RoostException(CORRUPT, "the store's first record is missing")
+        val first = all(META).firstOrNull()?.second
+        val stored = first?.let(::checked)
+        val storedRows = all(ROWS).map { (key, json) ->
+            profiles += json.optJSONObject("profiles")?.fields().orEmpty().mapValues { it.value as? JSONObject }
+            Row(key, json)
+        }
+        val entries = all(OUTBOX).map { (key, json) -> Entry(key, json) }
+        val count = storedRows.size + entries.size
+        if (count != (first?.optInt("records", count) ?: 0)) throw RoostException(CORRUPT, "a record of the store is missing")
+        haveProfilesChanged = true
         meta = stored ?: emptyMeta()
         storedRows.associateByTo(rows.apply { clear() }) { it.id }
         entries.associateByTo(outbox.apply { clear() }) { it.clientId }
         nextKey = (storedRows.map { it.key } + entries.map { it.key } + ROWS).max() + 1
+        if (first?.long("version") == 1L) for (row in storedRows) change(row.id).bytes = size(row, 0..INFINITY)
         if (stored == null) commit()
         isLoaded = true
     } catch (error: JSONException) {
@@ -141,7 +206,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
         return Meta(json).also { if (it.user != user) throw RoostException("store_wrong_user", "the store belongs to ${it.user}, not $user") }
     }
 
-    private fun emptyMeta() = Meta(json("user" to user, "device" to meta.device))
+    private fun emptyMeta() = Meta(json("user" to user, "device" to meta.device, "logout_key" to meta.logoutKey))
 
     private fun startAgain(cause: RoostException, isOutboxLost: Boolean) {
         val lost = (if (isOutboxLost) "unsent messages, " else "") + "unsent read positions and until_delivered messages"

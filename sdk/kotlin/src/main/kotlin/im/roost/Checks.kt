@@ -9,6 +9,9 @@ import kotlin.io.encoding.Base64
 private const val MAX_MENTIONS = 50L
 private const val MAX_FILES = 10L
 private const val MAX_DATA_BYTES = 2_048L
+private const val MAX_REACTION_BYTES = 64L
+private const val MAX_FILE_NAME_BYTES = 255L
+private const val MAX_FILE_TYPE_BYTES = 128L
 private const val MAX_TTL_MS = 3_650 * 86_400_000L
 private const val ENVELOPE_BYTES = 128
 private val IDEMPOTENT = setOf("send", "create_conversation", "edit", "recall")
@@ -25,12 +28,16 @@ internal fun requestFields(operation: String, fields: Map<String, Any?>): JSONOb
     val users = listOfNotNull(request.text("to"), request.text("user")) +
         listOf("members", "mentions").flatMap { request.optJSONArray(it)?.elements().orEmpty() }
     if (!users.all { isUnicode("$it") }) throw RoostException("bad_request", "an ID is not valid Unicode")
-    // Drivers differ in how they encode half an emoji, and a retry from the store must have the same bytes.
+    return wellFormed(request)
+}
+
+/** Drivers differ in how they encode half an emoji, and a retry from the store must have the same bytes. */
+internal fun wellFormed(request: JSONObject): JSONObject {
     val encoder = Charsets.UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE).replaceWith("\uFFFD".toByteArray())
     return JSONObject(Charsets.UTF_8.decode(encoder.encode(CharBuffer.wrap(request.toString()))).toString())
 }
 
-internal fun checkMessage(fields: JSONObject, limits: Limits) {
+internal fun checkMessage(fields: JSONObject, limits: Limits, localFiles: Int) {
     val mentions = fields.optJSONArray("mentions")?.elements().orEmpty()
     val ids = listOfNotNull(fields.text("to"), fields.text("conversation")) + mentions
     if (ids.any { size(it) !in 1..limits.maxIdBytes }) throw RoostException("bad_request", "an ID has 1 to ${limits.maxIdBytes} bytes")
@@ -38,9 +45,26 @@ internal fun checkMessage(fields: JSONObject, limits: Limits) {
     atMost("bytes of body", fields.text("body_base64")?.let { Base64.decode(it).size } ?: size(fields.text("body")), limits.maxBodyBytes)
     atMost("bytes of content type", size(fields.text("content_type")), limits.maxContentTypeBytes)
     atMost("bytes of data", fields.optJSONObject("data")?.strings().orEmpty().entries.sumOf { size(it.key + it.value) }, MAX_DATA_BYTES)
+    atMost("bytes of reaction", size(fields.text("reaction")), MAX_REACTION_BYTES)
     atMost("mentions", mentions.size, MAX_MENTIONS)
-    atMost("files", fields.optJSONArray("files")?.length() ?: 0, MAX_FILES)
+    atMost("files", (fields.optJSONArray("files")?.length() ?: 0) + localFiles, MAX_FILES)
     checkFrame(fields, limits)
+}
+
+/** Views apply a waiting change, so its fields must have their types. */
+internal fun checkChange(operation: String, fields: JSONObject) {
+    val isValid = fields.text("conversation") != null && !fields.has("to") && (operation == "leave") == (fields.long("seq") == null) &&
+        (operation != "react" || fields.text("reaction") != null) && fields.optJSONObject("data")?.fields().orEmpty().values.all { it is String }
+    if (!isValid) throw RoostException("bad_request", "a field of $operation is missing or has the wrong type")
+}
+
+internal fun checkFile(file: JSONObject, maxBytes: Long) {
+    if (file.has("width") != file.has("height") || listOf("width", "height", "duration_ms").any { file.optLong(it) shr 32 != 0L }) {
+        throw RoostException("bad_request", "width and height go together, and they and the duration have 32 bits")
+    }
+    atMost("bytes of file", file.getLong("size"), maxBytes)
+    atMost("bytes of file name", size(file.text("name")), MAX_FILE_NAME_BYTES)
+    atMost("bytes of content type", size(file.text("content_type")), MAX_FILE_TYPE_BYTES)
 }
 
 /** A longer frame would close every connection that it is retried on. */
@@ -48,6 +72,6 @@ internal fun checkFrame(fields: JSONObject, limits: Limits) = atMost("bytes of r
 
 private fun size(value: Any?) = value?.toString()?.toByteArray()?.size ?: 0
 
-private fun atMost(what: String, count: Int, limit: Long) {
-    if (count > limit) throw RoostException("too_large", "$count $what exceed the limit of $limit")
+private fun atMost(what: String, count: Number, limit: Long) {
+    if (count.toLong() > limit) throw RoostException("too_large", "$count $what exceed the limit of $limit")
 }

@@ -30,6 +30,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
     private var nextId = 1L
     private var silentMs = 0
     private var sincePingMs = -1
+    private var sinceProbeMs = -1
     private var unavailable = 0
     var isCaughtUp = false
     var isClosed = false
@@ -80,11 +81,22 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
         if (error.code == "not_a_member" || error.code == "not_found") null else throw error
     }
 
+    /** The newest item's number, after all earlier writes. */
+    suspend fun tail() = request("pull", json("after" to INFINITY, "limit" to 1, "linearizable" to true)).getLong("tail")
+
+    /** Ends the connection unless a frame arrives soon. */
+    fun probe() {
+        if (sinceProbeMs >= 0) return
+        sinceProbeMs = 0
+        post("ping")
+    }
+
     /** Reads frames, and throws when the connection ends. */
     suspend fun receive(onPush: (JSONObject) -> Unit) {
         for (text in frames) {
             if (sincePingMs >= PATIENCE_MS) allowance.reset.hold(60_000)
             silentMs = 0
+            sinceProbeMs = -1
             sincePingMs = -1
             val frame = JSONObject(text)
             frame.optJSONObject("closing")?.let { throw RoostException(it) }
@@ -100,12 +112,14 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
             delay(TICK_MS.toLong())
             relax()
             silentMs += TICK_MS
+            if (sinceProbeMs >= PATIENCE_MS) throw lost("the network has changed")
+            if (sinceProbeMs >= 0) sinceProbeMs += TICK_MS
             if (sincePingMs < 0 && silentMs < (if (pending.isEmpty()) IDLE_MS else QUIET_MS)) continue
             sincePingMs = if (sincePingMs < 0) 0 else sincePingMs + TICK_MS
             if (sincePingMs >= PATIENCE_MS + allowance.ms + pending.values.sumOf { it.bytes } / MIN_BYTES_PER_MS) break
             if (sincePingMs % IDLE_MS == 0) post("ping")
         }
-        allowance.grow()
+        if (sinceProbeMs < 0) allowance.grow()
         throw lost("the node does not respond")
     }
 

@@ -3,6 +3,8 @@ package im.roost
 import kotlinx.coroutines.CancellationException
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.Job
 import kotlinx.coroutines.SupervisorJob
 import kotlinx.coroutines.asCoroutineDispatcher
 import kotlinx.coroutines.async
@@ -13,26 +15,34 @@ import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.flow.MutableSharedFlow
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.first
+import kotlinx.coroutines.flow.update
+import kotlinx.coroutines.joinAll
 import kotlinx.coroutines.launch
-import kotlinx.coroutines.sync.Mutex
-import kotlinx.coroutines.sync.withLock
+import kotlinx.coroutines.withContext
+import kotlinx.coroutines.withTimeoutOrNull
 import org.json.JSONObject
 import java.util.concurrent.Executors
 import java.util.concurrent.atomic.AtomicBoolean
+import kotlin.time.Duration
+
+private val DURABLE = setOf("edit", "recall", "react", "leave")
 
 /** Joins the parts of a client, and runs them on one thread. */
-internal class Engine(val http: Http, private val store: Store, user: String, device: String?, var isInBackground: Boolean) {
+internal class Engine(val http: Http, store: Store, val cache: Cache, val logouts: Logouts, var isInBackground: Boolean) {
     private val thread = Executors.newSingleThreadExecutor { Thread(it, "roost").apply { isDaemon = true } }.asCoroutineDispatcher()
     private val job = SupervisorJob()
     private val scope = CoroutineScope(thread + job)
     private val changes = MutableStateFlow(0L)
-    private val lanes = HashMap<String, Mutex>()
-    private val isClosing = AtomicBoolean()
+
+    /** The unfinished calls, each with its conversation or operation. */
+    private val lanes = LinkedHashMap<Job, String>()
     private val ended = CompletableDeferred<Unit>()
-    private var isOpen = false
     private var calls = 0
 
-    val cache = Cache(store, user, device)
+    @Volatile var isLoggingOut = false
+    val isClosing = AtomicBoolean()
+    val turns = Turns(this, store)
+    val fileUrls = FileUrls(http)
     val events = MutableSharedFlow<Event>(extraBufferCapacity = Int.MAX_VALUE)
     val outbox = Outbox(this)
     val views = Views(cache)
@@ -43,19 +53,21 @@ internal class Engine(val http: Http, private val store: Store, user: String, de
     /** Grows whenever something happens, and every second while a connection is needed. */
     val version get() = changes.value
 
-    val needsConnection
+    val needsConnection get() = turns.isHeld && hasWork
+    val hasWork
         get() = !isInBackground || calls > 0 || cache.outbox.values.any { it.error == null } || cache.rows.values.any { it.unsentRead > 0 }
 
-    fun start() {
-        cache.open()
-        isOpen = true
+    suspend fun start() {
+        turns.open()
         cache.onFailure = link::interrupt
         cache.onCommit = { changed ->
             views.publish(changed)
             outbox.reportFailures()
             signal()
         }
-        views.publish(cache.rows.keys)
+        views.publish(null)
+        scope.launch { turns.run() }
+        scope.launch { orNull { sendLogouts() } }
         scope.launch { link.run() }
         scope.launch {
             while (true) {
@@ -69,7 +81,7 @@ internal class Engine(val http: Http, private val store: Store, user: String, de
     }
 
     fun signal() {
-        changes.value++
+        changes.update { it + 1 }
     }
 
     suspend fun until(condition: () -> Boolean) {
@@ -96,43 +108,85 @@ internal class Engine(val http: Http, private val store: Store, user: String, de
         }
     }
 
-    fun announce(event: Event) {
+    /** One that is not due will reach the application through the replay. */
+    fun announce(event: Event, isDue: Boolean = true) {
         if (event is Event.Received) {
             val (id, message) = event
-            if (message.sender == cache.user) outbox.confirm(message.clientId, Sent(id, message.seq, message.atMs, false))
+            if (message.sender == cache.user) outbox.confirm(message.clientId, sentAs(id, message))
             live.stopTyping(id, message.sender)
         }
-        events.tryEmit(event)
+        if (isDue) events.tryEmit(event)
     }
 
-    suspend fun call(operation: String, fields: JSONObject): JSONObject = connected {
+    /** The cache has other rows and entries now. */
+    fun reloaded() {
+        val before = views.outbox.value + views.pendingChanges.value
+        views.publish(null)
+        outbox.reconcile(before)
+    }
+
+    suspend fun call(operation: String, fields: JSONObject): JSONObject {
         checkFrame(fields, limits)
-        val restores = link.restores.size
-        val earlier = if (operation == "leave") outbox.waitingIn(fields.text("conversation")) else emptySet()
-        lanes.getOrPut(fields.text("conversation") ?: operation) { Mutex() }.withLock {
-            until { earlier.none(outbox::isWaiting) || link.status.value == Status.Replaced }
-            retrying {
-                val connection = session().connection
-                if (link.restores.drop(restores).any { it.affects(fields) }) throw restored()
-                connection.request(operation, fields)
+        val (restores, lane) = link.restores.size to (fields.text("conversation") ?: operation)
+        val (earlier, done) = lanes.filterValues { it == lane }.keys.toList().asReversed() to Job()
+        // A `join` must not overtake a `leave`.
+        if (operation == "leave" || operation !in DURABLE) lanes[done] = lane
+        try {
+            if (operation in DURABLE) return outbox.change(operation, fields, earlier)
+            return connected {
+                earlier.joinAll()
+                retrying {
+                    val connection = session().connection
+                    if (operation == "set_push" && fields.has("token")) sendLogouts()
+                    if (link.restores.drop(restores).any { it.affects(fields) }) throw restored()
+                    connection.request(operation, fields)
+                }
             }
+        } finally {
+            lanes -= done
+            done.complete()
         }
     }
 
-    suspend fun sync() = connected {
-        retrying {
-            val connection = session().connection
-            val tail = connection.request("pull", json("after" to cache.meta.after, "limit" to 1, "linearizable" to true)).getLong("tail")
-            until { connection.isClosed || (cache.meta.after ?: 0) >= tail }
-            until { connection.isClosed || !cache.meta.isListStale }
-            // Row by row, since a busy account may always have some stale one.
-            val waiting = cache.rows.keys.toMutableSet()
-            until {
-                waiting.retainAll { id -> cache.rows[id]?.let { it.isStale || it.unsentRead > 0 } == true }
-                connection.isClosed || waiting.isEmpty()
+    suspend fun sync(timeout: Duration): Unit = withTimeoutOrNull(timeout) {
+        if (isInBackground && calls == 0 && link.session == null) link.wake()
+        connected {
+            val watch = launch {
+                until { !turns.isHeld }
+                throw locked()
             }
-            if (connection.isClosed) throw lost("the connection ended")
+            val earlier = outbox.admitted()
+            retrying { catchUp(session(), earlier) }
+            watch.cancel()
         }
+    } ?: throw RoostException("timeout", "sync did not finish in time")
+
+    fun isOwnLogout(logout: JSONObject) = logout.text("user") == cache.user && logout.text("device") == cache.meta.device
+
+    suspend fun sendLogouts() = logouts.send(http.preferred) { !isOwnLogout(it) }
+
+    /** It outlasts the client's thread, so it is called from another. */
+    suspend fun logout(): Boolean = withContext(Dispatchers.IO) {
+        val (name, deadline) = "${System.currentTimeMillis()}-${randomId()}.json" to monotonicMs() + LOGOUT_MS
+        val isUnregistered = this@Engine.run {
+            turns.hold { isLoggingOut = if (isLoggingOut) throw closed() else true }
+            logouts.save(name, cache.meta, http.nodes)
+            // Older nodes issue no key, and a proxy may not forward its route.
+            link.reclaim()
+            withTimeoutOrNull(if (cache.meta.logoutKey == null) LOGOUT_MS else LOGOUT_MS / 2) { orNull { call("set_push", JSONObject()) } } != null
+        }
+        close(erase = true)
+        if (cache.meta.logoutKey == null) return@withContext isUnregistered
+        // The key may be new, or erasing has made room for it.
+        logouts.save(name, cache.meta, http.nodes)
+        val leftMs = maxOf(1_000, deadline - monotonicMs())
+        withTimeoutOrNull(leftMs) { retrying { logouts.send(http.preferred, isChosen = ::isOwnLogout) } } == true || isUnregistered
+    }
+
+    /** Another client has logged this device out. */
+    fun abandon() {
+        clearViews()
+        scope.launch { close(erase = false) }
     }
 
     /** Goes on if the caller is cancelled. */
@@ -149,18 +203,41 @@ internal class Engine(val http: Http, private val store: Store, user: String, de
     }
 
     private suspend fun shutDown(erase: Boolean) {
-        link.session?.leave()
+        // Writes that have begun still reach the store.
+        until { !turns.isInUse }
+        if (!erase) link.session?.leave()
         job.cancelAndJoin()
         outbox.close()
         http.close()
-        if (erase) {
-            cache.rows.clear()
-            cache.outbox.clear()
-            views.publish(null)
-            live.clear()
-        }
+        if (erase || isLoggingOut) clearViews()
         link.status.value = Status.Closed
-        if (isOpen) store.close(erase)
+        turns.release(erase || isLoggingOut)
+    }
+
+    private fun clearViews() {
+        cache.rows.clear()
+        cache.outbox.clear()
+        views.publish(null)
+        views.profiles.value = emptyMap()
+        live.clear()
+    }
+
+    private suspend fun catchUp(session: Session, earlier: Set<String>) {
+        suspend fun reach(condition: () -> Boolean) {
+            until { session.connection.isClosed || condition() }
+            if (session.connection.isClosed) throw lost("the connection ended")
+        }
+        reach { cache.outbox.values.none { it.error == null && it.clientId in earlier } }
+        val tail = session.connection.tail()
+        reach { session.after >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null }
+        reach { !cache.meta.isListStale }
+        // Row by row, since a busy account may always have some stale one.
+        val waiting = cache.rows.keys.toMutableSet()
+        reach { waiting.apply { retainAll { cache.rows[it]?.let(::isBehind) == true } }.isEmpty() }
+    }
+
+    private fun isBehind(row: Row) = with(row) {
+        isStale || unsentRead > 0 || lacksUndelivered || !people.all(cache.profiles::containsKey) || windows.any { it.lacking != null }
     }
 
     private suspend fun session(): Session {
@@ -173,9 +250,10 @@ internal class Engine(val http: Http, private val store: Store, user: String, de
         calls++
         signal()
         try {
+            turns.hold {}
             return action()
         } finally {
-            if (--calls == 0) lanes.clear()
+            calls--
             signal()
         }
     }

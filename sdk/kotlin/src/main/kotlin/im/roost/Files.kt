@@ -1,20 +1,27 @@
 // Resumable uploads and downloads.
 package im.roost
 
+import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.withContext
 import okhttp3.MediaType
 import okhttp3.Request
 import okhttp3.RequestBody
 import okhttp3.Response
+import org.json.JSONObject
 import java.io.File
-import java.io.IOException
 import java.io.RandomAccessFile
+import java.util.concurrent.ConcurrentHashMap
+import java.util.concurrent.atomic.AtomicLong
+import java.util.zip.CRC32
 import kotlin.io.encoding.Base64
 
 private const val SMALLEST_CHUNK = 1 shl 14
 private const val FIRST_CHUNK = 1 shl 18
 private const val LARGEST_CHUNK = 1 shl 22
+
+/** The running downloads, by their partial file. */
+private val downloads = ConcurrentHashMap<File, CompletableDeferred<Unit>>()
 
 /**
  * Uploads a file for [Roost.send]. It continues through outages until it is cancelled.
@@ -35,15 +42,20 @@ public suspend fun Roost.upload(
 ): Attachment = transfer { http ->
     val details = json("name" to name, "content_type" to contentType, "width" to width, "height" to height, "duration_ms" to durationMs)
     val metadata = json(details.fields() + mapOf("client_id" to clientId, "thumbnail" to thumbnail?.id)).fields()
+    val (id, size) = uploadFile(http, file, metadata, onProgress)
+    Attachment.fromJson(details.put("id", id).put("size", size).put("thumbnail", thumbnail != null))
+}
+
+/** Returns the file's ID and size. It blocks. */
+internal suspend fun uploadFile(http: Http, file: File, metadata: Map<String, Any>, onProgress: (Long, Long) -> Unit) =
     local { RandomAccessFile(file, "r") }.use { source ->
         val upload = Upload(http, source, metadata)
         do {
-            retrying(http.nodes.size) { upload.step() }
+            http.retry { upload.step() }
             onProgress(upload.offset, upload.size)
         } while (upload.offset < upload.size)
-        Attachment.fromJson(details.put("id", upload.id).put("size", upload.size).put("thumbnail", thumbnail != null))
+        upload.id to upload.size
     }
-}
 
 /**
  * Downloads a file to [target], which appears once it is complete. It continues through outages until it is cancelled.
@@ -60,18 +72,56 @@ public suspend fun Roost.download(
     onProgress: (received: Long) -> Unit = {},
 ): Unit = transfer { http ->
     val query = mapOf("conversation" to conversation, "seq" to seq, "profile" to profile, "thumbnail" to thumbnail)
-    val partial = File(target.absoluteFile.parentFile, "${randomId()}.part")
+    val path = "v1/files/${segment(id.removePrefix("roost-file:"))}"
+    val name = listOf(target.name, "$path $thumbnail").joinToString("-") { "${CRC32().apply { update(it.toByteArray()) }.value}" }
+    val partial = File(target.absoluteFile.parentFile, "roost-$name.part")
+    while (true) downloads.putIfAbsent(partial, CompletableDeferred())?.await() ?: break
     try {
-        local { RandomAccessFile(partial, "rw") }.use { sink ->
-            retrying(http.nodes.size) {
-                val request = Request.Builder().apply { if (sink.length() > 0) header("Range", "bytes=${sink.length()}-") }
-                http.once("v1/files/${segment(id.removePrefix("roost-file:"))}", request, query) { copy(it, sink, onProgress) }
-            }
-        }
+        local { RandomAccessFile(partial, "rw").use { fetch(http, path, query, it, onProgress) } }
         if (!partial.renameTo(target)) throw RoostException("storage", "cannot write $target")
     } finally {
-        partial.delete()
+        // The next client continues it.
+        if (!engine.isClosing.get() || engine.isLoggingOut) partial.delete()
+        downloads.remove(partial)?.complete(Unit)
     }
+}
+
+/** A URL for an image loader or player, which needs no token for at least five minutes. See [download] for the arguments. */
+public suspend fun Roost.fileUrl(
+    id: String,
+    conversation: String? = null,
+    seq: Long? = null,
+    profile: String? = null,
+    thumbnail: Boolean = false,
+): String = engine.run {
+    val place = json("conversation" to conversation, "seq" to seq, "profile" to profile, "thumbnail" to thumbnail)
+    fileUrls.get(place.put("id", id.removePrefix("roost-file:")))
+}
+
+/** Signed URLs, which are reused for half of their validity. */
+internal class FileUrls(private val http: Http) {
+    private val known = HashMap<String, Pair<String, Long>>()
+
+    suspend fun get(file: JSONObject): String {
+        val now = System.currentTimeMillis()
+        known.values.removeAll { it.second < now }
+        val (url) = known.getOrPut("$file") {
+            val ok = http.retry { http.post("v1/file-urls", json("files" to listOf(file))) }
+            (ok.texts("urls").firstOrNull() ?: throw RoostException("not_found", "the file is not visible there")) to now + ok.getLong("valid_ms") / 2
+        }
+        return "${http.preferred.first()}".removeSuffix("/") + url
+    }
+}
+
+private suspend fun fetch(http: Http, path: String, query: Map<String, Any?>, sink: RandomAccessFile, onProgress: (Long) -> Unit) {
+    val received = AtomicLong()
+    http.retry {
+        // A range must not be empty, and the file may be complete.
+        sink.seek(maxOf(0, sink.length() - 1))
+        val request = Request.Builder().apply { if (sink.filePointer > 0) header("Range", "bytes=${sink.filePointer}-") }
+        http.once(path, request, query, progress = received::get) { response -> copy(response, sink) { onProgress(it.also(received::set)) } }
+    }
+    sink.fd.sync()
 }
 
 private fun copy(response: Response, sink: RandomAccessFile, onProgress: (Long) -> Unit) {
@@ -141,10 +191,3 @@ private class Upload(private val http: Http, private val source: RandomAccessFil
 }
 
 private suspend fun <T> Roost.transfer(action: suspend (Http) -> T) = engine.run { withContext(Dispatchers.IO) { action(http) } }
-
-/** Keeps a failure of the disk from being retried like one of the network. */
-private inline fun <T> local(action: () -> T): T = try {
-    action()
-} catch (error: IOException) {
-    throw RoostException("storage", error.toString(), cause = error)
-}

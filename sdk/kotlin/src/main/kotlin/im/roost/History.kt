@@ -6,65 +6,66 @@ import kotlinx.coroutines.flow.asStateFlow
 import java.io.Closeable
 
 /** The live messages of one conversation, at first the newest 50. Close it with its screen. */
-public class History internal constructor(private val engine: Engine, private val to: String?, private val conversation: String?) : Closeable {
-    private val state = MutableStateFlow(Timeline(conversation, emptyList(), emptyList(), hasOlder = false))
-    private var row: Row? = null
-    private var stored = emptyList<Message>()
-    private var hasMoreStored = false
-    private var wanted = PAGE
+public class History internal constructor(
+    private val engine: Engine,
+    private val to: String?,
+    private val conversation: String?,
+    internal val window: MessageWindow,
+) : Closeable {
+    private val state = MutableStateFlow(Timeline(conversation, emptyList(), emptyList(), hasOlder = false, hasNewer = false, emptyMap()))
 
-    /** Once the user has scrolled back, new messages no longer push out those from here up. */
-    private var anchor = INFINITY
+    /** What the expiry of the decoded messages depended on. */
+    private var retention: Pair<Long?, Long>? = null
 
     public val timeline: StateFlow<Timeline> = state.asStateFlow()
 
-    /** The row, if a page must be read for it. */
-    internal val lacking: Row?
-        get() = row?.takeIf { it.tail != null && it.from > 1 && (stored.size < wanted || stored.first().seq < it.from) }
-
     /** Shows up to [count] older messages. Offline it returns with those in the store, and the rest follows later. */
-    public suspend fun older(count: Int = PAGE) {
-        require(count > 0) { "count must be positive" }
-        engine.run {
-            wanted = stored.size + minOf(count, Int.MAX_VALUE - stored.size)
-            update(null)
-            signal()
-            until { lacking == null || link.session == null || this@History !in views.histories }
-            anchor = stored.firstOrNull()?.seq ?: INFINITY
-        }
-    }
+    public suspend fun older(count: Int = PAGE): Unit = extend(count, window::older)
 
-    override fun close(): Unit = engine.post { views.histories -= this@History }
+    /** Shows up to [count] newer messages, while the timeline `hasNewer`. */
+    public suspend fun newer(count: Int = PAGE): Unit = extend(count, window::newer)
+
+    override fun close(): Unit = engine.post {
+        views.histories -= this@History
+        window.attach(null)
+    }
 
     internal fun update(changed: Set<String>?) {
+        val cache = engine.cache
+        if (this !in engine.views.histories) return
         // A deleted user's conversation continues under a placeholder.
-        val current = engine.cache.find(to, conversation) ?: engine.cache.rows[row?.id]
-        if (changed == null || current !== row || current?.id in changed) {
-            row = current
-            try {
-                load(current)
-            } catch (error: RoostException) {
-                engine.cache.recover(error)
-            }
-        }
-        val id = current?.id ?: conversation
-        val peer = to ?: current?.peer
-        val own = stored.filter { it.sender == engine.cache.user }.mapTo(HashSet()) { it.clientId }
-        val pending = engine.views.outbox.value.filter { (if (it.to == null) it.conversation == id else it.to == peer) && it.clientId !in own }
-        val messages = stored.map { if (it.streaming && id != null) engine.live.streamed(id, it) else it }
-        state.value = Timeline(id, messages, pending, hasMoreStored || (current?.from ?: 0) > 1)
+        val row = cache.find(to, conversation) ?: cache.rows[window.row?.id]
+        val isChanged = changed == null || row !== window.row || row?.id in changed
+        if (row !== window.row) window.attach(row?.let { cache.change(it.id).apply { openedAt = cache.now } })
+        val messages = if (isChanged) cache.read { messages(row, checkExpiry = changed == null) }.orEmpty() else state.value.messages
+        val id = row?.id ?: conversation
+        val peer = to ?: row?.peer
+        val own by lazy { messages.asReversed().asSequence().filter { it.sender == cache.user }.take(PAGE).map { it.clientId }.toSet() }
+        val pending = engine.views.outbox.value
+            .filter { !window.hasNewer && if (it.to == null) it.conversation == id else it.to == peer }
+            .filter { (window.thread == null || it.thread == window.thread) && it.clientId !in own }
+        state.value = Timeline(id, messages, pending, window.hasOlder, window.hasNewer, row?.reads.orEmpty())
     }
 
-    private fun load(row: Row?) {
-        val found = ArrayList<Message>()
-        hasMoreStored = false
-        if (row != null) {
-            for (message in engine.cache.messages(row).map(Message::fromJson).filter { engine.views.isVisible(row, it) }) {
-                hasMoreStored = found.size >= wanted && message.seq < anchor
-                if (hasMoreStored) break
-                found += message
+    private suspend fun extend(count: Int, side: (Long) -> Unit) {
+        require(count > 0) { "count must be positive" }
+        engine.run {
+            turns.hold {
+                side(count.toLong())
+                update(null)
             }
+            until { window.lacking == null || link.session == null }
         }
-        stored = found.asReversed()
+    }
+
+    private fun messages(row: Row?, checkExpiry: Boolean): List<Message> {
+        val views = engine.views
+        val terms = row?.let { it.ttlMs to it.keptTo }
+        if (terms != retention) window.clear()
+        retention = terms
+        if (row != null && checkExpiry) window.messages.retainAll { views.isVisible(row, it) }
+        window.fit()
+        if (row == null || (row.id !in views.changes && window.messages.none { it.streaming })) return window.messages.toList()
+        return window.messages.mapNotNull { views.withChanges(row, if (it.streaming) engine.live.streamed(row.id, it) else it) }
     }
 }

@@ -5,14 +5,20 @@ import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.async
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.delay
 import kotlinx.coroutines.ensureActive
+import kotlinx.coroutines.flow.MutableStateFlow
+import kotlinx.coroutines.launch
 import kotlinx.coroutines.sync.Mutex
 import kotlinx.coroutines.sync.withLock
 import kotlinx.coroutines.withTimeout
+import okhttp3.ConnectionPool
 import okhttp3.Dispatcher
 import okhttp3.HttpUrl
+import okhttp3.MediaType
 import okhttp3.OkHttpClient
 import okhttp3.Request
+import okhttp3.RequestBody
 import okhttp3.Response
 import org.json.JSONObject
 import java.io.IOException
@@ -22,7 +28,7 @@ import java.util.concurrent.TimeUnit
 internal val Response.retryAfterMs get() = (header("Retry-After")?.toLongOrNull() ?: 0) * 1_000
 
 /** The nodes, the token, and HTTP requests that move on to the next node after a failure. It is thread-safe. */
-internal class Http(addresses: List<String>, private val shared: OkHttpClient?, timeoutS: Long, private val fetchToken: suspend () -> String) {
+internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Long, private val fetchToken: (suspend () -> String)?) {
     init {
         require(addresses.isNotEmpty()) { "nodes is empty" }
     }
@@ -32,20 +38,50 @@ internal class Http(addresses: List<String>, private val shared: OkHttpClient?, 
         requireNotNull(HttpUrl.parse(url.removeSuffix("/v1/ws"))) { "$address is neither host:port nor a URL" }
     }
 
-    // Its own dispatcher, so that closing leaves the application's alone.
-    val client: OkHttpClient = (shared?.newBuilder() ?: OkHttpClient.Builder()).dispatcher(Dispatcher())
-        .readTimeout(timeoutS, TimeUnit.SECONDS).writeTimeout(timeoutS, TimeUnit.SECONDS).build()
+    // Building it initializes TLS, which is too slow for the caller's thread. Closing must leave the application's dispatcher alone.
+    private val base = lazy {
+        (shared?.newBuilder() ?: OkHttpClient.Builder()).dispatcher(Dispatcher())
+            .readTimeout(timeoutS, TimeUnit.SECONDS).writeTimeout(timeoutS, TimeUnit.SECONDS).build()
+    }
 
+    @Volatile private var pool = lazy { ConnectionPool() }
+    val client: OkHttpClient get() = base.value.newBuilder().connectionPool(pool.value).build()
+
+    /** Counts the network changes. */
+    val wakes = MutableStateFlow(0)
     private val fetching = Mutex()
 
     @Volatile private var token: String? = null
 
     @Volatile private var turn = nodes.indices.random()
 
+    /** The nodes, beginning with the one that last worked. */
+    val preferred get() = turn.let { nodes.drop(it) + nodes.take(it) }
+
+    fun prefer(node: HttpUrl) {
+        turn = nodes.indexOf(node)
+    }
+
+    /** Drops idle sockets, ends backoffs, and restarts the requests that make no progress within two seconds. */
+    fun wake() {
+        pool.also { pool = lazy { ConnectionPool() } }.value.evictAll()
+        wakes.value++
+    }
+
+    suspend fun <T> retry(action: suspend () -> T) = retrying(nodes.size, wakes, action)
+
+    /** Makes one attempt. */
+    suspend fun post(path: String, fields: JSONObject): JSONObject {
+        val request = Request.Builder().post(RequestBody.create(MediaType.parse("application/json"), "$fields".toByteArray()))
+        val text = once(path, request) { it.peekBody(65_536).string() }
+        // It may be a captive portal's page.
+        return runCatching { JSONObject(text) }.getOrElse { throw lost("the response is no JSON object") }
+    }
+
     suspend fun token(): String = fetching.withLock {
         token?.let { return it }
         // Not a child, which a cancellation would wait for: the application's function may block, or close this client.
-        val fetch = CoroutineScope(Dispatchers.IO).async { fetchToken().trim() }
+        val fetch = CoroutineScope(Dispatchers.IO).async { checkNotNull(fetchToken)().trim() }
         try {
             withTimeout(30_000) { fetch.await() }.also { token = it }
         } catch (error: Exception) {
@@ -66,12 +102,18 @@ internal class Http(addresses: List<String>, private val shared: OkHttpClient?, 
         request: Request.Builder,
         query: Map<String, Any?> = emptyMap(),
         expected: Set<Int> = emptySet(),
+        progress: () -> Long = { 0 },
         read: (Response) -> T,
     ): T = coroutineScope {
         val (index, wasCached) = turn to (token != null)
         val url = nodes[index].newBuilder().addEncodedPathSegments(path.removePrefix("/"))
         for ((name, value) in query) if (value != null) url.addQueryParameter(name, value.toString())
-        val call = client.newCall(request.url(url.build()).header("Authorization", "Bearer ${token()}").build())
+        if (fetchToken != null) request.header("Authorization", "Bearer ${token()}")
+        val (network, used) = wakes.value to client
+        val call = used.newCall(request.url(url.build()).build())
+        val watch = launch {
+            wakes.collect { if (it != network && progress().also { delay(2_000) } == progress()) call.cancel() }
+        }
         val result = async(Dispatchers.IO) {
             runCatching { call.execute().use { if (it.isSuccessful || it.code() in expected) read(it) else throw refusal(it, wasCached) } }
         }
@@ -83,12 +125,14 @@ internal class Http(addresses: List<String>, private val shared: OkHttpClient?, 
             }
         } finally {
             if (!result.isCompleted) call.cancel()
+            watch.cancel()
+            if (wakes.value != network) used.connectionPool().evictAll()
         }
     }
 
     fun close() {
-        client.dispatcher().executorService().shutdown()
-        if (shared == null) client.connectionPool().evictAll()
+        if (base.isInitialized()) base.value.dispatcher().executorService().shutdown()
+        pool.value.evictAll()
     }
 
     private fun refusal(response: Response, wasTokenCached: Boolean): RoostException {

@@ -14,6 +14,8 @@ internal fun JSONObject.flag(key: String): Boolean = opt(key) == true
 
 internal fun JSONObject.objects(key: String): List<JSONObject> = optJSONArray(key)?.elements().orEmpty().filterIsInstance<JSONObject>()
 
+internal fun JSONObject.texts(key: String): List<String> = optJSONArray(key)?.elements().orEmpty().filterIsInstance<String>()
+
 internal fun JSONObject.fields(): Map<String, Any> = keys().asSequence().associateWith { get(it) }
 
 internal fun JSONObject.strings(): Map<String, String> = fields().mapValues { it.value as String }
@@ -36,5 +38,6 @@ private fun encode(value: Any?): Any = when (value) {
     is Iterable<*> -> JSONArray().apply { for (one in value) put(encode(one)) }
     is Array<*> -> encode(value.asList())
     is Retention -> value.toJson()
+    is NewTerms -> value.toJson()
     else -> throw IllegalArgumentException("${value.javaClass.name} has no JSON form")
 }

@@ -5,6 +5,7 @@ import kotlinx.coroutines.Job
 import kotlinx.coroutines.cancelChildren
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.delay
 import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.job
@@ -16,6 +17,7 @@ import org.json.JSONObject
 /** "Connecting" in docs/clients.md: keeps a session with some node for as long as one is needed. */
 internal class Link(private val engine: Engine, private val http: Http) {
     val status = MutableStateFlow<Status>(Status.Connecting())
+    val isCatchingUp = MutableStateFlow(true)
     val restores = ArrayList<Restore>()
     var session: Session? = null
         private set
@@ -28,6 +30,8 @@ internal class Link(private val engine: Engine, private val http: Http) {
     private var abandonedConnects = 0
     private var attempt: Job? = null
     private var interruption: RoostException? = null
+    private var established: Connection? = null
+    val isIdle get() = attempt == null
 
     suspend fun run(): Nothing {
         while (true) {
@@ -35,13 +39,16 @@ internal class Link(private val engine: Engine, private val http: Http) {
             if (!engine.needsConnection) report(Status.Suspended)
             engine.until { engine.needsConnection }
             if (status.value !is Status.Connecting) report(Status.Connecting())
-            try {
-                interruption = null
-                connect(http.nodes[turn % http.nodes.size])
+            val error = try {
+                coroutineScope { attempt() }
+                null
             } catch (error: Exception) {
                 currentCoroutineContext().ensureActive()
-                pause(interruption ?: error.asRoost())
+                interruption ?: error.asRoost()
             }
+            attempt = null
+            engine.signal()
+            if (error != null && error !== FINISHED) pause(error)
         }
     }
 
@@ -51,11 +58,42 @@ internal class Link(private val engine: Engine, private val http: Http) {
         attempt?.cancel()
     }
 
-    /** Checks the connection, or ends the backoff. */
+    /** "When the network returns" in docs/clients.md. */
     fun wake() {
         failures = 0
-        session?.connection?.post("ping")
+        allowance.ms = 0
+        http.wake()
+        established?.probe()
+    }
+
+    fun reclaim() {
         if (status.value == Status.Replaced) report(Status.Connecting())
+        wake()
+    }
+
+    /** The store's previous holder may have abandoned a `connect`. */
+    fun expectLateConnect() {
+        abandonedConnects = maxOf(1, abandonedConnects)
+    }
+
+    private suspend fun CoroutineScope.attempt() {
+        interruption = null
+        attempt = coroutineContext.job
+        val wakes = http.wakes.value
+        launch {
+            delay(1_000)
+            engine.until { http.wakes.value != wakes }
+            if (established == null) interrupt(lost("the network has changed"))
+        }
+        launch {
+            engine.until { !engine.needsConnection }
+            session?.leave()
+            interrupt(FINISHED)
+        }
+        // Sent later, an earlier logout of this device would end the new login.
+        if (!engine.isLoggingOut) engine.logouts.send(http.preferred, isLastTry = true, engine::isOwnLogout)
+        connect(http.nodes[turn % http.nodes.size])
+        coroutineContext.cancelChildren()
     }
 
     private suspend fun pause(error: RoostException) {
@@ -78,7 +116,6 @@ internal class Link(private val engine: Engine, private val http: Http) {
         val stable = Throttle()
         try {
             coroutineScope {
-                attempt = coroutineContext.job
                 launch {
                     connection.receive { push ->
                         val items = push.optJSONObject("items") ?: return@receive engine.live.pushed(push)
@@ -89,16 +126,16 @@ internal class Link(private val engine: Engine, private val http: Http) {
                 val connected = handshake(connection, token)
                 stable.hold(5_000)
                 launch { connection.watch() }
-                if (cache.meta.after != null && connected.flag("resumed")) {
-                    serve(node, Session(engine, connection, this, inbox, connected), connected)
-                } else {
-                    Reader(cache, connection).startOver(connected)?.let(restores::add)
-                }
+                established = connection
+                http.prefer(node)
+                if (resume(connection, connected)) serve(node, Session(engine, connection, this, inbox, connected))
                 coroutineContext.cancelChildren()
             }
         } finally {
             if (session != null && stable.isOpen) failures = 0
             session = null
+            established = null
+            isCatchingUp.value = true
             connection.close()
         }
     }
@@ -111,7 +148,9 @@ internal class Link(private val engine: Engine, private val http: Http) {
             "after" to meta.after,
             "mark" to meta.mark,
             "applied" to meta.applied,
-            "window" to if (meta.after == null) 0 else WINDOW,
+            "window" to if (meta.after == null) 0 else ITEM_WINDOW,
+            "max_backlog" to MAX_BACKLOG,
+            "logout_key" to true,
         )
         val response = connection.post("connect", fields)
         try {
@@ -124,27 +163,47 @@ internal class Link(private val engine: Engine, private val http: Http) {
         }
     }
 
-    private suspend fun CoroutineScope.serve(node: HttpUrl, started: Session, connected: JSONObject) {
-        cache.write {
-            for (row in cache.rows.values) if (row.applied > cache.meta.applied) cache.stale(row.id)
-            cache.meta.advance(checkNotNull(cache.meta.after), connected)
-            cache.meta.limits = connected.getJSONObject("limits")
+    /** False if the position has changed instead, which needs a new connection. */
+    private suspend fun resume(connection: Connection, connected: JSONObject): Boolean {
+        val meta = cache.meta
+        meta.limits = connected.getJSONObject("limits")
+        meta.logoutKey = connected.text("logout_key") ?: meta.logoutKey
+        val (after, isResumed) = meta.after to connected.flag("resumed")
+        val isOnlyTrimmed = connected.getLong("cursor") > 0 && !connected.flag("restored")
+        if (after != null && !isResumed && (!isOnlyTrimmed || cache.rows.values.any { it.keptTo > 0 })) {
+            Reader(cache, connection).startOver(connected)?.let(restores::add)
+            return false
         }
-        session = started
-        report(Status.Online(node.toString()))
-        launch { started.run() }
-        launch { engine.outbox.run(started) }
-        engine.live.start(started)
-        engine.until { !engine.needsConnection }
-        started.leave()
+        if (after == null || !isResumed || meta.limits.long("window") == 0L || connected.getLong("tail") - after > MAX_BACKLOG) {
+            cache.write { cache.skipAhead(connected) }
+            return false
+        }
+        cache.write {
+            for (row in cache.rows.values) {
+                if (row.applied > cache.meta.applied) cache.stale(row.id)
+                row.hasCurrentReads = false
+            }
+            cache.meta.advance(checkNotNull(cache.meta.after), connected)
+        }
+        return true
     }
 
-    private fun report(new: Status) {
+    private suspend fun CoroutineScope.serve(node: HttpUrl, started: Session) {
+        session = started
+        report(Status.Online(node.toString()))
+        launch { engine.outbox.run(started) }
+        launch { retrying { engine.sendLogouts() } }
+        engine.live.start(started)
+        started.run()
+    }
+
+    fun report(new: Status) {
         status.value = new
         engine.signal()
     }
 
     private companion object {
-        const val WINDOW = 1_024
+        const val MAX_BACKLOG = 1_000
+        val FINISHED = lost("the client ended the connection")
     }
 }

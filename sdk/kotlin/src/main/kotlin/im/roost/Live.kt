@@ -5,7 +5,7 @@ import kotlinx.coroutines.flow.collectLatest
 import kotlinx.coroutines.launch
 import org.json.JSONObject
 
-/** What is pushed but never stored: typing, presence, profiles, signals and the text of streamed replies. */
+/** What is pushed but never stored: typing, presence, signals and the text of streamed replies. It also watches profiles. */
 internal class Live(private val engine: Engine) {
     private class Stream(var text: ByteArray) {
         val asks = Throttle()
@@ -14,7 +14,6 @@ internal class Live(private val engine: Engine) {
 
     val typing = MutableStateFlow<Map<String, Set<String>>>(emptyMap())
     val presence = MutableStateFlow<Map<String, Set<String>>>(emptyMap())
-    val profiles = MutableStateFlow<Map<String, Profile>>(emptyMap())
     val watched = MutableStateFlow<Set<String>>(emptySet())
     private val typists = HashMap<Pair<String, String>, Throttle>()
     private val ownTyping = HashMap<String, Throttle>()
@@ -42,7 +41,10 @@ internal class Live(private val engine: Engine) {
             val devices = presence.value[user].orEmpty()
             presence.value += user to if (it.flag("online")) devices + device else devices - device
         }
-        push.optJSONObject("profile")?.let { profiles.value += it.getString("user") to Profile.fromJson(it.getJSONObject("profile")) }
+        push.optJSONObject("profile")?.let {
+            val user = it.getString("user")
+            engine.cache.write { engine.cache.takeProfiles(listOf(user), json(user to it.getJSONObject("profile"))) }
+        }
         push.optJSONObject("signal")?.let { engine.announce(Event.Signaled(Signal.fromJson(it))) }
         push.optJSONObject("piece")?.let { piece ->
             streams[piece.getString("conversation") to piece.getLong("seq")]?.let { append(it, piece.getInt("offset"), piece) }
@@ -86,7 +88,6 @@ internal class Live(private val engine: Engine) {
     fun clear() {
         typing.value = emptyMap()
         presence.value = emptyMap()
-        profiles.value = emptyMap()
     }
 
     private fun append(stream: Stream, offset: Int, piece: JSONObject) {
@@ -95,7 +96,7 @@ internal class Live(private val engine: Engine) {
         stream.asks.hold(if (known < 0) 0 else STREAM_QUIET_MS)
         if (known !in bytes.indices) return
         stream.text += bytes.copyOfRange(known, bytes.size)
-        engine.views.publish(emptySet())
+        for (history in engine.views.histories) history.update(streams.keys.mapTo(HashSet()) { it.first })
     }
 
     private fun publishTyping() {
@@ -105,7 +106,7 @@ internal class Live(private val engine: Engine) {
     private suspend fun watch(connection: Connection, users: Set<String>) {
         val pushes = ArrayList<JSONObject>().also { overtaking = it }
         val devices = HashMap<String, Set<String>>()
-        val found = HashMap<String, Profile>()
+        val found = JSONObject()
         try {
             // An empty list ends the earlier watches.
             for (some in listOf(emptyList<String>()) + users.chunked(AT_A_TIME)) {
@@ -113,14 +114,18 @@ internal class Live(private val engine: Engine) {
                 val named = connection.request("profiles", json("users" to some, "watch" to true))
                 for (user in some) {
                     devices[user] = online.objects(user).map { it.getString("device") }.toSet()
-                    named.optJSONObject(user)?.let { found[user] = Profile.fromJson(it) }
+                    found.put(user, named.optJSONObject(user))
                 }
             }
         } finally {
             overtaking = null
         }
         presence.value = devices
-        profiles.value = found
+        with(engine.cache) {
+            profiles.keys.retainAll(users + rows.values.flatMap { it.people })
+            haveProfilesChanged = true
+            write { takeProfiles(users, found) }
+        }
         pushes.forEach(::pushed)
     }
 

@@ -1,7 +1,6 @@
 // The values that the SDK adds to the wire types.
 package im.roost
 
-import kotlinx.coroutines.Deferred
 import org.json.JSONObject
 import java.io.File
 import kotlin.io.encoding.Base64
@@ -21,11 +20,51 @@ public sealed class Retention {
         is Limited -> json("ttl_ms" to ttlMs)
     }
 
-    internal companion object {
-        fun fromJson(json: Any?): Retention =
+    /** The same values for [MessageRetention], since an alias does not reach nested classes. */
+    public companion object {
+        public val forever: Retention get() = Forever
+        public val untilDelivered: Retention get() = UntilDelivered
+
+        public fun limited(ttlMs: Long): Retention = Limited(ttlMs)
+
+        internal fun fromJson(json: Any?): Retention =
             if (json == "until_delivered") UntilDelivered else (json as? JSONObject)?.long("ttl_ms")?.let(::Limited) ?: Forever
     }
 }
+
+/** For `import im.roost.*`, where Kotlin's own `Retention` takes precedence. */
+public typealias MessageRetention = Retention
+
+/** The permissions to set in a group or channel; see [Terms]. */
+public class NewTerms(
+    public val write: Who? = null,
+    public val add: Who? = null,
+    public val change: Who? = null,
+    public val history: Past? = null,
+    public val join: Joining? = null,
+) {
+    internal fun toJson() = json(
+        "write" to write?.wire,
+        "add" to add?.wire,
+        "change" to change?.wire,
+        "history" to history?.wire,
+        "join" to join?.wire,
+    )
+}
+
+/** A file on this device, to be sent through the outbox. */
+public data class LocalFile(
+    val file: File,
+    val contentType: String = "application/octet-stream",
+    val name: String = file.name,
+    val width: Int? = null,
+    val height: Int? = null,
+    val durationMs: Long? = null,
+    val thumbnail: LocalFile? = null,
+)
+
+/** A file to forward, and the message in which the user sees it. */
+public data class ForwardedFile(val id: String, val conversation: String, val seq: Long)
 
 /** The body, whether it is text or binary. */
 public val Message.bytes: ByteArray get() = bodyBase64?.let { Base64.decode(it) } ?: body.orEmpty().toByteArray()
@@ -66,7 +105,7 @@ public interface Event {
     public data class Signaled(val signal: Signal) : Event
 }
 
-/** A message in the outbox. With an [error], it waits for [Roost.retry] or [Roost.discard]. */
+/** A message or change in the outbox. With an [error], it waits for [Roost.retry] or [Roost.discard]. */
 @ConsistentCopyVisibility
 public data class Outgoing internal constructor(
     val clientId: String,
@@ -80,12 +119,18 @@ public data class Outgoing internal constructor(
     val fileIds: List<String>,
     val atMs: Long,
     val error: RoostException?,
+    /** `send`, `edit`, `recall`, `react` or `leave`. */
+    val operation: String,
+    /** The message that a change refers to. */
+    val seq: Long?,
+    /** The outbox's own copies, which exist as long as this entry. */
+    val localFiles: List<LocalFile>,
 )
 
 /** A message that the outbox has accepted. It is sent whether or not anybody awaits it. */
-public class Delivery internal constructor(public val clientId: String, private val result: Deferred<Sent>) {
+public class Delivery internal constructor(public val clientId: String, private val result: suspend () -> Sent) {
     /** Waits until the cluster has stored the message, or throws its refusal. */
-    public suspend fun await(): Sent = result.await()
+    public suspend fun await(): Sent = result()
 }
 
 /** What a chat screen shows: [messages] from oldest to newest, and then the [pending] ones. */
@@ -96,6 +141,10 @@ public data class Timeline internal constructor(
     val messages: List<Message>,
     val pending: List<Outgoing>,
     val hasOlder: Boolean,
+    /** Whether it ends before the newest message. [pending] is then empty. */
+    val hasNewer: Boolean,
+    /** Up to which `seq` each other member has read, in a conversation of up to 20. */
+    val reads: Map<String, Long>,
 )
 
 /** A corrupt store was moved to [file]. [message] says what may be lost. */

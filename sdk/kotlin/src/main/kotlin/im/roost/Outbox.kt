@@ -1,22 +1,48 @@
 package im.roost
 
 import kotlinx.coroutines.CompletableDeferred
-import kotlinx.coroutines.delay
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.Job
+import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.launch
+import kotlinx.coroutines.sync.Mutex
+import kotlinx.coroutines.sync.withLock
+import kotlinx.coroutines.withContext
 import org.json.JSONObject
+
+internal fun sentAs(conversation: String, message: Message, duplicate: Boolean = false) =
+    json("conversation" to conversation, "seq" to message.seq, "at_ms" to message.atMs, "duplicate" to duplicate)
 
 /** "The outbox" in docs/clients.md. */
 internal class Outbox(private val engine: Engine) {
     private val cache = engine.cache
-    private val results = HashMap<String, CompletableDeferred<Sent>>()
+    private val results = HashMap<String, CompletableDeferred<JSONObject>>()
 
-    fun accept(fields: JSONObject): Delivery {
-        checkMessage(fields, engine.limits)
-        if (cache.outbox.size >= MAX_ENTRIES) throw RoostException("outbox_full", "the outbox has $MAX_ENTRIES messages")
-        // This saves a second commit for a message that is transmitted at once.
-        val tried = cache.now.takeIf { engine.link.session != null && cache.outbox.values.all { it.sent != null } }
-        return delivery(cache.write { cache.enqueue(json("fields" to fields, "at_ms" to cache.now, "tried_ms" to tried)) })
+    /** Keeps entries in the order of the calls, while files are copied. */
+    private val admission = Mutex()
+    val progress = MutableStateFlow<Map<String, Double>>(emptyMap())
+
+    suspend fun send(fields: JSONObject, files: List<LocalFile>) = accept(json("fields" to fields), files, ::delivery)
+
+    /** Returns the node's response. It is transmitted after the [earlier] calls. */
+    suspend fun change(operation: String, fields: JSONObject, earlier: List<Job>): JSONObject {
+        checkChange(operation, fields)
+        val id = randomId()
+        val result = accept(json("operation" to operation, "id" to id, "fields" to fields), emptyList()) {
+            it.earlier = earlier
+            result(it)
+        }
+        try {
+            return result.await()
+        } catch (error: RoostException) {
+            orNull { engine.turns.hold { discard(id) } }
+            throw error
+        }
     }
+
+    /** The entries, including those of the calls so far. */
+    suspend fun admitted() = admission.withLock { cache.outbox.keys.toSet() }
 
     fun retry(clientId: String): Delivery {
         val entry = cache.outbox[clientId] ?: throw RoostException("not_found", "the outbox has no message $clientId")
@@ -32,17 +58,28 @@ internal class Outbox(private val engine: Engine) {
 
     fun discard(clientId: String): Boolean {
         if (cache.outbox[clientId]?.let { it.error != null || it.triedMs == null } != true) return false
-        cache.write { cache.dequeue(clientId) }
+        cache.write { cache.dequeue(clientId) }?.transmission?.cancel()
         results.remove(clientId)?.completeExceptionally(RoostException("discarded", "the message was discarded"))
         return true
     }
 
-    fun isWaiting(clientId: String) = cache.outbox[clientId]?.let { it.error == null && it.sent == null } == true
+    fun confirm(clientId: String, ok: JSONObject) {
+        results.remove(clientId)?.complete(ok)
+    }
 
-    fun waitingIn(conversation: String?) = cache.outbox.filterValues { it.conversation == conversation && it.error == null }.keys
-
-    fun confirm(clientId: String, sent: Sent) {
-        results.remove(clientId)?.complete(sent)
+    /** Answers the callers whose entries another client has finished. [before] has the entries as this one left them. */
+    fun reconcile(before: List<Outgoing>) {
+        for (one in before.filter { it.clientId in results && it.clientId !in cache.outbox }) {
+            if (one.operation != "send") confirm(one.clientId, JSONObject())
+            cache.find(one.to, one.conversation)?.takeIf { one.clientId in results }?.let { row ->
+                val stored = cache.messages(row).take(MAX_ENTRIES).map(Message::fromJson)
+                cache.read {
+                    stored.find { it.clientId == one.clientId && it.sender == cache.user }
+                }?.let { confirm(one.clientId, sentAs(row.id, it)) }
+            }
+            results.remove(one.clientId)?.completeExceptionally(RoostException("unconfirmed", "another client has sent or discarded it"))
+        }
+        reportFailures()
     }
 
     fun reportFailures() {
@@ -65,15 +102,15 @@ internal class Outbox(private val engine: Engine) {
         try {
             while (true) {
                 val version = engine.version
+                busy.removeAll { it.transmission?.isCompleted != false }
                 val lanes = busy.mapTo(HashSet(), ::lane)
                 val next = cache.outbox.values.filter { it.error == null && it.sent == null && lanes.add(lane(it)) }
-                for (entry in next.take(AT_A_TIME - busy.size)) {
+                for (entry in next) {
+                    if (busy.size >= AT_A_TIME) break
+                    if (entry.needsUpload && busy.count { it.needsUpload } >= MAX_UPLOADS) continue
                     busy += entry
-                    session.scope.launch {
-                        deliver(session.connection, entry)
-                        busy -= entry
-                        engine.signal()
-                    }
+                    entry.transmission = session.scope.launch { Transmission(engine, session, entry).run() }
+                    entry.transmission?.invokeOnCompletion { engine.signal() }
                 }
                 engine.until { engine.version != version }
             }
@@ -82,49 +119,45 @@ internal class Outbox(private val engine: Engine) {
         }
     }
 
-    private fun delivery(entry: Entry) = Delivery(
-        entry.clientId,
-        entry.sent?.let { CompletableDeferred(it) } ?: results.getOrPut(entry.clientId) { CompletableDeferred() },
-    )
+    /** Once it has the store, it goes on if the caller is cancelled, as when the user leaves the screen during a copy. */
+    private suspend fun <T> accept(json: JSONObject, files: List<LocalFile>, then: (Entry) -> T): T = engine.turns.hold {
+        checkMessage(json.getJSONObject("fields"), engine.limits, files.size)
+        withContext(NonCancellable) { admission.withLock { then(enqueue(json, files)) } }
+    }
+
+    private suspend fun enqueue(record: JSONObject, files: List<LocalFile>): Entry {
+        val entries = cache.outbox.values
+        if (entries.size >= MAX_ENTRIES) {
+            // An application may never look at failed changes, so they give way.
+            val failed = entries.find { !it.isSend && it.error != null } ?: throw RoostException("outbox_full", "the outbox has $MAX_ENTRIES entries")
+            discard(failed.clientId)
+        }
+        val used = sizeOf(entries.flatMap { it.localFiles })
+        val copies = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.copies.add(files, used) }
+        // This saves a second commit for a message that is transmitted at once.
+        val isNext = files.isEmpty() && !record.has("operation") && engine.link.session != null && entries.all { it.sent != null }
+        val details = mapOf("local_files" to copies, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
+        try {
+            return cache.write { cache.enqueue(json(record.fields() + details)) }
+        } catch (error: RoostException) {
+            cache.copies.remove(copies)
+            throw error
+        }
+    }
+
+    private fun result(entry: Entry) = results.getOrPut(entry.clientId) { CompletableDeferred() }
+
+    private fun delivery(entry: Entry): Delivery {
+        entry.sent?.let { return Delivery(entry.clientId) { it } }
+        val result = result(entry)
+        val place = Sent(entry.conversation.orEmpty(), entry.fields.optLong("seq"), entry.atMs, false)
+        return Delivery(entry.clientId) { result.await().let { if (entry.isSend) Sent.fromJson(it) else place } }
+    }
 
     private fun lane(entry: Entry) = (entry.to ?: cache.rows[entry.conversation]?.peer)?.let { "to $it" } ?: "in ${entry.conversation}"
 
-    private suspend fun deliver(connection: Connection, entry: Entry) {
-        var tries = 0
-        while (entry.clientId in cache.outbox && entry.error == null) {
-            val triedMs = entry.triedMs ?: cache.now.also { cache.write { cache.save(entry.apply { triedMs = it }) } }
-            val sent = try {
-                val isRemembered = cache.now - triedMs < engine.limits.dedupWindowMs * 0.95
-                if (isRemembered) Sent.fromJson(connection.request("send", entry.fields)) else search(connection, entry, triedMs)
-            } catch (error: RoostException) {
-                if (error.isRetryable) {
-                    delay(backoffMs(tries++, error))
-                } else if (entry.clientId in cache.outbox) {
-                    cache.write { cache.save(entry.also { it.error = error }) }
-                }
-                continue
-            }
-            if (sent.conversation !in cache.rows) cache.write { cache.change(sent.conversation).peer = entry.to }
-            entry.sent = sent
-            return confirm(entry.clientId, sent)
-        }
-    }
-
-    /** Finds a message whose `client_id` the cluster may have forgotten. */
-    private suspend fun search(connection: Connection, entry: Entry, triedMs: Long): Sent {
-        engine.until { connection.isCaughtUp }
-        val id = entry.conversation ?: cache.find(entry.to, null)?.id
-        var before: Long? = null
-        while (id != null) {
-            val page = HistoryPage.fromJson(connection.about(id, "history", "before" to before) ?: break)
-            page.messages.find { it.clientId == entry.clientId && it.sender == cache.user }?.let { return Sent(id, it.seq, it.atMs, true) }
-            before = page.messages.firstOrNull()?.takeIf { page.more && it.atMs >= triedMs - CLOCK_SKEW_MS }?.seq ?: break
-        }
-        throw RoostException("unconfirmed", "the message may have been stored, and it is too late to repeat it safely")
-    }
-
     private companion object {
         const val MAX_ENTRIES = 1_000
-        const val CLOCK_SKEW_MS = 3_600_000
+        const val MAX_UPLOADS = 2
     }
 }

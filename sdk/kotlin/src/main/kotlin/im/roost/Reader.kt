@@ -18,7 +18,22 @@ internal class Restore(private val lostGroups: Set<String>) {
 
 /** Asks a node for what items do not say. No item may be applied while one of its functions runs. */
 internal class Reader(private val cache: Cache, private val connection: Connection) {
+    /** The progress of reading the list. */
+    private class Listing(val changes: Int) {
+        val seen = HashSet<String>()
+        var next: String? = null
+    }
+
     private val listReads = Throttle()
+    private val writes = Throttle()
+    private var listing: Listing? = null
+
+    /** The users whose profiles were read on this connection. */
+    private val named = HashSet<String>()
+
+    /** The queue's tail when the list was complete, after skipping ahead. */
+    var listedAt: Long? = null
+        private set
 
     suspend fun startOver(connected: JSONObject): Restore? {
         val list = completeList()
@@ -39,57 +54,130 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
             for (row in gone) cache.drop(row.id)
             for (row in cache.rows.values) {
                 cache.delete(row, (kept[row.id] ?: 0) + 1..INFINITY)
-                row.from = INFINITY
+                row.outdate()
+                row.hasGap = true
+                row.reads = emptyMap()
                 if (isRestored || mayBeAnotherUser) row.unsentRead = 0
             }
             cache.takeList(list, connected.getLong("server_time_ms"))
             for (entry in cache.outbox.values) if (restore?.affects(entry.fields) == true) cache.save(entry.apply { error = restored() })
             val cursor = connected.getLong("cursor").takeIf { it > 0 && it >= connected.getLong("head") - 1 }
+            cache.meta.isListStale = false
+            cache.meta.hasSkipped = false
+            cache.meta.replayAfter = (cache.meta.replayAfter ?: cache.meta.after).takeIf { !isRestored && connected.getLong("cursor") > 0 }
             cache.meta.advance(cursor ?: connected.getLong("tail"), connected)
         }
         return restore
     }
 
-    /** Reads the next older page of each row. */
-    suspend fun pages(rows: List<Row>) {
+    /** Reads at most one page of each row. */
+    suspend fun pages(requests: List<PageRequest>) {
+        val chosen = requests.associateBy { it.row }
+        val rows = chosen.keys.take(AT_A_TIME)
         if (rows.isEmpty()) return
-        val pages = each(rows.take(AT_A_TIME)) { row ->
-            connection.about(row.id, "history", "before" to row.from.takeIf { it < INFINITY }, "limit" to PAGE)
-        }
+        if (rows.any { it.hasGap }) return refresh(rows.filter { it.hasGap })
+        val pages = each(rows) { page(chosen.getValue(it)) }
         // The server may have released them under a retention that the row does not have yet.
-        cache.keepDelivered(summaries(rows.filter { row -> pages[row.id]?.let { cache.losesOldest(row, it) } == true }))
-        cache.write { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.takePage(cache.change(id), page) }
+        val losing = cache.read { pages.values.filterNotNull().filter { cache.missingFrom(it).isNotEmpty() } } ?: throw lost("the store failed")
+        cache.keepDelivered(summaries(losing.map { it.request.row }))
+        cache.write { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.takePage(page) }
+    }
+
+    suspend fun receipts() {
+        val rows = cache.rows.values.filter { it.windows.isNotEmpty() && !it.hasCurrentReads && it.tail != null && it.hasReceipts }
+        if (rows.isEmpty()) return
+        val pages = each(rows.take(AT_A_TIME)) { connection.about(it.id, "members")?.let(MembersPage::fromJson) }
+        cache.write {
+            for ((id, page) in pages) {
+                cache.change(id).apply { hasCurrentReads = true }.reads = page?.members.orEmpty().associate { it.user to it.read } - cache.user
+            }
+        }
+    }
+
+    /** Reads some of the profiles that rows lack, and refreshes those of the rows [onScreen]. */
+    suspend fun names(onScreen: List<Row>) {
+        name(onScreen.flatMap { it.people } + cache.rows.values.flatMap { it.people }.filter { it !in cache.profiles }.take(200))
+        if (cache.haveProfilesChanged) cache.write {}
     }
 
     suspend fun sendReadPositions() {
-        each(cache.rows.values.filter { it.unsentRead > 0 }) { row ->
+        each(cache.rows.values.filter { it.unsentRead > 0 && writes.isOpen }) { row ->
             val seq = row.unsentRead
             try {
                 connection.request("read", json("conversation" to row.id, "seq" to seq))
                 row.markRead(seq)
             } catch (error: RoostException) {
-                if (error.isRetryable) throw error
+                // A cluster that refuses writes may still answer reads.
+                if (error.isRetryable) return@each writes.hold(maxOf(1_000, error.retryAfterMs))
             }
             cache.write { if (cache.stale(row.id).unsentRead == seq) row.unsentRead = 0 }
         }
     }
 
-    /** Reads the rows that are due, and purges. */
+    /** Reads the rows that are due or a page of the list, and purges. */
     suspend fun rows() {
         val now = cache.now
-        val due = cache.rows.values.filter { (it.isStale || it.reviewAt <= now) && it.reads.isOpen }
-        val needsList = cache.meta.isListStale || due.size > AT_A_TIME
-        if (if (needsList) !listReads.isOpen else due.isEmpty() && purgeable(now).isEmpty()) return
-        val asked = (if (needsList) cache.rows.values else due).map { it.id }
-        val nodeTime = connection.request("ping").getLong("server_time_ms")
-        val found = if (needsList) completeList().also { listReads.hold() } else summaries(due)
-        val gone = asked - found.map { it.value.id }.toSet()
+        var due = cache.rows.values.asSequence().filter { (it.isStale || it.reviewAt <= now) && it.refresh.isOpen }
+        val needsList = cache.meta.isListStale || (cache.meta.hasSkipped && listedAt == null) || due.count() > AT_A_TIME
+        listing = if (needsList) listing ?: Listing(cache.meta.listChanges).takeIf { listReads.isOpen } else null
+        listing?.let { progress ->
+            continueList(progress)
+            due = due.filter { it.tail == null || it.id in progress.seen }
+        }
+        if (due.any() || purgeable(now).isNotEmpty()) refresh(due.take(AT_A_TIME).toList())
+    }
+
+    private suspend fun continueList(progress: Listing) {
+        val nodeTime = nodeTime()
+        val (list, next) = listPage(progress.next)
+        name(people(list))
+        cache.write { cache.takeList(list, nodeTime) }
+        list.mapTo(progress.seen) { it.value.id }
+        progress.next = next ?: progress.next
+        if (next != null) return
+        val unlisted = cache.rows.values.filter { it.id !in progress.seen }
+        if (unlisted.isNotEmpty()) refresh(unlisted)
+        if (cache.meta.hasSkipped) listedAt = listedAt ?: connection.tail()
+        listing = null
+        listReads.hold()
+        cache.write { cache.meta.isListStale = cache.meta.listChanges != progress.changes }
+    }
+
+    private suspend fun refresh(rows: List<Row>) {
+        val nodeTime = nodeTime()
+        val found = summaries(rows)
+        name(people(found))
         cache.write {
-            gone.forEach(cache::drop)
-            if (needsList) cache.takeList(found, nodeTime) else found.forEach { cache.takeSummary(it, nodeTime) }
+            (rows.map { it.id } - found.map { it.value.id }.toSet()).forEach(cache::drop)
+            for (summary in found) cache.takeSummary(summary, nodeTime)
             for (row in purgeable(nodeTime)) cache.purge(cache.change(row.id), nodeTime)
         }
     }
+
+    private suspend fun page(request: PageRequest) = with(request) {
+        val start = if (isOlder) "before" to seq.takeIf { it < INFINITY } else "after" to seq - 1
+        val page = connection.about(row.id, "history", start, "thread" to thread, "limit" to PAGE)
+        // A missing thread says nothing about its conversation.
+        if (page == null && thread == null) null else MessagePage(request, page ?: JSONObject())
+    }
+
+    private suspend fun listPage(after: String?): Pair<List<Summary>, String?> {
+        val fields = json("order" to "activity", "times" to true, "after" to after, "limit" to if (after == null) PAGE else 200)
+        val page = connection.request("conversations", fields)
+        return page.objects("conversations").map { Summary(it, page.getLong("applied")) } to page.text("next").takeIf { page.flag("more") }
+    }
+
+    private suspend fun name(users: List<String>) {
+        val batches = users.filter { it !in named || it !in cache.profiles }.distinct().chunked(AT_A_TIME)
+        for ((some, response) in batches.map { it to connection.post("profiles", json("users" to it)) }) {
+            cache.takeProfiles(some, response.await())
+            named += some
+        }
+    }
+
+    private fun people(list: List<Summary>) = list.flatMap { listOfNotNull(it.value.peer, it.value.last?.sender) }
+
+    private suspend fun nodeTime() = connection.request("ping").getLong("server_time_ms")
 
     private fun purgeable(time: Long) = cache.rows.values.filter { !it.isStale && it.purgeAt <= time }
 
@@ -98,14 +186,14 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         val listed = LinkedHashMap<String, Summary>()
         var after: String? = null
         do {
-            val page = connection.request("conversations", json("order" to "activity", "after" to after, "limit" to 200))
-            page.objects("conversations").map { Summary(it, page.getLong("applied")) }.associateByTo(listed) { it.value.id }
-            after = page.text("next")
-        } while (page.flag("more"))
+            val (list, next) = listPage(after)
+            list.associateByTo(listed) { it.value.id }
+            after = next
+        } while (after != null)
         return summaries(cache.rows.values.filter { it.id !in listed }).sortedByDescending { it.value.last?.atMs } + listed.values
     }
 
-    private suspend fun summaries(rows: List<Row>) = each(rows) { connection.about(it.id, "conversation") }
+    private suspend fun summaries(rows: List<Row>) = each(rows) { connection.about(it.id, "conversation", "times" to true) }
         .values.filterNotNull().map { Summary(it.getJSONObject("conversation"), it.getLong("applied")) }
 
     private suspend fun <T> each(rows: List<Row>, ask: suspend (Row) -> T): Map<String, T> = coroutineScope {

@@ -1,10 +1,12 @@
 // The store's records; docs/clients.md explains their fields.
 package im.roost
 
+import kotlinx.coroutines.Job
 import org.json.JSONObject
 
 internal const val INFINITY = (1L shl 53) - 1
 internal const val RANKS_PER_MS = 1_024
+private const val MAX_RECEIPT_MEMBERS = 20
 private const val UNDELIVERED_MS = 30 * 86_400_000L
 
 internal class Row(val key: Long, json: JSONObject) {
@@ -20,15 +22,48 @@ internal class Row(val key: Long, json: JSONObject) {
     var unsentRead = json.long("unsent_read") ?: 0
     var reviewAt = json.long("review_at") ?: INFINITY
     var purgeAt = json.long("purge_at") ?: INFINITY
-    val reads = Throttle()
+    var hasGap = json.flag("gap")
+    var reads = json.optJSONObject("reads")?.fields().orEmpty().mapValues { (it.value as Number).toLong() }
+    var bytes = json.long("bytes") ?: 0
+    var openedAt = json.long("opened_at") ?: 0
+    var floor = json.long("floor") ?: 0
+    val refresh = Throttle()
+    val windows = ArrayList<MessageWindow>()
+
+    /** The bytes that the last eviction had to leave. */
+    var unevictable = 0L
+
+    /** Whether [reads] was read on this connection. */
+    var hasCurrentReads = false
 
     /** Parsed on demand. The properties below it are for code that runs for each item. */
     val summary get() = parsed ?: source?.let(Conversation::fromJson).also { parsed = it }
     val tail get() = source?.long("tail")
     val clearedTo get() = source?.long("cleared_to") ?: 0
     val ttlMs get() = source?.optJSONObject("retention")?.long("ttl_ms")
+    val last get() = source?.optJSONObject("last")
+    val hasReceipts get() = (source?.long("member_count") ?: 0) <= MAX_RECEIPT_MEMBERS
 
-    val lacksUnread get() = summary?.let { it.unread > 0 && from > it.read + 1 } == true
+    /** The users whose names the list shows. */
+    val people get() = listOfNotNull(peer, last?.text("sender"))
+
+    /** Whether an acknowledgement would release messages that the device does not have. */
+    val lacksUndelivered get() = keptTo == INFINITY && from > 1
+
+    fun keepAll() {
+        keptTo = INFINITY
+        bytes = 0
+    }
+
+    /** The messages below [seq] must be read again. */
+    fun outdate(seq: Long = INFINITY) {
+        from = maxOf(from, seq)
+        for (window in windows) window.outdate(seq)
+    }
+
+    fun raiseRead(user: String, seq: Long) {
+        if (hasReceipts) reads += user to maxOf(seq, reads[user] ?: 0)
+    }
 
     fun replace(summary: JSONObject): Conversation = Conversation.fromJson(summary).also {
         source = summary
@@ -53,27 +88,51 @@ internal class Row(val key: Long, json: JSONObject) {
     fun toJson() = json(
         "id" to id, "summary" to source, "peer" to peer, "stale" to isStale, "applied" to applied, "from" to from,
         "kept_to" to keptTo, "rank" to rank, "unsent_read" to unsentRead, "review_at" to reviewAt, "purge_at" to purgeAt,
+        "gap" to hasGap, "reads" to reads, "bytes" to bytes, "opened_at" to openedAt, "floor" to floor,
     )
 }
 
 internal class Entry(val key: Long, json: JSONObject) {
     val fields: JSONObject = json.getJSONObject("fields")
-    val clientId: String = fields.getString("client_id")
+    val operation = json.text("operation") ?: "send"
+    val isSend = operation == "send"
+    val clientId: String = json.text("id") ?: fields.getString("client_id")
+    val localFiles = json.objects("local_files")
     val to = fields.text("to")
     val conversation = fields.text("conversation")
-    private val atMs = json.getLong("at_ms")
+    val atMs = json.getLong("at_ms")
     var triedMs = json.long("tried_ms")
     var error = json.optJSONObject("error")?.let { RoostException(it) }
 
     /** The response on this connection. It is not stored. */
     var sent: Sent? = null
 
-    fun toOutgoing() = Outgoing(
+    /** The IDs of [localFiles] at the server. */
+    var uploaded = json.texts("uploaded")
+    var transmission: Job? = null
+
+    /** The earlier calls in its conversation. */
+    var earlier = emptyList<Job>()
+    val needsUpload get() = uploaded.size < localFiles.size
+    val request get() = if (uploaded.isEmpty()) fields else json(fields.fields() + ("files" to files + uploaded))
+    private val files get() = fields.optJSONArray("files")?.elements().orEmpty()
+
+    fun toOutgoing(copies: Copies) = Outgoing(
         clientId, to, conversation, fields.text("body"), fields.text("content_type"), fields.long("reply_to"), fields.long("thread"),
-        fields.optJSONObject("data")?.strings().orEmpty(), fields.optJSONArray("files")?.elements().orEmpty().map { "$it" }, atMs, error,
+        fields.optJSONObject("data")?.strings().orEmpty(), files.map { (it as? JSONObject)?.text("id") ?: "$it" }, atMs, error,
+        operation, fields.long("seq"), localFiles.map(copies::describe),
     )
 
-    fun toJson() = json("fields" to fields, "at_ms" to atMs, "tried_ms" to triedMs, "error" to error?.toJson())
+    fun toJson() = json(
+        "operation" to operation.takeUnless { isSend },
+        "id" to clientId.takeUnless { isSend },
+        "fields" to fields,
+        "at_ms" to atMs,
+        "local_files" to localFiles.ifEmpty { null },
+        "uploaded" to uploaded.ifEmpty { null },
+        "tried_ms" to triedMs,
+        "error" to error?.toJson(),
+    )
 }
 
 internal class Meta(json: JSONObject) {
@@ -85,6 +144,13 @@ internal class Meta(json: JSONObject) {
     var after = json.long("after")
     var mark = json.text("mark")
     var applied = json.long("applied") ?: 0
+    var hasSkipped = json.flag("skipped")
+    var replayAfter = json.long("replay_after")
+    var logoutKey = json.text("logout_key")
+    var turn = json.text("turn")
+
+    /** Counts the items that made the list stale, to notice one between its pages. */
+    var listChanges = 0
 
     /** Sets the position, with the push or response that it comes from. */
     fun advance(seq: Long, source: JSONObject) {
@@ -96,9 +162,10 @@ internal class Meta(json: JSONObject) {
     fun toJson() = json(
         "version" to VERSION, "user" to user, "device" to device, "limits" to limits, "clock_offset" to clockOffset,
         "list_stale" to isListStale, "after" to after, "mark" to mark, "applied" to applied,
+        "skipped" to hasSkipped, "replay_after" to replayAfter, "logout_key" to logoutKey, "turn" to turn,
     )
 
     companion object {
-        const val VERSION = 1
+        const val VERSION = 2
     }
 }

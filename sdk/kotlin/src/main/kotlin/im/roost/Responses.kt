@@ -10,6 +10,21 @@ private const val PURGE_PAUSE_MS_PER_MESSAGE = 10
 /** A conversation as the server reported it. */
 internal class Summary(val json: JSONObject, val applied: Long) {
     val value = Conversation.fromJson(json)
+
+    /** Older nodes report neither `active_at_ms` nor `stale_at_ms`. */
+    val hasTimes = json.long("active_at_ms") != null
+    val rank = (json.long("active_at_ms") ?: value.last?.atMs ?: 0) * RANKS_PER_MS
+}
+
+/** A response of `history`. */
+internal class MessagePage(val request: PageRequest, json: JSONObject) {
+    val messages = json.objects("messages")
+    val seqs = messages.map { it.getLong("seq") }
+
+    /** The range in which the server has no other messages. */
+    val span = seqs.takeIf { json.flag("more") }.let {
+        if (request.isOlder) (it?.firstOrNull() ?: 0)..<request.seq else request.seq..(it?.lastOrNull() ?: INFINITY)
+    }
 }
 
 internal fun Cache.takeList(list: List<Summary>, nodeTime: Long) {
@@ -17,10 +32,9 @@ internal fun Cache.takeList(list: List<Summary>, nodeTime: Long) {
     for (summary in list.asReversed()) {
         val row = takeSummary(summary, nodeTime)
         val least = below?.let { it.rank + if (row.id < it.id) 0 else 1 } ?: 0
-        row.rank = maxOf(least, (summary.value.last?.atMs ?: 0) * RANKS_PER_MS)
+        if (!summary.hasTimes) row.rank = maxOf(least, summary.rank)
         below = row
     }
-    meta.isListStale = false
 }
 
 internal fun Cache.takeSummary(summary: Summary, nodeTime: Long): Row {
@@ -28,24 +42,38 @@ internal fun Cache.takeSummary(summary: Summary, nodeTime: Long): Row {
     val old = row.summary
     val new = row.replace(summary.json)
     row.isStale = false
-    row.reads.hold()
+    row.refresh.hold()
     row.applied = summary.applied
     row.peer = new.peer
-    row.keptTo = if (new.retention == Retention.UntilDelivered) INFINITY else minOf(row.keptTo, new.tail)
     delete(row, 1..new.clearedTo)
     delete(row, new.tail + 1..INFINITY)
+    if (new.retention == Retention.UntilDelivered) row.keepAll() else row.keptTo = minOf(row.keptTo, new.tail)
+    // The server has deleted these, and no page would cover them.
+    val gone = maxOf(row.keptTo, new.last?.seq ?: 0) + 1..new.tail
+    if (messages(row, gone).any { it.has("thread") }) row.outdate()
+    delete(row, gone)
+    if (row.hasGap) closeGap(row, new.last?.seq ?: new.tail)
+    if (!row.hasReceipts) row.reads = emptyMap()
     summary.json.optJSONObject("last")?.let { put(row, it) }
     row.from = minOf(row.from, new.last?.seq ?: 0)
     if ((old?.retention ?: Retention.Forever) != new.retention) row.purgeAt = 0
-    review(row, new, nodeTime)
-    row.rank = maxOf(row.rank, (new.last?.atMs ?: 0) * RANKS_PER_MS)
-    if (new.tail > (old?.tail ?: 0) && new.tail != new.last?.seq) meta.isListStale = true
+    review(row, summary, nodeTime)
+    row.rank = if (summary.hasTimes) summary.rank else maxOf(row.rank, if (old == null) nodeTime * RANKS_PER_MS else summary.rank)
     return row
 }
 
+/** Any stored message may have been recalled by a skipped item. */
+private fun Cache.closeGap(row: Row, newest: Long) {
+    delete(row, row.keptTo + 1..<row.from)
+    row.hasGap = false
+    row.floor = minOf(row.from, newest)
+    for (window in row.windows) window.restart()
+}
+
 /** Adds what only this device has, and finds when expiry next changes the summary. */
-private fun Cache.review(row: Row, summary: Conversation, nodeTime: Long) {
-    val stored = if (row.keptTo > 0 || row.purgeAt < INFINITY) messages(row).take(COUNTED) else emptySequence()
+private fun Cache.review(row: Row, reported: Summary, nodeTime: Long) {
+    val summary = reported.value
+    val stored = if (row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < INFINITY)) messages(row).take(COUNTED) else emptySequence()
     val unread = stored.map(Message::fromJson).takeWhile { it.seq > summary.read }
         .filter { row.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }.toList()
     if (row.keptTo > 0) {
@@ -56,27 +84,37 @@ private fun Cache.review(row: Row, summary: Conversation, nodeTime: Long) {
             put("last", newest)
         }
     }
-    val uncounted = (nodeTime + UNCOUNTED_REVIEW_MS).takeIf { row.ttlMs != null && summary.unread > unread.size }
-    val ends = unread.map(row::expiry) + listOfNotNull(row.summary?.last?.let(row::expiry), summary.mutedUntilMs, uncounted)
+    val uncounted = (nodeTime + UNCOUNTED_REVIEW_MS).takeIf { !reported.hasTimes && row.ttlMs != null && summary.unread > unread.size }
+    val staleAt = reported.json.long("stale_at_ms")?.coerceAtLeast(nodeTime + 1)
+    val ends = unread.map(row::expiry) + listOfNotNull(row.summary?.last?.let(row::expiry), summary.mutedUntilMs, uncounted, staleAt)
     row.reviewAt = ends.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
 
 /** Notes where the device may hold the only copy. It is saved with the row's next change. */
 internal fun Cache.keepDelivered(summaries: List<Summary>) {
-    for (one in summaries) if (one.value.retention == Retention.UntilDelivered) rows[one.value.id]?.keptTo = INFINITY
+    for (one in summaries) if (one.value.retention == Retention.UntilDelivered) rows[one.value.id]?.keepAll()
 }
 
-/** Whether [takePage] may delete messages that are older than all of the server's. */
-internal fun Cache.losesOldest(row: Row, page: JSONObject) =
-    row.keptTo < INFINITY && !page.flag("more") && hasBelow(row, page.objects("messages").firstOrNull()?.getLong("seq") ?: row.from)
+/** The stored messages that [takePage] would delete. */
+internal fun Cache.missingFrom(page: MessagePage) = with(page.request) {
+    messages(row, maxOf(page.span.first, row.keptTo + 1)..page.span.last, thread).map { it.getLong("seq") }.toList() - page.seqs.toSet()
+}
 
-internal fun Cache.takePage(row: Row, page: JSONObject) {
-    val messages = page.objects("messages")
-    val from = messages.firstOrNull()?.takeIf { page.flag("more") }?.getLong("seq") ?: 0
-    if (row.lacksUnread) row.isStale = true
-    delete(row, maxOf(from, row.keptTo + 1)..<row.from)
-    for (message in messages) put(row, message)
-    row.from = from
+internal fun Cache.takePage(page: MessagePage) {
+    val row = change(page.request.row.id)
+    val readers = row.windows.filter { it.lacking == page.request }
+    val adjoins = page.request.thread == null && page.span.last + 1 >= row.from
+    for (seq in missingFrom(page)) delete(row, seq..seq)
+    for ((seq, message) in page.seqs.zip(page.messages)) {
+        if (!adjoins && seq < row.from && !has(row, seq..seq)) row.floor = maxOf(row.floor, seq + 1)
+        put(row, message)
+    }
+    for (window in readers) window.cover(page.span)
+    if (!adjoins) return
+    // The unread messages that only this device has must be counted again.
+    if (row.lacksUndelivered && page.span.first <= 1 && (row.summary?.unread ?: 0) > 0) row.isStale = true
+    row.from = minOf(row.from, page.span.first)
+    row.floor = minOf(row.floor, row.from)
 }
 
 internal fun Cache.purge(row: Row, nodeTime: Long) {
@@ -85,7 +123,7 @@ internal fun Cache.purge(row: Row, nodeTime: Long) {
     for (message in messages(row).map(Message::fromJson)) {
         if (row.expiry(message) <= nodeTime) {
             delete(row, message.seq..message.seq)
-            if (message.thread != null) row.from = maxOf(row.from, message.seq)
+            if (message.thread != null) row.outdate(message.seq)
         } else {
             next = minOf(next, row.expiry(message))
             earliest += PURGE_PAUSE_MS_PER_MESSAGE

@@ -1,16 +1,18 @@
 package im.roost
 
+import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.flow.SharedFlow
 import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asSharedFlow
 import kotlinx.coroutines.flow.asStateFlow
 import kotlinx.coroutines.withContext
-import kotlinx.coroutines.withTimeoutOrNull
 import okhttp3.OkHttpClient
 import org.json.JSONObject
+import java.io.File
 import kotlin.io.encoding.Base64
 import kotlin.time.Duration
+import kotlin.time.Duration.Companion.seconds
 
 /**
  * One device of one user. It may be used from any thread, and never blocks it.
@@ -19,8 +21,11 @@ import kotlin.time.Duration
  */
 public class Roost private constructor(internal val engine: Engine) {
     public val user: String = engine.cache.user
-    public val device: String = engine.cache.meta.device
+    public val device: String get() = engine.cache.meta.device
     public val status: StateFlow<Status> = engine.link.status.asStateFlow()
+
+    /** Whether the list may be behind the server, which it also is without a connection. */
+    public val isCatchingUp: StateFlow<Boolean> = engine.link.isCatchingUp.asStateFlow()
 
     /** Pinned conversations first, and then the most recently active. Hidden ones are omitted. */
     public val conversations: StateFlow<List<Conversation>> = engine.views.conversations.asStateFlow()
@@ -28,7 +33,13 @@ public class Roost private constructor(internal val engine: Engine) {
     /** The waiting and failed messages of all conversations. */
     public val outbox: StateFlow<List<Outgoing>> = engine.views.outbox.asStateFlow()
 
-    /** What arrives while this is collected, once it is stored. Nothing is replayed. */
+    /** The edits, recalls, reactions and departures that wait, or that failed with no caller to tell. */
+    public val pendingChanges: StateFlow<List<Outgoing>> = engine.views.pendingChanges.asStateFlow()
+
+    /** From 0 to 1 for each message whose local files are being uploaded, by its client ID. */
+    public val uploadProgress: StateFlow<Map<String, Double>> = engine.outbox.progress.asStateFlow()
+
+    /** Each item that arrives while this is collected, in order. A collector makes the client download a whole backlog. */
     public val events: SharedFlow<Event> = engine.events.asSharedFlow()
 
     /** Who is typing, by conversation. */
@@ -37,21 +48,34 @@ public class Roost private constructor(internal val engine: Engine) {
     /** The connected devices of each user in [watch], as last known. */
     public val presence: StateFlow<Map<String, Set<String>>> = engine.live.presence.asStateFlow()
 
-    /** The profiles of the users in [watch]. */
-    public val profiles: StateFlow<Map<String, Profile>> = engine.live.profiles.asStateFlow()
+    /** The profiles of the list's peers and last senders, also offline, and of the users in [watch]. */
+    public val profiles: StateFlow<Map<String, Profile>> = engine.views.profiles.asStateFlow()
 
     /** Set when a corrupt store was replaced, in [open] or later. */
     public val storeLoss: StateFlow<StoreLoss?> = engine.cache.loss.asStateFlow()
 
-    /** Opens a [conversation], or the direct one with the user [to], from the store. */
-    public suspend fun history(to: String? = null, conversation: String? = null): History {
+    /**
+     * Opens a [conversation], or the direct one with the user [to], from the store.
+     *
+     * @param around the `seq` to start at, instead of the newest message.
+     * @param thread shows only that message's replies.
+     * @param maxLength past this, extending one end shortens the other.
+     */
+    public suspend fun history(
+        to: String? = null,
+        conversation: String? = null,
+        around: Long? = null,
+        thread: Long? = null,
+        maxLength: Int? = null,
+    ): History {
         requireTarget(to, conversation)
-        val history = History(engine, to, conversation)
+        require(listOfNotNull(around, thread).all { it in 1..<INFINITY }) { "around and thread must be sequence numbers" }
+        require(maxLength == null || maxLength >= 2) { "maxLength must be at least 2" }
+        val history = History(engine, to, conversation, MessageWindow(engine.cache, engine.views, around, thread, maxLength?.toLong() ?: INFINITY))
         try {
-            engine.run {
+            withStore {
                 views.histories += history
                 history.update(null)
-                signal()
             }
         } catch (error: Exception) {
             history.close()
@@ -66,6 +90,8 @@ public class Roost private constructor(internal val engine: Engine) {
      * @param bytes a binary body, instead of [body].
      * @param files what [upload] returned.
      * @param keepUnread whether a reply in a [thread] leaves earlier messages unread.
+     * @param localFiles are copied into the outbox, which uploads them.
+     * @param streaming such a message grows with [append], and ends with [edit].
      */
     public suspend fun send(
         to: String? = null,
@@ -81,15 +107,20 @@ public class Roost private constructor(internal val engine: Engine) {
         data: Map<String, String> = emptyMap(),
         silent: Boolean = false,
         ttl: Duration? = null,
+        localFiles: List<LocalFile> = emptyList(),
+        forwarded: List<ForwardedFile> = emptyList(),
+        streaming: Boolean = false,
     ): Delivery {
         requireTarget(to, conversation)
         require(bytes == null || body.isEmpty()) { "pass either body or bytes" }
+        val places = forwarded.map { mapOf("id" to it.id, "conversation" to it.conversation, "seq" to it.seq) }
         val fields = mapOf(
             "to" to to,
             "conversation" to conversation,
             if (bytes == null) "body" to body else "body_base64" to Base64.encode(bytes),
             "content_type" to contentType,
-            "files" to files.map { it.id }.ifEmpty { null },
+            "files" to (files.map { it.id } + places).ifEmpty { null },
+            "streaming" to streaming.takeIf { it },
             "reply_to" to replyTo,
             "thread" to thread,
             "keep_unread" to keepUnread.takeIf { thread != null },
@@ -98,17 +129,17 @@ public class Roost private constructor(internal val engine: Engine) {
             "silent" to silent.takeIf { it },
             "ttl_ms" to ttl?.inWholeMilliseconds,
         )
-        return engine.run { outbox.accept(requestFields("send", fields)) }
+        return engine.run { outbox.send(requestFields("send", fields), localFiles.toList()) }
     }
 
     /** Sends a failed message again. An `unconfirmed` one may then be stored twice, and a `restored` one is refused. */
-    public suspend fun retry(clientId: String): Delivery = engine.run { outbox.retry(clientId) }
+    public suspend fun retry(clientId: String): Delivery = withStore { outbox.retry(clientId) }
 
     /** Removes a message that failed or was never transmitted. Returns false for any other. */
-    public suspend fun discard(clientId: String): Boolean = engine.run { outbox.discard(clientId) }
+    public suspend fun discard(clientId: String): Boolean = withStore { outbox.discard(clientId) }
 
     /** Marks a conversation as read up to [seq]. It returns once that is stored on the device, also offline. */
-    public suspend fun read(conversation: String, seq: Long): Unit = engine.run {
+    public suspend fun read(conversation: String, seq: Long): Unit = withStore {
         require(isId(conversation)) { "conversation must have 1 to 64 bytes" }
         val row = cache.rows[conversation]
         val isNew = seq > (row?.unsentRead ?: 0) && row?.summary?.let { seq > it.read || it.markedUnread } != false
@@ -124,40 +155,48 @@ public class Roost private constructor(internal val engine: Engine) {
         engine.live.watched.value = users.toSet()
     }
 
-    /** Performs any operation of the protocol, with retries, and returns its `ok`. It does not outlast the process. */
+    /** Performs any operation of the protocol, with retries, and returns its `ok`. Only `edit`, `recall`, `react` and `leave` outlast the process. */
     public suspend fun call(operation: String, fields: Map<String, Any?> = emptyMap()): JSONObject {
         require(operation !in listOf("connect", "ack", "id")) { "$operation is reserved for the SDK" }
         return engine.run { call(operation, requestFields(operation, fields)) }
     }
 
-    /** Waits until the store has all that happened before this call. It also connects in the background. */
-    public suspend fun sync(): Unit = engine.run { sync() }
+    /** Sends the outbox and catches up, also in the background. After [timeout] it fails with `timeout`, and keeps its progress. */
+    public suspend fun sync(timeout: Duration = 25.seconds): Unit = engine.run { sync(timeout) }
 
-    /** Disconnects once nothing waits to be sent, so that the device gets push notifications. */
+    /** Lets new messages cause push notifications. Once nothing waits to be sent, it disconnects and releases the store. */
     public fun background(): Unit = engine.post { isInBackground = true }
 
-    /** Connects at once, and stays connected. Also call it when the network returns. */
+    /** Connects at once, and stays connected. */
     public fun foreground(): Unit = engine.post {
         isInBackground = false
-        link.wake()
+        link.reclaim()
     }
+
+    /** Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background. */
+    public fun reconnect(): Unit = engine.post { link.wake() }
 
     /** Ends the client. The next one on this store sends what is in the outbox. */
     public suspend fun close(): Unit = withContext(NonCancellable) { engine.close(erase = false) }
 
-    /** Ends the client, and erases the store with its outbox. Returns whether a node removed the push token within five seconds. */
-    public suspend fun logout(): Boolean = withContext(NonCancellable) {
-        engine.post { link.wake() }
-        val isUnregistered = try {
-            withTimeoutOrNull(5_000) { setPush(null) } != null
-        } catch (_: RoostException) {
-            false
-        }
-        engine.close(erase = true)
-        isUnregistered
-    }
+    /**
+     * Ends the client, erases the store with its outbox, and removes the device with its push token.
+     *
+     * Returns whether a node removed the token within five seconds. If not, the next client in the store's folder does.
+     */
+    public suspend fun logout(): Boolean = withContext(NonCancellable) { engine.logout() }
+
+    private suspend fun <T> withStore(action: Engine.() -> T) = engine.run { turns.hold { action() } }
 
     public companion object {
+        /**
+         * Sends the logouts that were made offline with stores in [folder], and returns whether none is left.
+         *
+         * Every client does this by itself, so it is for the time when nobody is signed in.
+         */
+        public suspend fun finishLogouts(folder: File, httpClient: OkHttpClient? = null): Boolean =
+            withContext(Dispatchers.IO) { orNull { Logouts(folder, httpClient).send(emptyList()) { true } } == true }
+
         /**
          * Opens the store, and starts to connect. It needs no network.
          *
@@ -175,9 +214,23 @@ public class Roost private constructor(internal val engine: Engine) {
             inBackground: Boolean = false,
             httpClient: OkHttpClient? = null,
             token: suspend () -> String,
+        ): Roost = open(nodes, user, store, device, inBackground, httpClient, cacheBytes = 8L shl 20, token)
+
+        /** The same with another limit than 8 MiB for the stored messages that the server also has. */
+        public suspend fun open(
+            nodes: List<String>,
+            user: String,
+            store: Store,
+            device: String? = null,
+            inBackground: Boolean = false,
+            httpClient: OkHttpClient? = null,
+            cacheBytes: Long,
+            token: suspend () -> String,
         ): Roost {
+            require(cacheBytes >= 0) { "cacheBytes must not be negative" }
             require(listOfNotNull(user, device).all(::isId)) { "user and device must have 1 to 64 bytes" }
-            val engine = Engine(Http(nodes, httpClient, timeoutS = 30, token), store, user, device, inBackground)
+            val logouts = Logouts(store.path?.absoluteFile?.parentFile, httpClient)
+            val engine = Engine(Http(nodes, httpClient, timeoutS = 30, token), store, Cache(store, user, device, cacheBytes), logouts, inBackground)
             try {
                 return engine.run {
                     start()

@@ -1,6 +1,7 @@
 package im.roost
 
 import org.json.JSONObject
+import java.io.IOException
 
 /**
  * A refusal or failure.
@@ -25,8 +26,24 @@ internal fun lost(why: String, cause: Throwable? = null) = RoostException("conne
 
 internal fun closed() = RoostException("closed", "the client is closed")
 
+internal fun locked() = RoostException("store_locked", "the store is open in another client")
+
 internal fun restored() = RoostException("restored", "the cluster was restored from a backup, which may lack what this refers to")
 
 internal fun unknownDevice() = RoostException("unknown_device", "the cluster no longer knows this device, so its user may have been deleted")
 
 internal fun Throwable.asRoost() = this as? RoostException ?: lost(toString(), this)
+
+/** Keeps a failure of the disk from being retried like one of the network. */
+internal inline fun <T> local(action: () -> T): T = try {
+    action()
+} catch (error: IOException) {
+    throw RoostException("storage", error.toString(), cause = error)
+}
+
+/** Runs a step whose failure needs no handling. */
+internal inline fun <T> orNull(action: () -> T): T? = try {
+    action()
+} catch (_: RoostException) {
+    null
+}

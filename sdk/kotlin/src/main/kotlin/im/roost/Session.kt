@@ -5,6 +5,8 @@ import kotlinx.coroutines.launch
 import kotlinx.coroutines.withTimeoutOrNull
 import org.json.JSONObject
 
+internal const val ITEM_WINDOW = 1_024
+
 /** "The loop" of docs/clients.md, on one connection. [scope] ends with it. */
 internal class Session(
     private val engine: Engine,
@@ -15,22 +17,28 @@ internal class Session(
 ) {
     private val cache = engine.cache
     private val reader = Reader(cache, connection)
-    private val after get() = cache.meta.after ?: 0
+    val after get() = cache.meta.after ?: 0
     private val tail = connected.getLong("tail")
     private var acknowledged = minOf(connected.getLong("cursor"), after)
     private val acks = Throttle()
     private val reads = Throttle()
+    private val start = after
+    private var replayLimit = REPLAY_LIMITS.first
 
-    /** Rows with messages that an acknowledgement would release before the device has them. */
-    private val undelivered get() = cache.rows.values.filter { it.keptTo == INFINITY && it.from > 1 }
+    /** The newest item that may be acknowledged. It does not advance in the background. */
+    private var seen = 0L
+    private val undelivered get() = cache.rows.values.filter { it.lacksUndelivered }
+    private val canAcknowledge get() = seen > acknowledged && !cache.meta.hasSkipped && undelivered.isEmpty()
+    private val isWindowFull get() = after >= maxOf(start, acknowledged) + ITEM_WINDOW
 
-    suspend fun run(): Nothing {
+    /** Returns when the node would push nothing more on this connection. */
+    suspend fun run() {
         while (true) {
             val version = engine.version
             applyItems()
+            acknowledge()
+            if (engine.isInBackground && isWindowFull) return
             try {
-                while (reads.isOpen && undelivered.isNotEmpty()) reader.pages(undelivered)
-                acknowledge()
                 if (reads.isOpen) read()
             } catch (error: RoostException) {
                 if (!error.isRetryable) throw error
@@ -41,20 +49,21 @@ internal class Session(
         }
     }
 
-    /** Acknowledges what is stored, so that it causes no push notification. */
+    /** Acknowledges what the user has seen, so that it causes no push notification. */
     suspend fun leave() {
-        if (after > acknowledged && undelivered.isEmpty()) withTimeoutOrNull(1_000) { connection.post("ack", json("seq" to after)).join() }
+        if (canAcknowledge) withTimeoutOrNull(1_000) { connection.post("ack", json("seq" to seen)).join() }
     }
 
     private fun applyItems() {
-        if (inbox.isNotEmpty()) cache.write { inbox.flatMap(cache::applyPush) }.forEach(engine::announce)
+        if (inbox.isNotEmpty()) cache.write { inbox.flatMap(cache::applyPush) }.forEach { engine.announce(it, cache.meta.replayAfter == null) }
         inbox.clear()
+        if (!engine.isInBackground) seen = cache.meta.replayAfter ?: after
         connection.isCaughtUp = after >= tail
     }
 
     private fun acknowledge() {
-        val seq = after
-        if (seq <= acknowledged || (seq - acknowledged < ACK_ITEMS && !acks.isOpen) || undelivered.isNotEmpty()) return
+        val seq = seen
+        if (!canAcknowledge || (seq - acknowledged < ACK_ITEMS && !acks.isOpen)) return
         acknowledged = seq
         acks.hold()
         scope.launch {
@@ -68,14 +77,37 @@ internal class Session(
     }
 
     private suspend fun read() {
-        reader.pages(engine.views.histories.mapNotNull { it.lacking }.distinct())
-        if (!connection.isCaughtUp) return
-        reader.sendReadPositions()
-        reader.pages(cache.rows.values.filter { it.lacksUnread && (it.tail ?: 0) - it.from < 2 * PAGE })
-        reader.rows()
+        val windows = engine.views.histories.map { it.window }
+        reader.pages(windows.mapNotNull { it.lacking })
+        if (connection.isCaughtUp) {
+            reader.sendReadPositions()
+            reader.rows()
+            cache.evict()
+            reader.receipts()
+            reader.names(engine.views.conversations.value.take(PAGE).mapNotNull { cache.rows[it.id] } + windows.mapNotNull { it.row })
+            if (!cache.meta.isListStale) engine.link.isCatchingUp.value = false
+        }
+        if (cache.meta.hasSkipped) return finishSkipping()
+        reader.pages(undelivered.map { PageRequest(it, null, it.from, isOlder = true) })
+        cache.meta.replayAfter?.let { replay(it) }
+    }
+
+    /** A conversation that was on no page of the list has an item by now. Its retention must be known before an `ack`. */
+    private fun finishSkipping() {
+        val listedAt = reader.listedAt ?: return
+        if ((after >= listedAt || isWindowFull) && cache.rows.values.all { it.tail != null }) cache.write { cache.meta.hasSkipped = false }
+    }
+
+    private suspend fun replay(from: Long) {
+        val slow = Throttle().apply { hold() }
+        val isNeeded = from < after && (engine.events.subscriptionCount.value > 0 || cache.rows.values.any { it.keptTo > 0 })
+        val page = if (isNeeded) connection.request("pull", json("after" to from, "limit" to replayLimit)) else JSONObject()
+        replayLimit = (if (slow.isOpen) replayLimit / 2 else replayLimit * 2).coerceIn(REPLAY_LIMITS)
+        cache.write { cache.replay(page.objects("items")) }.forEach(engine::announce)
     }
 
     private companion object {
+        val REPLAY_LIMITS = 16..500
         const val ACK_ITEMS = 128
     }
 }

@@ -2,34 +2,23 @@ package im.roost
 
 import java.io.File
 import java.io.IOException
-import java.io.RandomAccessFile
-import java.util.Collections
 import java.util.zip.CRC32
 
 /** One user's store in an SQLite [file], which [connect] opens. The names of its other files start with that file's. */
 public class SqlStore(private val file: File, private val connect: (File) -> Database = ::JdbcDatabase) : Store() {
     private var connection: Database? = null
     private val database get() = connection ?: openDatabase()
-    private var claimed: String? = null
-    private var lock: RandomAccessFile? = null
     private var isWriting = false
+    override val path get() = file
 
-    override fun open() = guarded {
-        file.absoluteFile.parentFile?.mkdirs()
-        // Closing a second descriptor would release this process's lock, so none is opened.
-        claimed = file.canonicalPath.takeIf(openPaths::add) ?: throw locked()
-        try {
-            lock = RandomAccessFile("$file.lock", "rw")
-            if (lock?.channel?.tryLock() == null) throw locked()
-        } catch (error: Exception) {
-            close(erase = false)
-            throw error
-        }
+    override fun size(space: Long, keys: LongRange) = guarded {
+        val sql = "SELECT coalesce(sum(length(CAST(value AS BLOB))), 0) $RANGE"
+        database.query(sql, listOf(space, keys.first, keys.last)).first().first().toLong()
     }
 
-    override fun read(space: Long, below: Long, limit: Int) = guarded {
-        val sql = "SELECT key, value, checksum FROM records WHERE space = ? AND key < ? ORDER BY key DESC LIMIT ?"
-        database.query(sql, listOf(space, below, limit.toLong())).map { (number, value, sum) ->
+    override fun read(space: Long, keys: LongRange, limit: Int, ascending: Boolean) = guarded {
+        val sql = "SELECT key, value, checksum $RANGE ORDER BY key ${if (ascending) "ASC" else "DESC"} LIMIT ?"
+        database.query(sql, listOf(space, keys.first, keys.last, limit.toLong())).map { (number, value, sum) ->
             val key = number.toLongOrNull()
             if (key == null || sum.toLongOrNull() != checksum(space, key, value)) throw RoostException(CORRUPT, "$file has a wrong checksum")
             key to value
@@ -39,8 +28,7 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     override fun put(space: Long, key: Long, value: String) =
         write("INSERT OR REPLACE INTO records VALUES (?, ?, ?, ?)", space, key, value, checksum(space, key, value))
 
-    override fun delete(space: Long, keys: LongRange) =
-        write("DELETE FROM records WHERE space = ? AND key BETWEEN ? AND ?", space, keys.first, keys.last)
+    override fun delete(space: Long, keys: LongRange) = write("DELETE $RANGE", space, keys.first, keys.last)
 
     override fun commit() {
         if (isWriting) write("COMMIT")
@@ -64,15 +52,9 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     }
 
     override fun close(erase: Boolean) = guarded {
-        try {
-            disconnect()
-            val files = if (erase) SUFFIXES.flatMap { listOf(File("$file$it"), File("$file.corrupt$it")) } else emptyList()
-            for (one in files) if (!one.delete() && one.exists()) throw IOException("cannot delete $one")
-        } finally {
-            lock?.close()
-            claimed?.let(openPaths::remove)
-            claimed = null
-        }
+        disconnect()
+        val files = if (erase) SUFFIXES.flatMap { listOf(File("$file$it"), File("$file.corrupt$it")) } else emptyList()
+        for (one in files) if (!one.delete() && one.exists()) throw IOException("cannot delete $one")
     }
 
     private fun openDatabase(): Database {
@@ -80,8 +62,8 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
         if (file.isFile && file.length() == 0L) throw RoostException(CORRUPT, "$file is empty")
         val opened = connect(file)
         try {
-            // Checksums do not reveal the records that a damaged page omits.
-            val verdict = opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
+            // Checksums do not reveal the records that a damaged page omits. In a large file, only Cache's count of records does.
+            val verdict = if (file.length() > CHECKED_BYTES) "ok" else opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
             if (verdict != "ok") throw RoostException(CORRUPT, "$file is damaged: $verdict")
             for (pragma in listOf("journal_mode = WAL", "secure_delete = ON")) opened.query("PRAGMA $pragma", emptyList())
             for (sql in listOf("PRAGMA synchronous = FULL", SCHEMA)) opened.execute(sql, emptyList())
@@ -104,8 +86,6 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
         database.execute(sql, arguments.asList())
     }
 
-    private fun locked() = RoostException("store_locked", "$file is open in another client")
-
     /** SQLite has no checksums of its own. */
     private fun checksum(space: Long, key: Long, value: String) = CRC32().apply { update("$space $key $value".toByteArray()) }.value
 
@@ -119,12 +99,13 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     }
 
     private companion object {
+        const val CHECKED_BYTES = 1 shl 16
+        const val RANGE = "FROM records WHERE space = ? AND key BETWEEN ? AND ?"
         const val SCHEMA = "CREATE TABLE IF NOT EXISTS records " +
             "(space INTEGER, key INTEGER, value TEXT, checksum INTEGER, PRIMARY KEY (space, key)) WITHOUT ROWID"
         val SUFFIXES = listOf("-wal", "-shm", "-journal", "")
 
         /** SQLite's own words, which every driver passes on. */
         val CORRUPTION = listOf("image is malformed", "malformed database", "not a database", "unsupported file format", "no such column")
-        val openPaths: MutableSet<String> = Collections.synchronizedSet(HashSet())
     }
 }

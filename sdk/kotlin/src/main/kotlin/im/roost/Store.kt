@@ -5,10 +5,12 @@ import java.util.TreeMap
 
 /** Where a client keeps its records. Give each client a new instance. */
 public sealed class Store {
-    internal open fun open() {}
+    internal open val path: File? get() = null
 
-    /** Up to [limit] records with keys under [below], in descending order. */
-    internal abstract fun read(space: Long, below: Long, limit: Int): List<Pair<Long, String>>
+    internal abstract fun read(space: Long, keys: LongRange, limit: Int, ascending: Boolean): List<Pair<Long, String>>
+
+    /** The bytes of these records' values. */
+    internal abstract fun size(space: Long, keys: LongRange): Long
 
     internal abstract fun put(space: Long, key: Long, value: String)
 
@@ -28,16 +30,20 @@ public sealed class Store {
 public class MemoryStore : Store() {
     private val spaces = HashMap<Long, TreeMap<Long, String>>()
 
-    override fun read(space: Long, below: Long, limit: Int) =
-        spaces[space]?.headMap(below, false)?.descendingMap().orEmpty().asSequence().take(limit).map { it.toPair() }.toList()
+    override fun read(space: Long, keys: LongRange, limit: Int, ascending: Boolean) =
+        range(space, keys)?.let { if (ascending) it else it.descendingMap() }.orEmpty().asSequence().take(limit).map { it.toPair() }.toList()
+
+    override fun size(space: Long, keys: LongRange) = range(space, keys).orEmpty().values.sumOf { it.toByteArray().size.toLong() }
 
     override fun put(space: Long, key: Long, value: String) {
         spaces.getOrPut(space) { TreeMap() }[key] = value
     }
 
     override fun delete(space: Long, keys: LongRange) {
-        spaces[space]?.subMap(keys.first, true, keys.last, true)?.clear()
+        range(space, keys)?.clear()
     }
 
     override fun close(erase: Boolean) = spaces.clear()
+
+    private fun range(space: Long, keys: LongRange) = spaces[space]?.subMap(keys.first, true, keys.last, true)
 }

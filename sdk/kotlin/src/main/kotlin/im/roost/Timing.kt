@@ -1,6 +1,9 @@
 package im.roost
 
 import kotlinx.coroutines.delay
+import kotlinx.coroutines.flow.StateFlow
+import kotlinx.coroutines.flow.first
+import kotlinx.coroutines.withTimeoutOrNull
 import kotlin.random.Random
 
 internal fun monotonicMs() = System.nanoTime() / 1_000_000
@@ -20,15 +23,17 @@ internal class Throttle {
     }
 }
 
-/** Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them. */
-internal suspend fun <T> retrying(triesPerRound: Int = 1, action: suspend () -> T): T {
+/** Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them, and a change of [alarm] ends it. */
+internal suspend fun <T> retrying(triesPerRound: Int = 1, alarm: StateFlow<Int>? = null, action: suspend () -> T): T {
     var tries = 0
     while (true) {
+        val before = alarm?.value
         try {
             return action()
         } catch (error: RoostException) {
             if (!error.isRetryable) throw error
-            delay(backoffMs(tries++ / triesPerRound, error))
+            val ms = backoffMs(tries++ / triesPerRound, error)
+            if (alarm == null) delay(ms) else withTimeoutOrNull(ms) { alarm.first { it != before } }
         }
     }
 }

@@ -6,21 +6,50 @@ import kotlinx.coroutines.flow.MutableStateFlow
 internal class Views(private val cache: Cache) {
     val conversations = MutableStateFlow<List<Conversation>>(emptyList())
     val outbox = MutableStateFlow<List<Outgoing>>(emptyList())
+    val pendingChanges = MutableStateFlow<List<Outgoing>>(emptyList())
+    val profiles = MutableStateFlow<Map<String, Profile>>(emptyMap())
     val histories = LinkedHashSet<History>()
     private var lastExpiry = 0L
     private var nextExpiry = INFINITY
 
+    /** The edits, recalls, reactions and departures that wait, by conversation. */
+    var changes = emptyMap<String, List<Entry>>()
+        private set
+
     /** [changed] has the IDs of conversations, or is null for all. */
     fun publish(changed: Set<String>?) {
-        if (changed?.isEmpty() != true) conversations.value = cache.rows.values.sortedWith(ORDER).mapNotNull(::shown)
-        outbox.value = cache.outbox.values.map { it.toOutgoing() }
-        for (history in histories) history.update(changed)
+        val before = changes.keys
+        val (sends, others) = cache.outbox.values.partition { it.isSend }
+        changes = others.filter { it.error == null }.groupBy { it.conversation.orEmpty() }
+        val affected = changed?.plus(before + changes.keys)
+        if (cache.haveProfilesChanged) {
+            profiles.value = buildMap { for ((user, json) in cache.profiles) if (json != null) put(user, Profile.fromJson(json)) }
+            cache.haveProfilesChanged = false
+        }
+        if (affected?.isEmpty() != true) conversations.value = cache.rows.values.sortedWith(ORDER).mapNotNull(::shown)
+        outbox.value = sends.map { it.toOutgoing(cache.copies) }
+        pendingChanges.value = others.map { it.toOutgoing(cache.copies) }
+        for (history in histories) history.update(affected)
+    }
+
+    /** A message with the effects of the outbox. Null if it is being recalled. */
+    fun withChanges(row: Row, stored: Message): Message? = changes[row.id].orEmpty().fold(stored) { message, entry ->
+        val fields = entry.fields
+        when {
+            fields.long("seq") != message.seq -> message
+            entry.operation == "recall" -> return null
+            entry.operation == "react" -> reacted(message, fields.getString("reaction"), fields.optBoolean("on", true))
+            else -> edited(message, entry)
+        }
     }
 
     /** Also shows again what a wrong clock has hidden. */
     fun expire() {
         if (cache.now in lastExpiry..<nextExpiry) return
-        lastExpiry = 0
+        if (cache.now < lastExpiry) {
+            for (history in histories) history.window.clear()
+            lastExpiry = 0
+        }
         nextExpiry = INFINITY
         publish(null)
     }
@@ -35,10 +64,28 @@ internal class Views(private val cache: Cache) {
 
     private fun shown(row: Row): Conversation? {
         var shown = row.summary?.takeUnless { it.hidden } ?: return null
-        if (shown.last?.let { isVisible(row, it) } == false) shown = shown.copy(last = null)
+        if (changes[row.id]?.any { it.operation == "leave" } == true) return null
+        val last = shown.last?.takeIf { isVisible(row, it) }?.let { withChanges(row, it) ?: newestLeft(row) }
+        if (last !== shown.last) shown = shown.copy(last = last)
         if (row.unsentRead == 0L) return shown
         if (row.unsentRead >= shown.tail) shown = shown.copy(unread = 0, mentions = 0)
         return shown.copy(read = maxOf(shown.read, row.unsentRead), markedUnread = false)
+    }
+
+    private fun newestLeft(row: Row) = cache.read {
+        cache.messages(row, row.floor..INFINITY).map(Message::fromJson).filter { isVisible(row, it) }.firstNotNullOfOrNull { withChanges(row, it) }
+    }
+
+    private fun edited(message: Message, entry: Entry) = with(entry.fields) {
+        val shown = message.copy(data = optJSONObject("data")?.strings() ?: message.data)
+        if (has("body") || has("body_base64")) shown.copy(body = text("body"), bodyBase64 = text("body_base64"), editedAtMs = entry.atMs) else shown
+    }
+
+    private fun reacted(message: Message, text: String, isOn: Boolean): Message {
+        val reactions = message.reactions.associateByTo(LinkedHashMap()) { it.text }
+        if ((reactions[text]?.mine == true) == isOn) return message
+        reactions[text] = Reaction(text, (reactions[text]?.count ?: 0) + if (isOn) 1 else -1, isOn)
+        return message.copy(reactions = reactions.values.filter { it.count > 0 })
     }
 
     private companion object {

@@ -354,6 +354,114 @@ public data class Signal internal constructor(
     }
 }
 
+/** The result of a change to a conversation. */
+@ConsistentCopyVisibility
+public data class ConversationVersion internal constructor(
+    /** Its version now. */
+    val version: Long,
+    /** False if it had another `version` than the request named. */
+    val done: Boolean,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): ConversationVersion = ConversationVersion(
+            (json.get("version") as Number).toLong(),
+            json.get("done") as Boolean,
+        )
+    }
+}
+
+/** A page of those who react to a message. */
+@ConsistentCopyVisibility
+public data class ReactionsPage internal constructor(
+    /** In the order of their ids. */
+    val reactions: List<Reacting>,
+    /** Whether there are more. */
+    val more: Boolean,
+    /** The next page's `after`; none when there is no more. */
+    val next: String?,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): ReactionsPage = ReactionsPage(
+            (json.get("reactions") as JSONArray).elements().map { Reacting.fromJson(it as JSONObject) },
+            json.get("more") as Boolean,
+            json.value("next")?.let { it as String },
+        )
+    }
+}
+
+/** A page of a message's readers or non-readers. Its sender and later members are neither. */
+@ConsistentCopyVisibility
+public data class ReadersPage internal constructor(
+    /** How many members have read the message. */
+    val readCount: Long,
+    /** How many have not. */
+    val unreadCount: Long,
+    /** In the order of their IDs. */
+    val users: List<String>,
+    /** Whether there are more. */
+    val more: Boolean,
+    /** The next page's `after`; none when there is no more. */
+    val next: String?,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): ReadersPage = ReadersPage(
+            (json.get("read_count") as Number).toLong(),
+            (json.get("unread_count") as Number).toLong(),
+            (json.get("users") as JSONArray).elements().map { it as String },
+            json.get("more") as Boolean,
+            json.value("next")?.let { it as String },
+        )
+    }
+}
+
+/** A page of the user's relations. */
+@ConsistentCopyVisibility
+public data class RelationsPage internal constructor(
+    /** In the order of the others' ids. */
+    val relations: List<Relation>,
+    /** Whether there are more. */
+    val more: Boolean,
+    /** The next page's `after`; none when there is no more. */
+    val next: String?,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): RelationsPage = RelationsPage(
+            (json.get("relations") as JSONArray).elements().map { Relation.fromJson(it as JSONObject) },
+            json.get("more") as Boolean,
+            json.value("next")?.let { it as String },
+        )
+    }
+}
+
+/** A page of the user's conversations. */
+@ConsistentCopyVisibility
+public data class ConversationsPage internal constructor(
+    /** In the order that was asked for. */
+    val conversations: List<Conversation>,
+    /** Whether there are more. */
+    val more: Boolean,
+    /** The next page's `after`; none when there is no more. */
+    val next: String?,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): ConversationsPage = ConversationsPage(
+            (json.get("conversations") as JSONArray).elements().map { Conversation.fromJson(it as JSONObject) },
+            json.get("more") as Boolean,
+            json.value("next")?.let { it as String },
+        )
+    }
+}
+
 /** A conversation and its members. */
 @ConsistentCopyVisibility
 public data class ConversationInfo internal constructor(
@@ -613,6 +721,23 @@ public data class SearchHit internal constructor(
             Message.fromJson(json.get("message") as JSONObject),
             (json.get("ranges") as JSONArray).elements().map { (it as JSONArray).elements().map { (it as Number).toLong() } },
             json.value("files")?.let { (it as JSONArray).elements().map { FileHit.fromJson(it as JSONObject) } } ?: emptyList(),
+        )
+    }
+}
+
+/** How one member reacts to a message. */
+@ConsistentCopyVisibility
+public data class Reacting internal constructor(
+    val user: String,
+    /** What with. */
+    val texts: List<String>,
+) {
+    public companion object {
+        /** Ignores unknown fields. */
+        @JvmStatic
+        public fun fromJson(json: JSONObject): Reacting = Reacting(
+            json.get("user") as String,
+            (json.get("texts") as JSONArray).elements().map { it as String },
         )
     }
 }

@@ -1,0 +1,100 @@
+import 'dart:io';
+
+import 'checks.dart';
+import 'exception.dart';
+import 'json.dart';
+import 'model.dart';
+
+const _maxFileBytes = 100 << 20, _maxTotalBytes = 256 << 20;
+
+/// The records of local files, and those of their thumbnails.
+Iterable<Json> withThumbnails(Iterable<Json> files) => files.expand(
+  (file) => [
+    file,
+    ...withThumbnails([?file['thumbnail'] as Json?]),
+  ],
+);
+
+int sizeOf(Iterable<Json> files) => withThumbnails(files).fold(0, (sum, file) => sum + file.integer('size'));
+
+/// The outbox's copies of local files. Each is named after its upload's `client_id`.
+final class Copies {
+  Copies(String? storePath, {required this.isTemporary})
+    : _folder = storePath == null ? null : Directory('$storePath.files');
+
+  final bool isTemporary;
+  Directory? _folder;
+
+  File fileOf(Json record) => File('${_folder?.path}/${record['client_id']}');
+
+  LocalFile describe(Json record) => LocalFile(
+    fileOf(record),
+    name: record.string('name'),
+    contentType: record.string('content_type'),
+    width: record['width'] as int?,
+    height: record['height'] as int?,
+    duration: record['duration_ms'] == null ? null : Duration(milliseconds: record.integer('duration_ms')),
+    thumbnail: record['thumbnail'] == null ? null : describe(record.object('thumbnail')),
+  );
+
+  /// Copies all or none, and returns their records. [used] is the size of the outbox's other files.
+  Future<List<Json>> add(List<LocalFile> files, int used) => onDisk(() async {
+    final sources = <Json, File>{};
+    final records = [for (final file in files) await _record(file, sources)];
+    if (used + sizeOf(records) > _maxTotalBytes) {
+      throw const RoostException('outbox_full', 'the files in the outbox would exceed 256 MiB');
+    }
+    if (isTemporary) _folder ??= await Directory.systemTemp.createTemp('roost');
+    await (_folder ?? (throw ArgumentError('local files need storePath with this store'))).create(recursive: true);
+    try {
+      await Future.forEach(sources.entries, (one) => _copy(one.value, one.key));
+      return records;
+    } catch (_) {
+      await remove(records);
+      rethrow;
+    }
+  });
+
+  /// [sweep] deletes what this could not.
+  Future<void> remove(Iterable<Json> records) =>
+      Future.forEach(withThumbnails(records), (record) => attempt(fileOf(record).delete()));
+
+  /// Deletes all other copies.
+  Future<void> sweep(Iterable<Json> records) async {
+    final kept = withThumbnails(records).map((record) => record['client_id']).toSet();
+    for (final file in await _folder?.list().handleError((Object _) {}).toList() ?? <File>[]) {
+      if (!kept.contains(file.path.split('/').last)) await attempt(file.delete());
+    }
+  }
+
+  Future<void> erase() async {
+    if (await _folder?.exists() ?? false) await _folder?.delete(recursive: true);
+  }
+
+  Future<Json> _record(LocalFile file, Map<Json, File> sources) async {
+    final Json record = {
+      'client_id': randomId(),
+      'size': await file.file.length(),
+      'name': file.name,
+      'content_type': file.contentType,
+      'width': ?file.width,
+      'height': ?file.height,
+      'duration_ms': ?file.duration?.inMilliseconds,
+      if (file.thumbnail case final thumbnail?) 'thumbnail': await _record(thumbnail, sources),
+    };
+    checkFile(record, _maxFileBytes);
+    sources[record] = file.file;
+    return record;
+  }
+
+  Future<void> _copy(File source, Json record) async {
+    final (sink, size) = (await fileOf(record).open(mode: FileMode.write), record.integer('size'));
+    try {
+      await source.openRead(0, size + 1).asyncMap(sink.writeFrom).drain<void>();
+      if (await sink.length() != size) throw FileSystemException('it changed while it was copied', source.path);
+      await sink.flush();
+    } finally {
+      await sink.close();
+    }
+  }
+}

@@ -1,0 +1,104 @@
+import 'dart:convert';
+import 'dart:io';
+
+import 'checks.dart';
+import 'exception.dart';
+import 'http.dart';
+import 'json.dart';
+import 'records.dart';
+import 'timing.dart';
+
+const logoutMs = 5000;
+const _kept = 32;
+
+/// The logouts that no node has confirmed yet: "Logout" in docs/clients.md.
+final class Logouts {
+  Logouts(Directory? parent, this._client)
+    : _folder = parent == null ? null : Directory('${parent.path}/roost-logouts');
+
+  /// Those without a folder, or without room in it.
+  static final _unsaved = <String, Json>{};
+
+  final Directory? _folder;
+  final HttpClient? _client;
+
+  static String newName() => '${DateTime.now().millisecondsSinceEpoch}-${randomId()}.json';
+
+  Future<void> save(String name, Meta meta, List<Uri> nodes) async {
+    final logout = _unsaved[name] = {
+      'version': 1,
+      'key': meta.logoutKey,
+      'user': meta.user,
+      'device': meta.device,
+      'nodes': [for (final node in nodes) '$node'],
+    };
+    if (_unsaved.length > _kept) _unsaved.remove(_unsaved.keys.first);
+    if (_folder == null) return;
+    try {
+      await _folder.create(recursive: true);
+      if (await _read(name) == null) await _file(name).writeAsString(jsonEncode(logout), flush: true);
+      _unsaved.remove(name);
+      await Future.forEach((await _names()).where((other) => other != name).skip(_kept - 1), _remove);
+    } on FileSystemException {
+      // This process still has it.
+    }
+  }
+
+  /// Tries the chosen logouts at [nodes], and then at their own. Returns whether all were confirmed.
+  ///
+  /// It throws a retryable error if one reached no node. With [isLastTry], one that was refused is forgotten.
+  Future<bool> send(Lifetime life, List<Uri> nodes, bool Function(Json) isChosen, {bool isLastTry = false}) async {
+    final results = await Future.wait(
+      {..._unsaved.keys, ...await _names()}.map((name) async {
+        final logout = _unsaved[name] ?? await _read(name);
+        if (logout == null || !isChosen(logout)) return true;
+        final addresses = {...nodes.map((node) => '$node'), ...logout.list<String>('nodes')};
+        final isDone = await _post(life, addresses, logout.string('key'));
+        if (isDone || isLastTry) await _remove(name);
+        return isDone;
+      }),
+    );
+    return !results.contains(false);
+  }
+
+  Future<bool> _post(Lifetime parent, Set<String> nodes, String key) async {
+    var isRefused = false;
+    for (final node in nodes) {
+      final (http, life) = (Http([node], _client, null), Lifetime(parent));
+      try {
+        await life.wait(http.post(life, 'v1/logout', {'key': key}), timeoutMs: logoutMs);
+        return true;
+      } on RoostException catch (error) {
+        parent.check();
+        isRefused |= !error.isRetryable;
+      } finally {
+        life.end(closedError);
+        http.close();
+      }
+    }
+    return isRefused ? false : throw lost('no node confirmed an earlier logout');
+  }
+
+  File _file(String name) => File('${_folder!.path}/$name');
+
+  /// Newest first.
+  Future<List<String>> _names() async {
+    final files = await _folder?.list().handleError((Object _) {}).toList() ?? [];
+    return files.map((file) => file.path.split('/').last).toList()..sort((a, b) => b.compareTo(a));
+  }
+
+  Future<Json?> _read(String name) async {
+    try {
+      final logout = jsonDecode(await _file(name).readAsString());
+      return logout is Json && logout['version'] == 1 && logout['key'] is String ? logout : null;
+    } on Exception {
+      // Another client is writing or has removed it.
+      return null;
+    }
+  }
+
+  Future<void> _remove(String name) async {
+    _unsaved.remove(name);
+    if (_folder != null) await attempt(_file(name).delete());
+  }
+}

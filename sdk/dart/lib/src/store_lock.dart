@@ -1,0 +1,50 @@
+import 'exception.dart';
+import 'exclusive_lock.dart';
+import 'timing.dart';
+
+/// Three empty files: the store's holder locks one, and a second while in the foreground. A waiting client locks the third.
+final class StoreLock {
+  StoreLock(this._path);
+
+  final String _path;
+  ExclusiveLock? _held, _foreground;
+
+  /// Whether the last [acquire] had to wait for another client.
+  var wasContended = false;
+
+  bool get isHeld => _held != null;
+  bool get isWanted => _isLocked('wanted');
+
+  set isInForeground(bool value) {
+    if (!value) _foreground?.release();
+    _foreground = value ? _foreground ?? ExclusiveLock.acquire('$_path.foreground') : null;
+  }
+
+  /// With [ask], it waits for a holder in the background to give way.
+  Future<void> acquire({required bool ask}) async {
+    final (limit, grace) = (Throttle()..hold(10000), Throttle()..hold(300));
+    ExclusiveLock? request;
+    // This creates both files now, since the disk may be full later.
+    ['wanted', 'foreground'].forEach(_isLocked);
+    try {
+      wasContended = false;
+      while ((_held ??= ExclusiveLock.acquire('$_path.lock')) == null) {
+        if (!_isLocked('foreground')) grace.hold(300);
+        if (!ask || limit.isOpen || grace.isOpen) throw lockedError;
+        wasContended = true;
+        request ??= ExclusiveLock.acquire('$_path.wanted');
+        await Future<void>.delayed(const Duration(milliseconds: 25));
+      }
+    } finally {
+      request?.release();
+    }
+  }
+
+  void release() {
+    isInForeground = false;
+    _held?.release();
+    _held = null;
+  }
+
+  bool _isLocked(String suffix) => (ExclusiveLock.acquire('$_path.$suffix')?..release()) == null;
+}

@@ -1,0 +1,129 @@
+import 'cache.dart';
+import 'connection.dart';
+import 'copies.dart';
+import 'engine.dart';
+import 'exception.dart';
+import 'files.dart';
+import 'json.dart';
+import 'outbox.dart';
+import 'records.dart';
+import 'session.dart';
+import 'timing.dart';
+import 'wire.dart';
+
+/// The errors which tell that an earlier try of an operation has succeeded.
+const _alreadyDone = {'recall': 'not_found', 'leave': 'not_a_member'};
+
+/// One outbox entry on one connection: its uploads, its request and its outcome.
+final class Transmission {
+  Transmission(this._engine, this._session, this._entry)
+    : _cache = _engine.cache,
+      _connection = _session.connection,
+      _isRepeat = _entry.triedMs != null;
+
+  final Engine _engine;
+  final Session _session;
+  final Entry _entry;
+  final Cache _cache;
+  final Connection _connection;
+  bool _isRepeat;
+  var _hasUploaded = false;
+
+  bool get _isQueued => _cache.outbox[_entry.clientId] == _entry;
+
+  Future<void> run() async {
+    if (_entry.earlier case final calls?) await _connection.life.wait(calls);
+    final Json? ok;
+    try {
+      ok = await _connection.life.retry(_request);
+    } on RoostException catch (error) {
+      _connection.life.check();
+      if (_isQueued) await _cache.write(() => _cache.save(_entry..error = error));
+      return;
+    }
+    if (ok == null) return;
+    if (_entry.isSend) {
+      final sent = Sent.fromJson(ok);
+      if (!_cache.rows.containsKey(sent.conversation)) {
+        await _cache.write(() => _cache.change(sent.conversation).peer = _entry.to);
+      }
+      _entry.sent = sent;
+    } else {
+      // Views show the entry's effect until its item does. It must not outlast the connection, or it would be repeated.
+      await attempt(
+        _connection.tail().then((tail) => _engine.until(() => _session.committed >= tail, _connection.life)),
+      );
+      await _connection.life.supervise(_cache.write(() => _cache.dequeue(_entry.clientId)));
+    }
+    _engine.outbox.confirm(_entry.clientId, ok);
+  }
+
+  Future<Json?> _request() async {
+    final uploaded = _isQueued && _entry.needsUpload ? await _upload() : null;
+    if (_isQueued && (uploaded != null || _entry.triedMs == null)) {
+      _entry
+        ..uploaded = uploaded ?? _entry.uploaded
+        ..triedMs = _cache.now;
+      await _connection.life.supervise(_cache.write(() => _cache.save(_entry)));
+    }
+    if (!_isQueued) return null;
+    if (_entry.isSend && _cache.now - _entry.triedMs! >= _engine.limits.dedupWindowMs * 0.95) return _search();
+    try {
+      return await _connection.request(_entry.operation, _entry.request);
+    } on RoostException catch (error) {
+      if (_isRepeat && error.code == _alreadyDone[_entry.operation]) return {};
+      _isRepeat = true;
+      if (error.code != 'not_found' || _entry.localFiles.isEmpty || _hasUploaded) rethrow;
+      // The uploads may have expired.
+      _entry.uploaded = [];
+      return _request();
+    }
+  }
+
+  Future<List<String>> _upload() async {
+    final life = _entry.transfer = Lifetime(_connection.life);
+    final (progress, total) = (_engine.outbox.progress, sizeOf(_entry.localFiles));
+    var done = 0;
+    void report(int sent, int _) =>
+        progress.value = {...progress.value, _entry.clientId: total == 0 ? 1 : (done + sent) / total};
+    Future<String> upload(Json record) async {
+      final metadata = {...record, if (record['thumbnail'] case final Json small) 'thumbnail': await upload(small)}
+        ..remove('size');
+      final file = await Upload(_engine.http, life, metadata).run(_cache.copies.fileOf(record), report);
+      if (file.size != record['size']) throw const RoostException('storage', 'the copy of a local file is damaged');
+      done += file.size;
+      return file.id;
+    }
+
+    try {
+      _hasUploaded = true;
+      return [for (final record in _entry.localFiles) await upload(record)];
+    } on RoostException catch (error) {
+      // A refused token is no fault of this message.
+      if (error.code == 'unauthorized') _connection.life.end(error);
+      rethrow;
+    } finally {
+      life.end(closedError);
+      progress.value = {...progress.value}..remove(_entry.clientId);
+    }
+  }
+
+  /// Finds a message whose `client_id` the cluster may have forgotten.
+  Future<Json> _search() async {
+    await _engine.until(() => _connection.isCaughtUp && !_cache.meta.hasSkipped, _connection.life);
+    final id = _entry.conversation ?? _cache.find(_entry.to, null)?.id;
+    for (int? before; id != null;) {
+      final page = await _connection.about(id, 'history', {'before': ?before});
+      if (page == null) break;
+      final HistoryPage(:messages, :more) = HistoryPage.fromJson(page);
+      final found = messages.where((one) => one.clientId == _entry.clientId && one.sender == _cache.user).firstOrNull;
+      if (found != null) return sentAs(id, found, duplicate: true);
+      if (!more || messages.isEmpty || messages.first.atMs < _entry.triedMs! - Duration.millisecondsPerHour) break;
+      before = messages.first.seq;
+    }
+    throw const RoostException(
+      'unconfirmed',
+      'the message may have been stored, and it is too late to repeat it safely',
+    );
+  }
+}

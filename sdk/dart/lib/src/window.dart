@@ -1,0 +1,191 @@
+import 'dart:math';
+
+import 'cache.dart';
+import 'json.dart';
+import 'records.dart';
+import 'wire.dart';
+
+/// The sequence numbers from `first` to `last`, inclusive.
+typedef Span = ({int first, int last});
+
+/// A page to read: the one below `seq`, or the one from `seq` up.
+typedef PageRequest = ({Row row, int? thread, int seq, bool isOlder});
+
+const Span _nothing = (first: infinity, last: -1);
+
+/// The decoded messages of a timeline: `_before` of them below `_pivot`, and `_after` from there up.
+///
+/// It mirrors the store between `_start` and `_end`, so a change decodes nothing again.
+final class Window {
+  Window(this._cache, this._isVisible, int? around, this.thread, this._maxLength) : _pivot = around ?? infinity {
+    final length = min(pageSize, _maxLength);
+    _before = around == null ? length : length ~/ 2;
+    _after = around == null ? infinity : length - _before;
+  }
+
+  final Cache _cache;
+  final bool Function(Row, Message) _isVisible;
+  final int? thread;
+  final int _maxLength;
+  final messages = <Message>[];
+  Row? _row;
+  int _pivot;
+  var _before = 0, _after = 0, _start = 0, _end = 0;
+
+  /// What pages below the row's `from` have covered, and the part of that which is still current.
+  var _covered = _nothing, _current = _nothing;
+  var hasOlder = false, hasNewer = false;
+
+  Row? get row => _row;
+  bool get _isFollowing => _after == infinity;
+  int get _lowest => (thread ?? 0) + 1;
+  int get oldestNeeded => indexOf(_pivot) < _before ? _lowest : min(_pivot, messages.firstOrNull?.seq ?? infinity);
+
+  PageRequest? get lacking {
+    final row = _row;
+    if (row == null || row.tail == null) return null;
+    final (:first, :last) = _known(row, _current);
+    final newestNeeded = messages.length - indexOf(_pivot) < _after ? infinity : messages.lastOrNull?.seq ?? 0;
+    if (last < newestNeeded) return (row: row, thread: thread, seq: last + 1, isOlder: false);
+    return first > oldestNeeded ? (row: row, thread: thread, seq: first, isOlder: true) : null;
+  }
+
+  void attach(Row? row) {
+    _row
+      ?..windows.remove(this)
+      ..unevictable = 0;
+    _row = row?..windows.add(this);
+    restart();
+  }
+
+  /// The stored messages were replaced. A window at the newest message stays there, however many came between.
+  void restart() {
+    _covered = _current = _nothing;
+    if (_isFollowing && _pivot < infinity) _follow(min(pageSize, _maxLength));
+    clear();
+  }
+
+  /// Makes [fit] decode all again.
+  void clear() {
+    messages.clear();
+    _start = _pivot;
+    _end = _pivot - 1;
+  }
+
+  void older(int count) {
+    _pivot = messages.firstOrNull?.seq ?? _pivot;
+    _before = hasOlder || messages.isEmpty ? min(count, _maxLength) : 0;
+    if (_pivot < infinity && (!_isFollowing || (_maxLength < infinity && messages.length + _before > _maxLength))) {
+      _after = max(1, min(messages.length, _maxLength - _before));
+      _before = min(_before, _maxLength - _after);
+    }
+  }
+
+  void newer(int count) {
+    if (_isFollowing) return;
+    if (messages.isNotEmpty) _pivot = messages.last.seq + 1;
+    _after = min(count, _maxLength - 1);
+    _before = min(messages.length, _maxLength - _after);
+  }
+
+  void put(Message message) {
+    final seq = message.seq;
+    if (seq < _start || seq > _end) return;
+    messages.replaceRange(indexOf(seq), indexOf(seq + 1), [if (_matches(message)) message]);
+  }
+
+  void delete(int first, int last) => messages.removeRange(indexOf(first), indexOf(last + 1));
+
+  void outdate(int below) =>
+      _current = below >= _current.last ? _nothing : (first: max(below, _current.first), last: _current.last);
+
+  void cover(Span page) {
+    Span join(Span old) => page.first > old.last + 1 || page.last < old.first - 1
+        ? page
+        : (first: min(old.first, page.first), last: max(old.last, page.last));
+    _covered = join(_covered);
+    _current = join(_current);
+  }
+
+  /// The number of messages below [seq].
+  int indexOf(int seq) {
+    var (low, high) = (0, messages.length);
+    while (low < high) {
+      final middle = (low + high) ~/ 2;
+      messages[middle].seq < seq ? low = middle + 1 : high = middle;
+    }
+    return low;
+  }
+
+  /// Brings both sides to their lengths, as far as the store has the messages.
+  void fit() {
+    final row = _row;
+    hasOlder = hasNewer = false;
+    if (row == null) return;
+    final (:first, :last) = _showable(row);
+    _narrow(min(first, _pivot), max(last, _pivot - 1));
+    _fitNewer(row, last);
+    if (!hasNewer && _known(row, _current).last == infinity) _after = infinity;
+    if (_isFollowing && _before + messages.length - indexOf(_pivot) > _maxLength) _follow(_maxLength);
+    _fitOlder(row, max(first, _lowest));
+  }
+
+  void _follow(int length) {
+    _pivot = infinity;
+    _before = length;
+  }
+
+  /// Each side loads one message too many, to learn whether there are more.
+  void _fitNewer(Row row, int last) {
+    final length = indexOf(_pivot) + _after;
+    if (messages.length <= length) {
+      messages.addAll(_decode(_cache.ascending(row, _end + 1, last, thread)).take(length - messages.length + 1));
+      _end = max(_end, last);
+    }
+    hasNewer = messages.length > length || last < infinity;
+    if (messages.length > length) _narrow(_start, messages[length].seq - 1);
+  }
+
+  void _fitOlder(Row row, int first) {
+    if (indexOf(_pivot) <= _before) {
+      final older = _decode(_cache.messages(row, first, _start - 1, thread)).take(_before - indexOf(_pivot) + 1);
+      messages.insertAll(0, older.toList().reversed);
+      _start = min(_start, first);
+    }
+    final excess = indexOf(_pivot) - _before;
+    hasOlder = excess > 0 || _known(row, _current).first > _lowest;
+    if (excess > 0) _narrow(messages[excess - 1].seq + 1, _end);
+  }
+
+  void _narrow(int first, int last) {
+    delete(0, first - 1);
+    delete(last + 1, infinity);
+    _start = max(_start, first);
+    _end = min(_end, last);
+  }
+
+  /// The range around this window that [pages] and the row's `from` cover without a hole.
+  Span _known(Row row, Span pages) {
+    var first = _isFollowing ? infinity : _pivot;
+    final last = pages.first <= first ? max(first - 1, pages.last) : first - 1;
+    first = min(first, row.from);
+    return (
+      first: first <= pages.last + 1 ? min(first, pages.first) : first,
+      last: last + 1 >= row.from ? infinity : last,
+    );
+  }
+
+  /// Adds the stored messages that adjoin the known ones, but may be outdated.
+  Span _showable(Row row) {
+    final (:first, :last) = _known(row, _covered);
+    final adjoins = last == infinity || _cache.keys(row, row.floor, last + 1).isNotEmpty;
+    return (
+      first: thread != null || row.keptTo > 0 ? 0 : min(first, adjoins ? row.floor : first),
+      last: adjoins ? infinity : max(max(last, _pivot), row.keptTo),
+    );
+  }
+
+  Iterable<Message> _decode(Iterable<Json> records) => records.map(Message.fromJson).where(_matches);
+
+  bool _matches(Message message) => (thread == null || message.thread == thread) && _isVisible(_row!, message);
+}

@@ -1,0 +1,72 @@
+package im.roost
+
+import org.json.JSONObject
+import java.io.File
+import java.io.IOException
+import java.io.InputStream
+
+private const val MAX_FILE_BYTES = 100L shl 20
+private const val MAX_TOTAL_BYTES = 256L shl 20
+
+private fun withThumbnails(files: List<JSONObject>) = files.flatMap { file -> generateSequence(file) { it.optJSONObject("thumbnail") } }
+
+internal fun sizeOf(files: List<JSONObject>) = withThumbnails(files).sumOf { it.getLong("size") }
+
+internal fun File.writeSynced(source: InputStream) = outputStream().use { sink -> source.copyTo(sink).also { sink.fd.sync() } }
+
+/** The outbox's copies of local files. Each is named after its upload's `client_id`. */
+internal class Copies(store: File?) {
+    private val folder by lazy { store?.let { File("$it.files") } ?: File(System.getProperty("java.io.tmpdir"), "roost-${randomId()}") }
+
+    fun fileOf(record: JSONObject) = File(folder, record.getString("client_id"))
+
+    fun describe(record: JSONObject): LocalFile = with(record) {
+        val (width, height) = long("width")?.toInt() to long("height")?.toInt()
+        val thumbnail = optJSONObject("thumbnail")?.let(::describe)
+        LocalFile(fileOf(record), getString("content_type"), getString("name"), width, height, long("duration_ms"), thumbnail)
+    }
+
+    /** Copies all or none, and returns their records. [used] is the size of the outbox's other files. It blocks. */
+    fun add(files: List<LocalFile>, used: Long): List<JSONObject> = local {
+        val records = files.map(::record)
+        if (used + sizeOf(records) > MAX_TOTAL_BYTES) throw RoostException("outbox_full", "the files in the outbox would exceed 256 MiB")
+        // Only its owner may enter it.
+        if (folder.mkdirs() && folder.setExecutable(false, false)) folder.setExecutable(true)
+        try {
+            for ((source, record) in files.flatMap { generateSequence(it, LocalFile::thumbnail) }.zip(withThumbnails(records))) {
+                val size = source.file.inputStream().use(fileOf(record)::writeSynced)
+                if (size != record.getLong("size")) throw IOException("${source.file} changed while it was copied")
+            }
+        } catch (error: IOException) {
+            remove(records)
+            throw error
+        }
+        records
+    }
+
+    /** [sweep] deletes what this could not. */
+    fun remove(records: List<JSONObject>) = withThumbnails(records).forEach { fileOf(it).delete() }
+
+    /** Deletes all other copies. */
+    fun sweep(records: List<JSONObject>) =
+        (folder.listFiles().orEmpty().toSet() - withThumbnails(records).map(::fileOf).toSet()).forEach(File::delete)
+
+    fun erase() {
+        if (!folder.deleteRecursively()) throw RoostException("storage", "cannot delete $folder")
+    }
+
+    private fun record(local: LocalFile): JSONObject = with(local) {
+        if (!file.isFile) throw IOException("$file is no file")
+        val fields = mapOf(
+            "client_id" to randomId(),
+            "size" to file.length(),
+            "name" to name,
+            "content_type" to contentType,
+            "width" to width,
+            "height" to height,
+            "duration_ms" to durationMs,
+            "thumbnail" to thumbnail?.let(::record),
+        )
+        wellFormed(json(fields)).also { checkFile(it, MAX_FILE_BYTES) }
+    }
+}

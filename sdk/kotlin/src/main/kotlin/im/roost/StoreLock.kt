@@ -1,0 +1,76 @@
+package im.roost
+
+import kotlinx.coroutines.delay
+import java.io.Closeable
+import java.io.File
+import java.io.RandomAccessFile
+import java.util.Collections
+
+/** Three empty files: the store's holder locks one, and a second while in the foreground. A waiting client locks the third. */
+internal class StoreLock(private val store: File) {
+    private var held: Closeable? = null
+    private var foreground: Closeable? = null
+
+    /** Whether the last [acquire] had to wait for another client. */
+    var wasContended = false
+        private set
+    val isHeld get() = held != null
+    val isWanted get() = isLocked("wanted")
+
+    fun setForeground(isOn: Boolean) {
+        if (!isOn) foreground?.close()
+        foreground = if (isOn) foreground ?: tryLock("foreground") else null
+    }
+
+    /** With [ask], it waits for a holder in the background to give way. */
+    suspend fun acquire(ask: Boolean) {
+        store.absoluteFile.parentFile?.mkdirs()
+        // This creates both files now, since the disk may be full later.
+        listOf("wanted", "foreground").forEach(::isLocked)
+        val limit = Throttle().apply { hold(10_000) }
+        val grace = Throttle().apply { hold(GRACE_MS) }
+        var request: Closeable? = null
+        try {
+            wasContended = false
+            while (tryLock("lock").also { held = it } == null) {
+                if (!isLocked("foreground")) grace.hold(GRACE_MS)
+                if (!ask || limit.isOpen || grace.isOpen) throw locked()
+                wasContended = true
+                request = request ?: tryLock("wanted")
+                delay(25)
+            }
+        } finally {
+            request?.close()
+        }
+    }
+
+    fun release() {
+        setForeground(false)
+        held?.close()
+        held = null
+    }
+
+    private fun isLocked(suffix: String) = tryLock(suffix)?.close() == null
+
+    private fun tryLock(suffix: String): Closeable? = local {
+        // Closing a second descriptor would release this process's lock, so none is opened.
+        val path = "${store.canonicalPath}.$suffix".takeIf(claimed::add) ?: return null
+        var file: RandomAccessFile? = null
+        val lock = Closeable {
+            runCatching { file?.close() }
+            claimed.remove(path)
+        }
+        var isLocked = false
+        try {
+            isLocked = RandomAccessFile(path, "rw").also { file = it }.channel.tryLock() != null
+        } finally {
+            if (!isLocked) lock.close()
+        }
+        lock.takeIf { isLocked }
+    }
+
+    private companion object {
+        const val GRACE_MS = 300L
+        val claimed: MutableSet<String> = Collections.synchronizedSet(HashSet())
+    }
+}

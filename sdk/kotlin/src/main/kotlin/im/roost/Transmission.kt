@@ -1,0 +1,106 @@
+package im.roost
+
+import kotlinx.coroutines.Dispatchers
+import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.ensureActive
+import kotlinx.coroutines.flow.update
+import kotlinx.coroutines.joinAll
+import kotlinx.coroutines.withContext
+import org.json.JSONObject
+
+/** One outbox entry on one connection: its uploads, its request and its outcome. */
+internal class Transmission(private val engine: Engine, private val session: Session, private val entry: Entry) {
+    private val cache = engine.cache
+    private val connection = session.connection
+    private var isRepeat = entry.triedMs != null
+    private var hasUploaded = false
+    private val isQueued get() = cache.outbox[entry.clientId] === entry
+
+    suspend fun run() {
+        entry.earlier.joinAll()
+        val ok = try {
+            retrying { request() } ?: return
+        } catch (error: RoostException) {
+            currentCoroutineContext().ensureActive()
+            // A refused token is no fault of this message.
+            if (error.code == "unauthorized") throw error
+            if (isQueued) cache.write { cache.save(entry.also { it.error = error }) }
+            return
+        }
+        if (entry.isSend) {
+            val sent = Sent.fromJson(ok)
+            if (sent.conversation !in cache.rows) cache.write { cache.change(sent.conversation).peer = entry.to }
+            entry.sent = sent
+            return engine.outbox.confirm(entry.clientId, ok)
+        }
+        // Views show the entry's effect until its item does. It must not outlast the connection, or it would be repeated.
+        try {
+            orNull { connection.tail() }?.let { engine.until { session.after >= it } }
+        } finally {
+            orNull { cache.write { cache.dequeue(entry.clientId) } }
+            engine.outbox.confirm(entry.clientId, ok)
+        }
+    }
+
+    private suspend fun request(): JSONObject? {
+        val uploaded = if (isQueued && entry.needsUpload) upload() else null
+        if (!isQueued) return null
+        if (uploaded != null || entry.triedMs == null) {
+            entry.uploaded = uploaded ?: entry.uploaded
+            entry.triedMs = cache.now
+            cache.write { cache.save(entry) }
+        }
+        entry.triedMs?.let { if (entry.isSend && cache.now - it >= engine.limits.dedupWindowMs * 0.95) return search(it) }
+        try {
+            return connection.request(entry.operation, entry.request)
+        } catch (error: RoostException) {
+            if (isRepeat && error.code == ALREADY_DONE[entry.operation]) return JSONObject()
+            isRepeat = true
+            if (error.code != "not_found" || entry.localFiles.isEmpty() || hasUploaded) throw error
+            // The uploads may have expired.
+            entry.uploaded = emptyList()
+            return request()
+        }
+    }
+
+    private suspend fun upload(): List<String> {
+        val (progress, total) = engine.outbox.progress to maxOf(1.0, sizeOf(entry.localFiles).toDouble())
+        var done = 0L
+
+        suspend fun one(record: JSONObject): String {
+            val metadata = record.fields() - "size" + listOfNotNull(record.optJSONObject("thumbnail")?.let { "thumbnail" to one(it) })
+            val (id, size) = uploadFile(engine.http, cache.copies.fileOf(record), metadata) { sent, _ ->
+                progress.update { it + (entry.clientId to (done + sent) / total) }
+            }
+            if (size != record.getLong("size")) throw RoostException("storage", "the copy of a local file is damaged")
+            done += size
+            return id
+        }
+        try {
+            hasUploaded = true
+            return withContext(Dispatchers.IO) { entry.localFiles.map { one(it) } }
+        } finally {
+            progress.update { it - entry.clientId }
+        }
+    }
+
+    /** Finds a message whose `client_id` the cluster may have forgotten. */
+    private suspend fun search(triedMs: Long): JSONObject {
+        engine.until { connection.isCaughtUp && !cache.meta.hasSkipped }
+        val id = entry.conversation ?: cache.find(entry.to, null)?.id
+        var before: Long? = null
+        while (id != null) {
+            val page = HistoryPage.fromJson(connection.about(id, "history", "before" to before) ?: break)
+            page.messages.find { it.clientId == entry.clientId && it.sender == cache.user }?.let { return sentAs(id, it, duplicate = true) }
+            before = page.messages.firstOrNull()?.takeIf { page.more && it.atMs >= triedMs - CLOCK_SKEW_MS }?.seq ?: break
+        }
+        throw RoostException("unconfirmed", "the message may have been stored, and it is too late to repeat it safely")
+    }
+
+    private companion object {
+        const val CLOCK_SKEW_MS = 3_600_000
+
+        /** The errors which tell that an earlier try of an operation has succeeded. */
+        val ALREADY_DONE = mapOf("recall" to "not_found", "leave" to "not_a_member")
+    }
+}

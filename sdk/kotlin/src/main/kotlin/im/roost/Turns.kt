@@ -1,0 +1,92 @@
+package im.roost
+
+import kotlinx.coroutines.CompletableDeferred
+import kotlinx.coroutines.delay
+import kotlinx.coroutines.sync.Mutex
+import kotlinx.coroutines.sync.withLock
+import kotlinx.coroutines.withTimeoutOrNull
+
+/** Shares the store with other clients: "In the background" in docs/clients.md. */
+internal class Turns(private val engine: Engine, private val store: Store) {
+    private val lock = store.path?.let(::StoreLock)
+    private val queue = Mutex()
+    private var turn = CompletableDeferred(Unit)
+    private var users = 0
+    private val isUrgent get() = isInUse || !engine.isInBackground || engine.isLoggingOut
+    val isHeld get() = turn.isCompleted
+    val isInUse get() = users > 0
+
+    suspend fun open() {
+        lock?.acquire(ask = true)
+        engine.cache.open(isAgain = false)
+    }
+
+    /** Keeps the store during [action], which must not wait long. Actions start in the order of the calls. */
+    suspend fun <T> hold(action: suspend () -> T): T {
+        users++
+        engine.signal()
+        try {
+            turn.let { queue.withLock { it.await() } }
+            return action()
+        } finally {
+            users--
+            engine.signal()
+        }
+    }
+
+    suspend fun run() {
+        while (lock != null) {
+            if (lock.wasContended) engine.link.expectLateConnect()
+            while (!mustStop(lock)) {
+                val version = engine.version
+                withTimeoutOrNull(if (engine.isInBackground) 250 else Long.MAX_VALUE) { engine.until { engine.version != version } }
+            }
+            turn = CompletableDeferred()
+            engine.signal()
+            engine.until { engine.link.isIdle }
+            runCatching { release(erase = false) }
+            while (!resume(lock)) delay(500)
+            turn.complete(Unit)
+            engine.signal()
+        }
+    }
+
+    fun release(erase: Boolean) {
+        if (lock?.isHeld == false) return
+        try {
+            store.close(erase)
+            if (erase || lock == null) engine.cache.copies.erase()
+        } finally {
+            lock?.release()
+        }
+    }
+
+    private fun mustStop(lock: StoreLock) = try {
+        lock.setForeground(!engine.isInBackground)
+        // An application's own Database may keep its records elsewhere, and lose them when it is closed.
+        !isUrgent && store.path?.exists() == true && ((!engine.hasWork && engine.link.isIdle) || lock.isWanted)
+    } catch (_: RoostException) {
+        // The process may have no free file descriptor. The next check tries again.
+        false
+    }
+
+    private suspend fun resume(lock: StoreLock): Boolean {
+        engine.until { isInUse || engine.hasWork }
+        try {
+            // Unfinished work only waits for a free store, so that two clients do not keep interrupting each other.
+            if (!isUrgent && lock.isWanted) return false
+            lock.acquire(ask = isUrgent)
+            // Another client's logout has erased it.
+            if (store.path?.exists() == false) throw closed()
+            if (engine.cache.open(isAgain = true)) engine.reloaded()
+            return true
+        } catch (error: RoostException) {
+            runCatching { release(erase = false) }
+            if (error.code == "closed" || error.code == "store_wrong_user") engine.abandon()
+            if (!engine.isInBackground) engine.link.report(Status.Connecting(error))
+            turn.completeExceptionally(error)
+            turn = CompletableDeferred()
+            return false
+        }
+    }
+}

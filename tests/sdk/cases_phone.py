@@ -1,0 +1,260 @@
+"""Cases about local files, the background, logouts and network changes."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import resource
+from operator import itemgetter
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from cluster import eventually
+from device import Json
+from launcher import request
+from rig import Rig, errors, refused
+from stored import Client, bodies, hosting
+
+
+def photo(rig: Rig, size: int, name: str = "照片.jpg") -> str:
+    """The path of a new file."""
+    rig.store.with_name(name).write_bytes(os.urandom(size))
+    return str(rig.store.with_name(name))
+
+
+def copies(rig: Rig) -> list[Path]:
+    """The outbox's files."""
+    return list(rig.store.parent.glob(f"{rig.store.name}*/*"))
+
+
+async def case_local_file_limits(rig: Rig) -> None:
+    """A refused, discarded or erased message leaves no copy, and a slow copy keeps its place."""
+    await rig.open(offline=True)
+    path = photo(rig, 1)
+    with refused("too_large"):
+        await rig.ask("accept", to=rig.peer, paths=[path] * 11)
+    with refused("storage"):
+        await rig.ask("accept", to=rig.peer, paths=[path, f"{path}.missing"])
+    os.truncate(path, (100 << 20) + 1)
+    with refused("too_large"):
+        await rig.ask("accept", to=rig.peer, paths=[path])
+    os.truncate(path, 100 << 20)
+    limits = resource.prlimit(rig.pid, resource.RLIMIT_FSIZE)
+    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (1 << 20, limits[1]))
+    with refused("storage"):
+        await rig.ask("accept", to=rig.peer, paths=[path])
+    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, limits)
+    assert not copies(rig)
+    video, _ = await asyncio.gather(
+        rig.ask("accept", to=rig.peer, body="video", paths=[path]),
+        rig.ask("accept", to=rig.peer, body="text"),
+    )
+    await rig.shows(lambda view: [one["body"] for one in view["outbox"]], ["video", "text"])
+    with refused("outbox_full"):
+        await rig.ask("accept", to=rig.peer, paths=[path] * 2)
+    [copy] = copies(rig)
+    copy.with_name("interrupted").touch()
+    await rig.reopen(offline=True)
+    assert copies(rig) == [copy]
+    assert (await rig.ask("discard", **video))["done"]
+    assert not copies(rig)
+    await rig.ask("accept", to=rig.peer, paths=[photo(rig, 1)])
+    await rig.ask("logout")
+    assert not copies(rig)
+
+
+async def case_expired_upload(rig: Rig) -> None:
+    """A retry uploads again what the server has deleted. Its URL then needs no token."""
+    conversation, path = await rig.begin(nodes=rig.cluster.addresses), photo(rig, 50_000)
+    await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
+    entry = await rig.ask("accept", to=rig.peer, paths=[path], thumbnail=photo(rig, 9, "small"))
+    await rig.shows(errors, ["blocked"])
+    for file in rig.backend.request("GET", f"/v1/files?user={rig.user}")["files"]:
+        request(
+            rig.cluster.addresses[0], "DELETE", f"/v1/uploads/{file['file']['id']}", token=rig.token
+        )
+    await rig.act(rig.peer, "set_relation", user=rig.user, blocked=False)
+    await rig.ask("retry", **entry)
+    [file] = (await rig.history(conversation))[1]["files"]
+    assert (file["name"], file["thumbnail"]) == ("照片.jpg", True)
+    url = urlsplit(
+        (await rig.ask("file_url", file=file["id"], conversation=conversation, seq=2))["url"]
+    )
+    assert (
+        request(url.netloc, "GET", f"{url.path}?{url.query}")[1]
+        == rig.store.with_name(file["name"]).read_bytes()
+    )
+    with refused("not_found"):
+        await rig.ask("file_url", file=file["id"], conversation=conversation, seq=1)
+    await rig.until(lambda: not copies(rig))
+
+
+async def case_discard_during_upload(rig: Rig) -> None:
+    """The next message no longer waits for it."""
+    wire = await rig.wired()
+    await rig.begin()
+    wire.bytes_per_s, wire.attempts = 100_000, 0
+    entry = await rig.ask("accept", to=rig.peer, paths=[photo(rig, 30_000_000)])
+    await rig.ask("accept", to=rig.peer, body="next")
+    await rig.until(lambda: wire.attempts)
+    assert (await rig.ask("discard", **entry))["done"]
+    await rig.shows(bodies, ["first", "next"])
+
+
+async def case_failed_change(rig: Rig) -> None:
+    """Its effect is undone. The error goes to the caller, or else stays in the outbox."""
+    place = {"conversation": await rig.begin(), "seq": 1}
+    await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
+    with refused("blocked"):
+        await rig.ask("edit", **place, body="refused")
+    await rig.shows(lambda view: (bodies(view), errors(view)), (["first"], []))
+    await rig.reopen(offline=True)
+    edit = asyncio.create_task(rig.ask("edit", **place, body="offline"))
+    await rig.shows(lambda view: view["conversations"][0]["last"]["body"], "offline")
+    await rig.reopen()
+    with refused("closed"):
+        await edit
+    await rig.shows(lambda view: (bodies(view), errors(view)), (["first"], ["blocked"]))
+    await rig.act(rig.peer, "set_relation", user=rig.user, blocked=False)
+    await rig.ask("retry", client_id=(await rig.ask("view"))["outbox"][0]["client_id"])
+    await rig.shows(lambda view: (bodies(view), errors(view)), (["offline"], []))
+
+
+async def case_repeated_leave(rig: Rig) -> None:
+    """It has succeeded, although its first response was lost."""
+    await rig.open()
+    group = await rig.ask("create", members=[rig.peer])
+    await rig.ask("sync")
+    connects = rig.requests["connect"]
+    rig.rewrite = lambda frame: [frame] if rig.requests["connect"] > connects else []
+    await rig.ask("leave", **group)
+    await rig.shows(itemgetter("conversations", "outbox"), ([], []))
+
+
+async def case_killed_download(rig: Rig) -> None:
+    """It continues after a kill and after a network change, and leaves no partial file."""
+    wire, target = await rig.wired(), rig.store.with_name("copy")
+    await rig.open()
+    sent = await rig.ask("send", to=rig.peer, paths=[photo(rig, 3_000_000, "video")])
+    [file] = (await rig.history(sent["conversation"]))[0]["files"]
+
+    async def download_until(size: int) -> asyncio.Task[Json]:
+        wire.allowed = size + 200_000
+        task = asyncio.create_task(rig.ask("download", **sent, file=file["id"], path=str(target)))
+        await rig.until(
+            lambda: any(one.stat().st_size > size for one in target.parent.glob("*.part"))
+        )
+        return task
+
+    first = await download_until(1_000_000)
+    await rig.restart()
+    await asyncio.gather(first, return_exceptions=True)
+    wire.move()
+    await rig.open()
+    second = await download_until(2_000_000)
+    wire.move()
+    wire.allowed = 3_500_000
+    await rig.ask("foreground")
+    # The stalled request would time out after 30 s.
+    await asyncio.wait_for(second, 20)
+    assert target.read_bytes() == target.with_name("video").read_bytes()
+    assert not list(target.parent.glob("*.part"))
+
+
+async def case_network_changes(rig: Rig) -> None:
+    """They are not taken for a slow link, whose allowance would reach 400 s."""
+    wire = await rig.wired()
+    await rig.begin()
+    await rig.ask("close")
+    await rig.fill(await rig.groups(1), 900, 1_000)
+    wire.bytes_per_s = 30_000
+    await rig.open()
+    for _ in range(5):
+        wire.received = 0
+        await rig.until(lambda: wire.received > 20_000)
+        wire.move()
+        await rig.ask("foreground")
+
+
+async def case_turns(rig: Rig) -> None:
+    """A push handler in another process and the application never lock each other out."""
+    wire = await rig.wired()
+    await rig.begin()
+    await rig.shows(bodies, ["first"])
+    async with hosting(rig.adapter) as other:
+        handler = Client(other, rig.backend, rig.cluster.addresses, rig.store)
+        wire.offline()
+        waiting = asyncio.create_task(
+            rig.ask("send", to=rig.peer, body="second", paths=[photo(rig, 9_000)])
+        )
+        await rig.shows(errors, [None])
+        await rig.ask("background")
+        await handler.open(background=True)
+        await handler.ask("sync")
+        await handler.reopen(offline=True, background=True)
+        await handler.ask("accept", to=rig.peer, body="third")
+        stuck = asyncio.create_task(handler.ask("sync", timeout_ms=600_000))
+        await handler.ask("view")
+        await rig.ask("foreground")
+        await rig.shows(lambda view: (bodies(view), errors(view)), (["first", "second"], [None]))
+        assert (await waiting)["seq"] == 2
+        with refused("store_locked"):
+            await stuck
+        wire.move()
+        await rig.ask("foreground")
+        await rig.shows(bodies, ["first", "second", "third"])
+        await rig.ask("logout")
+        with refused("closed"):
+            await handler.ask("accept", to=rig.peer, body="too late")
+    await rig.open(offline=True, user="next")
+    assert not (await rig.ask("view")).get("loss")
+
+
+async def case_turns_in_a_race(rig: Rig) -> None:
+    """Two clients in the background write to one store, and each message is sent once."""
+    conversation = await rig.begin(background=True)
+    texts = [str(n) for n in range(40)]
+
+    async def write(client: Client, some: list[str]) -> None:
+        for text in some:
+            await client.ask("accept", to=rig.peer, body=text)
+            await asyncio.sleep(0.05)
+
+    async with hosting(rig.adapter) as other:
+        handler = Client(other, rig.backend, rig.nodes, rig.store)
+        await handler.open(background=True)
+        await asyncio.gather(write(rig, texts[::2]), write(handler, texts[1::2]))
+    await rig.ask("foreground")
+    await rig.ask("sync")
+    await eventually(rig.compare)
+    assert sorted((one["body"] for one in (await rig.history(conversation))[1:]), key=int) == texts
+
+
+async def case_background_acknowledges_nothing(rig: Rig) -> None:
+    """Not even when more than a window of items passes."""
+    await rig.begin(background=True)
+    groups = await rig.groups(1)
+    for count in (700, 700, 1_500):
+        await rig.fill(groups, count)
+        await rig.ask("sync")
+    await rig.shows(lambda view: view["conversations"][0]["unread"], 2_900)
+    await rig.reopen(background=True)
+    assert not rig.requests["ack"]
+    await rig.ask("foreground")
+    await rig.until(lambda: rig.backend.devices(rig.user)[0].cursor > 2_900)
+
+
+async def case_login_after_logout(rig: Rig) -> None:
+    """An offline logout ends its device, but not a new login with the same device ID."""
+    await rig.wired()
+    await rig.begin(device="old")
+    for device in ("old", "new"):
+        await rig.reopen(offline=True)
+        assert not (await rig.ask("logout"))["done"]
+        await rig.open(device=device)
+        await rig.ask("set_push", token=device, service="fcm")
+        await rig.reopen()
+        await rig.ask("sync")
+        [known] = rig.backend.request("GET", f"/v1/users/{rig.user}/devices")["devices"]
+        assert (known["id"], bool(known.get("push"))) == (device, True)
+        assert not list(rig.store.parent.glob("roost-logouts/*"))

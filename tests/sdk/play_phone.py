@@ -1,0 +1,184 @@
+"""The further steps of `scripts/rules`, whose devices have their stores on one phone."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+import os
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+from cluster import HOST, eventually, free_port
+from device import Gone, Json, Refused
+from launcher import request
+from load import many, messages
+from play import SECONDS, Play, Written
+
+from roost_im import Backend
+
+
+class PhonePlay(Play):
+    """Also has a push receiver."""
+
+    async def run(self, steps: list[Json]) -> None:
+        """All steps, then the end."""
+        self.pushes: list[Json] = []
+        self.files: dict[str, bytes] = {}
+        async with AsyncExitStack() as stack:
+            self.folder = Path(stack.enter_context(TemporaryDirectory()))
+            port = free_port()
+            stack.callback((await asyncio.start_server(self._receive, HOST, port)).close)
+            admin = stack.enter_context(
+                Backend(self.cluster.addresses, token=self.cluster.admin_token)
+            )
+            admin.set_webhook("push", f"http://{HOST}:{port}/", kinds=["push", "preview"])
+            stack.callback(admin.remove_webhook, "push")
+            await super().run(steps)
+
+    async def _receive(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        head = (await reader.readuntil(b"\r\n\r\n")).lower()
+        body = await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
+        self.pushes += [one for one in json.loads(body)["events"] if "preview" in one]
+        writer.write(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
+        writer.close()
+
+    async def _ask(self, name: str, operation: str, **fields: Any) -> Json:
+        return await asyncio.wait_for(self.devices[name].ask(operation, **fields), SECONDS)
+
+    async def do_connect(self, name: str, background: bool = False, nodes: int = 3) -> None:
+        """A device starts with its store, and knows so many nodes."""
+        device = await self.device(name)
+        started = device.start(
+            wait=device.wire.is_online and not background,
+            store=str(self.folder / device.user),
+            background=background,
+            nodes=device.wire.addresses[:nodes],
+        )
+        await asyncio.wait_for(started, SECONDS)
+
+    async def do_accept(self, name: str, to: str, body: str, file_bytes: int = 0) -> None:
+        """A message enters the outbox, perhaps with a file that is then deleted."""
+        self.written.append(Written(self.devices[name], body))
+        path, fields = self.folder / "photo.bin", self.target(to)
+        if file_bytes:
+            path.write_bytes(self.files.setdefault(body, os.urandom(file_bytes)))
+            fields["paths"] = [str(path)]
+        await self._ask(name, "accept", body=body, **fields)
+        path.unlink(missing_ok=True)
+
+    async def do_begin(self, operation: str, of: str, by: str, **fields: str) -> None:
+        """A device changes a message, and nobody waits for that."""
+
+        async def ask() -> None:
+            with suppress(Gone):
+                await self.devices[by].ask(operation, **self._place(of), **fields)
+
+        self.writing.append(asyncio.create_task(ask()))
+        await asyncio.sleep(0)
+
+    async def do_fill(self, to: str, by: str, count: int = 1, body: str = "") -> None:
+        """A user without an adapter sends messages."""
+        texts = [body or one["body"] for one in messages([to], count)]
+        self.others.update(texts)
+        sends = (self.target(to) | {"body": text} for text in texts)
+        await many(self.cluster.addresses[0], self.cluster.token_of(self.user(by))(), "send", sends)
+
+    async def do_profile(self, user: str, name: str) -> None:
+        """A user gets a name."""
+        self.cluster.backend.act(self.user(user), "set_profile", name=name)
+
+    async def do_sync(self, name: str, times_out: bool = False) -> None:
+        """The SDK's `sync`."""
+        try:
+            await self._ask(name, "sync", **({"timeout_ms": 500} if times_out else {}))
+        except Refused as error:
+            if not times_out or "timeout" not in str(error).partition("}")[2]:
+                raise
+        else:
+            assert not times_out, "sync succeeded"
+
+    async def do_foreground(self, name: str) -> None:
+        """The SDK's `foreground`."""
+        await self._ask(name, "foreground")
+
+    async def do_push(self, name: str) -> None:
+        """A device registers the phone's push token."""
+        await self._ask(name, "set_push", token=f"phone-{self.suffix}", service="test")
+
+    async def do_logout(self, name: str, done: bool) -> None:
+        """A device logs out, and its program ends."""
+        assert (await self._ask(name, "logout"))["done"] == done
+        await self.devices.pop(name).close()
+
+    async def do_move(self, name: str) -> None:
+        """A device is on another network."""
+        self.devices[name].wire.move()
+
+    async def do_allow(self, name: str, **limit: int) -> None:
+        """A device receives only so many more `bytes`, or any number again."""
+        wire = self.devices[name].wire
+        wire.allowed = wire.received + limit.get("bytes", math.inf)
+
+    async def do_attempts(self, name: str, count: int, seconds: float = 4 * SECONDS) -> None:
+        """Waits until a device has opened so many sockets since its network last changed."""
+
+        def check() -> None:
+            assert self.devices[name].wire.attempts >= count, "it does not connect"
+
+        await eventually(check, seconds)
+
+    async def do_shows(self, device: str, **expected: object) -> None:
+        """Waits for the first conversation's `last`, `messages` or `pending`, or for a `name`."""
+
+        async def check() -> None:
+            view = await self._ask(device, "view")
+            assert view["conversations"], view
+            row = view["conversations"][0]
+            shown = {
+                "last": (row.get("last") or {}).get("body"),
+                "messages": [one["body"] for one in row["messages"]],
+                "pending": row["pending"],
+                "name": next(filter(None, view["names"].values()), None),
+            }
+            assert expected.items() <= shown.items(), f"{shown!r:.1000} instead of {expected}"
+
+        await eventually(check, SECONDS)
+
+    async def do_stored(self, name: str, messages: list[str]) -> None:
+        """A user's only conversation has these bodies with their reactions, and intact files."""
+        backend, user = self.cluster.backend, self.user(name)
+        [row] = backend.act(user, "conversations")["conversations"]
+        found = backend.act(user, "history", conversation=row["id"])["messages"]
+        texts = [
+            " ".join([one["body"], *(it["text"] for it in one.get("reactions", []))])
+            for one in found
+        ]
+        assert texts == messages, texts
+        for one in found:
+            if content := self.files.get(one["body"]):
+                [file] = one["files"]
+                path = f"/v1/files/{file['id']}?conversation={row['id']}&seq={one['seq']}"
+                token = self.cluster.token_of(user)()
+                assert request(self.cluster.addresses[0], "GET", path, token=token)[1] == content
+
+    async def do_notified(self, name: str, previews: list[str]) -> None:
+        """Waits until a user's notifications are these."""
+
+        def check() -> None:
+            found = [one["preview"] for one in self.pushes if one["user"] == self.user(name)]
+            assert found == previews, found
+
+        await eventually(check, SECONDS)
+
+    async def do_devices(self, name: str, count: int) -> None:
+        """The cluster knows so many devices of a user."""
+        assert len(self.cluster.backend.devices(self.user(name))) == count
+
+    async def do_settle(self, _: bool) -> None:
+        """Checks now what must hold in the end, and allows no repeats."""
+        for device in self.devices.values():
+            device.crashed = False
+        await self.settle()
