@@ -1,7 +1,6 @@
 // The desk's page, for customers and agents. Its URL says who is visiting, and about which order.
 
-import { Roost } from 'roost-im'
-import 'roost-im/elements'
+import { Roost } from 'roost-im/elements'
 
 const query = new URLSearchParams(location.search)
 const isAgent = query.get('role') === 'agent'
@@ -15,7 +14,7 @@ function element(tag, properties, ...children) {
   return node
 }
 
-/** @param {Error} error */
+/** @param {{ message: string }} error */
 function showError({ message }) {
   part('problem').textContent = message
 }
@@ -92,6 +91,7 @@ function orderCard(roost, { conversation, content_type, system, data }) {
 async function showChat(roost) {
   const chat = document.createElement('roost-chat')
   chat.client = roost
+  chat.classList.toggle('customer', !isAgent)
   chat.conversation = (await call('chat')).conversation
   chat.renderMessage = (message) => orderCard(roost, message)
   chat.beforeSend = ({ body }) => {
@@ -103,6 +103,14 @@ async function showChat(roost) {
 async function start() {
   const { nodes, user } = await call('session')
   const roost = new Roost({ nodes, user, token: async () => (await call('token')).token })
+  // The desk's server has just reached a node, and a browser does not say why its own socket was refused.
+  const hint = `Cannot connect. Is ${location.origin} in the node's --allowed-origins?`
+  const stop = roost.status.subscribe(({ state, error }) => {
+    if (error?.code === 'lost') showError({ message: hint })
+    if (state !== 'online') return
+    if (part('problem').textContent === hint) showError({ message: '' })
+    stop()
+  })
   if (isAgent) await showInbox(roost)
   if (!isAgent || query.get('order')) await showChat(roost)
 }

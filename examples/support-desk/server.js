@@ -92,10 +92,11 @@ const calls = {
   },
 }
 
-/** The page's files, and the modules of the installed SDK. @param {string} path */
+/** The page's files, and the installed SDK's bundle with its Markdown parser. @param {string} path */
 function fileAt(path) {
-  const [, module] = /^\/roost-im\/((?:\w+\/)?[\w-]+\.js)$/.exec(path) ?? []
-  if (module) return new URL(module, import.meta.resolve('roost-im'))
+  const sdk = import.meta.resolve('roost-im')
+  if (path === '/roost-im/elements.js') return new URL('../bundle/elements.js', sdk)
+  if (path === '/roost-im/vendor/markdown-it.js') return new URL('vendor/markdown-it.js', sdk)
   if (path === '/' || path === '/page.js') return new URL(path.slice(1) || 'index.html', import.meta.url)
   throw new RoostError('not_found', 'There is no such page.')
 }

@@ -3,6 +3,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { gzipSync } from 'node:zlib'
 import { build } from 'esbuild'
 
 process.chdir(fileURLToPath(new URL('.', import.meta.url)))
@@ -52,11 +53,28 @@ place(
   parser.outputFiles[0].text + [...new Set(packages)].sort().map(notice).join(''),
 )
 
+/** The style sheets are strings, which the minifier leaves as they are. @type {import('esbuild').Plugin} */
+const compactStyles = {
+  name: 'compact-styles',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /style\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replace(/= `\n[^`]*`/g, (css) =>
+        css
+          .replace(/\/\*.*?\*\//gs, '')
+          .replace(/\s+/g, ' ')
+          .replace(/([{};:]) /g, '$1'),
+      ),
+    })),
+}
+
 // It is served at the place of its entry module, so the parser's path is relative to that.
 const elements = await build({
   ...COMMON,
   entryPoints: ['src/elements.js'],
+  plugins: [compactStyles],
   outfile: 'src/bundle.js',
   external: ['./src/vendor/*'],
 })
 place('bundle/elements.js', elements.outputFiles[0].text)
+const { length } = gzipSync(readFileSync('bundle/elements.js'))
+if (length > 100_000) throw new Error(`the bundle has ${length} bytes with gzip, and may have 100,000`)

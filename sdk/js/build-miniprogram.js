@@ -1,19 +1,40 @@
 // Compiles `roost-im/wechat` for WeChat's "build npm", which ignores `exports` and copies the folder that
 // package.json names as `miniprogram`. The result is committed, so that every way to install the package has it.
 
+import { readFileSync } from 'node:fs'
+import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { buildSync } from 'esbuild'
+import { build } from 'esbuild'
 
 const [, , outfile = 'miniprogram/wechat.js'] = process.argv
 
-buildSync({
+/** Makes private members properties, named after their file. ES2015 would get a `WeakMap` for each, which is larger and slower. @type {import('esbuild').Plugin} */
+const plainMembers = {
+  name: 'plain-members',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /\.js$/ }, ({ path }) => {
+      const file = basename(path, '.js').replaceAll('-', '_')
+      return {
+        contents: readFileSync(path, 'utf8').replace(
+          /(?<=\.|^ +(?:async |get )?)#(\w+)/gm,
+          `private_${file}_$1`,
+        ),
+      }
+    }),
+}
+
+await build({
+  plugins: [plainMembers],
+  mangleProps: /^private_/,
   absWorkingDir: fileURLToPath(new URL('.', import.meta.url)),
   entryPoints: ['src/wechat.js'],
   outfile,
   banner: { js: '// Generated from src/wechat.js by `npm run miniprogram`.' },
   bundle: true,
   minify: true,
-  lineLimit: 200,
+  lineLimit: 500,
+  // This leaves out the browser's store.
+  define: { 'globalThis.indexedDB': 'undefined' },
   format: 'cjs',
   // WeChat adds missing built-in functions to old phones, but no syntax.
   target: 'es2015',

@@ -87,6 +87,12 @@ test('a customer, the bot and an agent talk about an order', { timeout: 10 * DEA
 
   const ann = await visit('Ann', '17')
   await ann.getByRole('heading', { name: 'Order 17' }).waitFor()
+  const scripts = 'performance.getEntriesByType("resource").filter(({ name }) => name.endsWith(".js")).length'
+  assert.ok(Number(await ann.evaluate(scripts)) <= 3)
+  await ann.getByRole('button', { name: 'Details' }).click()
+  await ann.getByRole('switch', { name: 'Mute notifications' }).waitFor()
+  assert.equal(await ann.getByRole('button', { name: 'Leave group' }).count(), 0)
+  await ann.keyboard.press('Escape')
   const partial = await ann.evaluateHandle(() => {
     /** @type {Set<string>} */
     const texts = new Set()
@@ -135,6 +141,8 @@ test('a customer, the bot and an agent talk about an order', { timeout: 10 * DEA
     ann,
     lines.map((line) => line.replace('Kim:', 'Kim Lee:')),
   )
+  await ann.goto(ann.url().replace('127.0.0.1', 'localhost'))
+  await ann.getByText(/localhost.*--allowed-origins/).waitFor()
   assert.deepEqual(errors, [])
   assert.deepEqual(readdirSync(cwd), installed)
 })

@@ -10,6 +10,7 @@ import { Nodes } from './nodes.js'
 import { open } from './opening.js'
 import { hueOf, introduce } from './people.js'
 import { Person } from './person.js'
+import { sampleButton } from './sample.js'
 import { Tally } from './tally.js'
 import { say, translate } from './words.js'
 
@@ -55,6 +56,7 @@ function start({ people: signedIn, nodes, expires_at_ms, dev }) {
 
   const [ada, bo] = people
   if (bo) {
+    place('tools').prepend(sampleButton(ada, bo))
     ada.chat.open({ to: bo.user })
     bo.chat.open({ to: ada.user })
     open(ada, bo).catch(() => {})

@@ -18,6 +18,17 @@ const en = {
 
   byPage: 'Written by this page',
 
+  sample: 'Show a sample conversation',
+  sampleFailed: 'Try the sample again ({why})',
+  sampleGroup: 'Weekend hike',
+  sampleQuestion: 'Saturday it is. Who can drive?',
+  sampleOffer: 'I have three free seats',
+  sampleThanks: 'One for me, please!',
+  samplePhoto: 'The ridge at sunrise',
+  sampleRoute: 'which route?',
+  sampleAnswer:
+    '| Route | Length | Climb |\n|-|-:|-:|\n| North ridge | 12 km | 840 m |\n| Lake loop | 8 km | 310 m |\n\nTake the **north ridge**, and start by seven.',
+
   phoneTitle: '{name} on a phone',
   phoneHow: 'Scan this with a phone on the same network to sign in as {name}. It works once.',
   phoneLink: 'Or open this link on the phone',
@@ -76,6 +87,17 @@ const zh = {
   phone: '在手机上打开 {name}',
 
   byPage: '由本页面撰写',
+
+  sample: '显示示例对话',
+  sampleFailed: '重试示例（{why}）',
+  sampleGroup: '周末徒步',
+  sampleQuestion: '就定周六了。谁能开车？',
+  sampleOffer: '我的车还有三个空位',
+  sampleThanks: '请给我留一个！',
+  samplePhoto: '日出时的山脊',
+  sampleRoute: '走哪条路线？',
+  sampleAnswer:
+    '| 路线 | 长度 | 爬升 |\n|-|-:|-:|\n| 北山脊 | 12 公里 | 840 米 |\n| 环湖线 | 8 公里 | 310 米 |\n\n走**北山脊**，七点前出发。',
 
   phoneTitle: '在手机上使用 {name}',
   phoneHow: '用同一网络中的手机扫描，即可在手机上登录 {name}，仅限一次。',

@@ -5,7 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { afterEach, test } from 'node:test'
 import { Roost } from '../../sdk/js/src/node.js'
 import { Source } from '../../sdk/js/test/source.js'
-import { begin, complaints, nightly, overhang, until, visit } from './support.js'
+import { begin, choose, complaints, nightly, overhang, until, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 /** @typedef {import('playwright-core').Locator} Locator */
@@ -74,23 +74,18 @@ test('two people talk, and each sees what the other does', async () => {
   await bo.write('I am there')
   await ada.sees(/^Bo: I am there/)
 
-  await ada.message(/noon/).hover()
-  await ada.message(/noon/).getByRole('button', { name: 'Edit' }).click()
+  await choose(ada.message(/noon/), 'edit')
   await ada.write('Lunch at one?')
   await bo.sees(/^Ada: Lunch at one\? .*edited/)
 
-  await bo.message(/I am there/).hover()
-  await bo
-    .message(/I am there/)
-    .getByRole('button', { name: 'Recall' })
-    .click()
+  await choose(bo.message(/I am there/), 'recall')
   await page.getByRole('dialog').getByRole('button', { name: 'Recall' }).click()
   await ada.element.getByText('A message is no longer available').waitFor()
   await ada.message(/I am there/).waitFor({ state: 'detached' })
 })
 
 nightly('people answer and react, by mouse and by keyboard', async () => {
-  const [ada, bo] = await open()
+  const [ada, bo] = await open({ viewport: { width: 2200, height: 900 } })
   await ada.write('Lunch at noon?')
   await bo.sees(/^Ada: Lunch at noon/)
   const question = bo.message(/^Ada: Lunch at noon/)
@@ -268,9 +263,8 @@ nightly('names and pictures change live, replies grow, and messages are reported
   await page.getByRole('option', { name: /^Ada L\./ }).waitFor()
 
   const message = page.getByRole('article', { name: /Half of/ })
-  await message.focus()
-  await reach('Tab', message.getByRole('button', { name: 'Report' }))
-  await page.keyboard.press('Enter')
+  await choose(message, 'report')
+  await page.getByRole('dialog').getByRole('textbox').waitFor()
   await page.keyboard.type('unfinished')
   await page.keyboard.press('Enter')
   await page.getByText('The message was reported').waitFor()
@@ -370,4 +364,17 @@ test('a link works once', async () => {
   const again = await visit(browser, link)
   await again.getByRole('heading', { name: 'This link has expired or was already used' }).waitFor()
   await again.close()
+})
+
+test('one click writes a sample conversation, and a second one repeats nothing', async () => {
+  const [ada, bo] = await open()
+  const button = page.getByRole('button', { name: 'Show a sample conversation' })
+  await button.click()
+  for (const { element } of [ada, bo]) await element.getByRole('cell', { name: 'Lake loop' }).waitFor()
+  await ada.sees(/ridge at sunrise.*❤️ 2/)
+  await ada.sees(/Who can drive.*2 replies/)
+  await button.click()
+  await button.click({ trial: true })
+  assert.equal(await ada.element.getByRole('option', { name: /Weekend hike/ }).count(), 1)
+  assert.equal(await ada.message(/which route/).count(), 1)
 })

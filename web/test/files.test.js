@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 import { clip, photo, sample, silence } from './samples.js'
-import { begin, complaints, nightly, overhang, until, visit } from './support.js'
+import { begin, choose, complaints, nightly, overhang, until, visit } from './support.js'
 
 /**
  * @typedef {import('playwright-core').Locator} Locator
@@ -133,8 +133,7 @@ test('a picture has its dimensions and a thumbnail, keeps its space, opens in fu
   const url = await hrefOf(page.getByRole('dialog').getByRole('link'))
   await page.keyboard.press('Escape')
 
-  await ada.message(/photo/).hover()
-  await ada.message(/photo/).getByRole('button', { name: 'Recall' }).click()
+  await choose(ada.message(/photo/), 'recall')
   await page.getByRole('dialog').getByRole('button', { name: 'Recall' }).click()
   await button.waitFor({ state: 'detached' })
   assert.equal((await fetch(url)).status, 404)
@@ -174,7 +173,7 @@ nightly('a dropped file and a pasted picture are sent with a text, and downloade
   assert.equal(readFileSync(await download.path(), 'utf8'), 'x'.repeat(2048))
 })
 
-nightly('an upload shows its progress, holds up the message, and can be cancelled', async () => {
+nightly('an upload shows its progress, goes on in the outbox, and can be cancelled', async () => {
   const [ada] = await open()
   // Only the first chunk gets through.
   await page.route(
@@ -185,7 +184,19 @@ nightly('an upload shows its progress, holds up the message, and can be cancelle
   const bar = ada.tray.getByRole('progressbar', { name: 'Upload of large.bin' })
   await until('a quarter', async () => (await bar.getAttribute('value')) === '0.25')
   await ada.field.press('Enter')
-  await ada.alert.getByText('still uploading').waitFor()
+  await ada
+    .message(/large\.bin/)
+    .locator('progress[value="0.25"]')
+    .waitFor()
+  await Promise.all([
+    page.waitForResponse((response) => response.request().method() === 'DELETE'),
+    ada
+      .message(/large\.bin/)
+      .getByRole('button', { name: 'Cancel' })
+      .click(),
+  ])
+  await ada.choose(sample('large.bin', '', randomBytes(MIB)))
+  await until('a quarter', async () => (await bar.getAttribute('value')) === '0.25')
   const deleted = page.waitForResponse((response) => response.request().method() === 'DELETE')
   await ada.tray.getByRole('button', { name: 'Cancel the upload of large.bin' }).press('Enter')
   assert.equal((await deleted).status(), 204)
@@ -260,11 +271,7 @@ nightly('a recording has its duration, seeks by a range, and plays on when its r
     ranges.join(),
   )
 
-  await ada.message(/2 files/).hover()
-  await ada
-    .message(/2 files/)
-    .getByRole('button', { name: 'React with 👍' })
-    .click()
+  await choose(ada.message(/2 files/), '👍')
   await message.getByRole('button', { name: '👍 1' }).waitFor()
   await isPast((await audio.evaluate((/** @type {HTMLAudioElement} */ node) => node.currentTime)) + 0.3)
 

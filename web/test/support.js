@@ -105,6 +105,10 @@ export async function visit(browser, url, options) {
     const text = `${message.text()} ${message.location().url}`
     if (bad && !DOWN.test(text)) complaints.push(text)
   })
+  // Some errors, such as a ResizeObserver's, reach only the window.
+  await page.addInitScript(
+    'addEventListener("error", ({ error, message }) => error || console.error(message))',
+  )
   await page.goto(url)
   // It runs once it has painted.
   await page.locator('main > *').first().waitFor({ state: 'attached' })
@@ -127,3 +131,10 @@ export const overhang = (page) =>
     const edges = within(document.body).map((node) => node.getBoundingClientRect().right)
     return Math.max(0, scrollWidth - clientWidth, ...edges.map((edge) => Math.ceil(edge) - innerWidth))
   })
+
+/** Chooses from a message's menu: a narrow pane has no room for the action bar. @param {import('playwright-core').Locator} message @param {string} action a part's name, or a reaction */
+export async function choose(message, action) {
+  await message.focus()
+  await message.locator('[part~=more]').press('Enter')
+  await message.page().locator(`dialog :is([part~="${action}"], [aria-label*="${action}"])`).click()
+}

@@ -34,22 +34,25 @@ export function placed(message, conversation = message.conversation) {
   return { ...message, files: files.map((file) => ({ ...file, conversation, seq })) }
 }
 
-/** The same for a conversation's newest message. @param {import('./types.js').Conversation} row */
+/** Applies `placed` to a conversation's newest message. @param {import('./types.js').Conversation} row */
 export function lastPlaced(row) {
   const last = row.last && placed(row.last)
   return last === row.last ? row : { ...row, last }
 }
 
-/** The same for all messages of a transaction. @param {Changes} changes @returns {Changes} */
+/** Applies `placed` to all messages of a transaction. @param {Changes} changes @returns {Changes} */
 export const allPlaced = (changes) => ({
   ...changes,
   conversations: changes.conversations?.map(lastPlaced),
   messages: changes.messages?.map((message) => placed(message)),
   outbox: changes.outbox?.map((entry) => placed(entry)),
-  items: changes.items?.map((item) =>
-    item.message ? { ...item, message: placed(item.message, item.conversation) } : item,
-  ),
+  items: changes.items?.map(itemPlaced),
+  replayed: changes.replayed?.map(itemPlaced),
 })
+
+/** @param {import('./types.js').Item} item */
+const itemPlaced = (item) =>
+  item.message ? { ...item, message: placed(item.message, item.conversation) } : item
 
 /** A file as a pending message shows it. @param {FileRef | string} file @returns {Attachment} */
 export const pending = (file) => ({

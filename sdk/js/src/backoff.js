@@ -10,3 +10,10 @@ export const pause = (tries, least = 0) =>
 
 /** @param {number} ms */
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
+
+/** The promise's result, or `undefined` if it fails or takes longer. @template T @param {number} ms @param {Promise<T>} promise @returns {Promise<T | undefined>} */
+export const within = (ms, promise) =>
+  new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(undefined), ms)
+    promise.then(resolve, () => resolve(undefined)).then(() => clearTimeout(timer))
+  })

@@ -1,4 +1,4 @@
-// Requests that get their answer, however many connections it takes.
+// Requests that wait in memory for their caller, and are retried on each new connection.
 
 import { pause, sleep } from './backoff.js'
 import { closed } from './errors.js'
@@ -15,6 +15,8 @@ export class Calls {
   #open = new Set()
   /** @type {Connection | undefined} */
   #connection
+  /** @type {string | undefined} */
+  #only
   #changed
 
   /** @param {() => void} changed called when a call is made, and when it has ended */
@@ -42,8 +44,10 @@ export class Calls {
     })
   }
 
-  /** All that is open is asked here; nothing is without a connection. @param {Connection} [connection] */
-  use(connection) {
+  /** Sends the open calls on this connection. @param {Connection} [connection] @param {string} [only] an operation; the others wait */
+  use(connection, only) {
+    if (connection === this.#connection) return
+    this.#only = only
     this.#connection = connection
     if (connection) for (const call of this.#open) this.#try(call, connection)
   }
@@ -66,6 +70,7 @@ export class Calls {
 
   /** @param {Call} call @param {Connection} connection */
   async #try(call, connection) {
+    if (this.#only && call.operation !== this.#only) return
     for (let tries = 0; connection === this.#connection && this.#open.has(call); tries++) {
       try {
         call.resolve(await connection.request(call.operation, call.fields))

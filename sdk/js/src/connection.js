@@ -19,6 +19,8 @@ const TROUBLE = 4
 const LONGEST = 1_048_576
 /** The longest request that is not measured. */
 const SHORT = 512
+/** After a change of network, a socket that is silent for this many milliseconds is replaced. */
+export const PROBE_MS = 2_000
 
 export class Connection {
   /** @type {Map<number, Asked>} */
@@ -30,6 +32,8 @@ export class Connection {
   answered = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #probe
   #resolve = () => {}
   /** Why it ended. @type {Error | undefined} */
   why
@@ -60,9 +64,10 @@ export class Connection {
    * @param {Platform} platform
    * @param {number} patience
    * @param {(push: any) => void} pushed
+   * @param {Promise<unknown>} [abandoned] ends the attempt
    * @returns {Promise<Connection>}
    */
-  static open(node, Socket, platform, patience, pushed) {
+  static open(node, Socket, platform, patience, pushed, abandoned) {
     const socket = new Socket(`${platform.base(node).replace(/^http/, 'ws')}/v1/ws`, 'roost.v1.json')
     return new Promise((resolve, reject) => {
       const fail = (/** @type {{ reason?: string } | undefined} */ event) => {
@@ -74,6 +79,7 @@ export class Connection {
         reject(lost(`no answer from ${node}${event?.reason ? `: ${event.reason}` : ''}`))
       }
       const timer = setTimeout(fail, patience)
+      abandoned?.then(() => socket.onclose === fail && fail(undefined))
       socket.onerror = () => {}
       socket.onclose = fail
       socket.onopen = () => {
@@ -87,6 +93,7 @@ export class Connection {
   /** Ends it from here. What was asked may have been done. @param {Error} [why] */
   end(why = lost('the connection was lost')) {
     this.why ??= why
+    clearTimeout(this.#probe)
     clearTimeout(this.#timer)
     this.socket.onmessage = this.socket.onclose = null
     this.socket.close()
@@ -110,7 +117,14 @@ export class Connection {
     })
   }
 
-  /** Looks whether the node lives. Tabs that are not hidden call it for one whose timers are late. */
+  /** Ends the connection unless something arrives soon, whatever time a slow link was allowed. @param {Error} why */
+  probe(why) {
+    if (this.why) return
+    this.request('ping').catch(() => {})
+    this.#probe ??= setTimeout(() => this.end(why), PROBE_MS)
+  }
+
+  /** Checks that the node is alive. Tabs that are not hidden call it for one whose timers are late. */
   look = () => {
     const now = this.platform.now()
     // What still leaves this machine shows that somebody takes it.
@@ -134,6 +148,8 @@ export class Connection {
   #heard(envelope) {
     const now = this.platform.now()
     this.pulse.heard(now)
+    clearTimeout(this.#probe)
+    this.#probe = undefined
     const asked = this.#asked.get(envelope.id)
     if (envelope.id === undefined) {
       if (envelope.closing) this.why = refused({ ...envelope.closing, retry: envelope.closing.reconnect })

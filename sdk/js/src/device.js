@@ -1,13 +1,19 @@
-// What this tab shares with the others: the database, one connection, and word of each change.
+// What this tab shares with the others: the database, one connection, and the notification of each change.
 
 import { placed } from './attachments.js'
+import { DEFAULT_LIMIT } from './cache.js'
 import { closed, LOGGED_OUT, lost } from './errors.js'
+import { Http } from './http.js'
+import { prepare, reopen } from './local-files.js'
+import { Logouts } from './logouts.js'
 import { web } from './platform.js'
+import { Previews } from './previews.js'
 import { State } from './state.js'
 import { MemoryStore } from './store.js'
 import { Sync } from './sync.js'
 import { sharedName, Tabs } from './tabs.js'
 import { claims, Tokens } from './token.js'
+import { upload } from './upload.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -17,6 +23,9 @@ import { claims, Tokens } from './token.js'
  * @property {(changes: Changes) => void} changed something was written: merges it into the state
  * @property {(notice: any) => void} noticed what is not stored, such as typing and the status
  */
+
+/** A device that is more items behind shows the newest messages first. */
+const MAX_BACKLOG = 1_000
 
 export class Device {
   state = new State()
@@ -30,9 +39,13 @@ export class Device {
   #writing = Promise.resolve()
   /** What other tabs told, and what is read, in order. @type {Promise<unknown>} */
   #hearing = Promise.resolve()
+  /** Settles when the entries whose files are being copied, and those behind them, are stored. @type {Promise<unknown> | undefined} */
+  #accepting
+  /** The newest entry that waited for no other. @type {Promise<void> | undefined} */
+  #storing
   #replaced = 0
   #ended = false
-  #isOnline = false
+  isOnline = false
   #isInBackground = false
   #unwatch
   /** Ends the wait for the next attempt to get the first token. */
@@ -47,7 +60,14 @@ export class Device {
     /** Addresses of the cluster's nodes. */
     this.nodes = options.nodes ?? [globalThis.location?.host]
     for (const node of this.nodes) this.platform.base(node)
+    for (const name of /** @type {const} */ (['storageLimit', 'maxBacklog']))
+      if (!((options[name] ?? 1) >= 1)) throw new TypeError(`\`${name}\` must be a positive number`)
     this.tokens = new Tokens(options.token, this.platform)
+    /** @type {Http} */
+    this.http = new Http(this)
+    /** @type {Previews} */
+    this.previews = new Previews(this)
+    this.logouts = new Logouts(this.platform, this.nodes, options.fetch)
     /** Settles when what is stored is in `state`. */
     this.ready = this.#open()
     this.ready.catch((error) => this.#end(error))
@@ -56,7 +76,7 @@ export class Device {
 
   /**
    * Has the tab that leads do something.
-   * @param {'call' | 'members' | 'older' | 'read' | 'wake' | 'watch'} what a method of `Sync`
+   * @param {'call' | 'listen' | 'members' | 'older' | 'read' | 'sync' | 'wake' | 'watch'} what a method of `Sync`
    * @param {unknown} [input]
    * @returns {Promise<any>}
    */
@@ -78,7 +98,7 @@ export class Device {
    * @returns {Promise<any>}
    */
   once(operation, fields) {
-    if (!this.#isOnline && !this.#ended) return Promise.reject(lost('there is no connection'))
+    if (!this.isOnline && !this.#ended) return Promise.reject(lost('there is no connection'))
     return this.ask('call', { operation, fields, once: true })
   }
 
@@ -90,7 +110,7 @@ export class Device {
 
   /** @param {{ status?: import('./types.js').Status }} notice */
   #noticed(notice) {
-    if (notice.status) this.#isOnline = notice.status.state === 'online'
+    if (notice.status) this.isOnline = notice.status.state === 'online'
     this.hearer.noticed(notice)
   }
 
@@ -98,21 +118,60 @@ export class Device {
   page = async (conversation, before, limit) =>
     (await this.#store.page(conversation, before, limit)).map((message) => placed(message))
 
-  /** Puts a message into the outbox. @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message */
-  async enqueue(message) {
+  /**
+   * Stores an outbox entry. Entries keep the order of the calls, however long their files take to copy.
+   * @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message @param {unknown[]} [given] its files, if one is local
+   */
+  async enqueue(message, given) {
     await this.ready
     if (this.#ended) throw closed()
     const at_ms = Date.now() + this.tokens.ahead_ms
     // A reply stays in its conversation, even if another user has that name by the time it is sent.
     if (message.reply_to || message.thread) message.conversation ||= this.state.find(message)?.id ?? ''
     const { user: sender, restores } = this.state
-    this.#tell({ outbox: [await this.#store.enqueue({ ...message, seq: 0, sender, at_ms, restores })] })
+    const accept = async () => {
+      const { copies, ...files } = given ? await prepare(this, given) : { copies: undefined }
+      if (this.#ended) throw closed()
+      this.#tell({
+        outbox: [
+          await this.#store.enqueue({ ...message, ...files, seq: 0, sender, at_ms, restores }, copies),
+        ],
+      })
+    }
+    if (!given && !this.#accepting) {
+      this.#storing = accept()
+      return this.#storing
+    }
+    const accepted = Promise.resolve(this.#accepting).then(accept)
+    const last = accepted
+      .catch(() => {})
+      .then(() => {
+        if (this.#accepting === last) this.#accepting = undefined
+      })
+    this.#accepting = last
+    return accepted
   }
 
-  /** Takes a message out of the outbox. @param {number} place */
-  async discard(place) {
+  /** Runs a `sync` job that includes the entries which are still being stored. @param {number} timeout_ms @returns {Promise<boolean>} */
+  async sync(timeout_ms) {
+    const deadline = this.platform.now() + timeout_ms
     await this.ready
-    const entry = this.state.outbox.get(place)
+    await Promise.all([this.#accepting, this.#storing?.catch(() => {})])
+    return this.ask('sync', deadline - this.platform.now())
+  }
+
+  /** @type {Sync['parts']['upload']} */
+  #upload = async (file, client_id, signal) => {
+    const { content, ...options } = await reopen(this, file)
+    const onProgress = (/** @type {import('./types.js').Progress} */ { sent, total }) =>
+      this.notify({ upload: { id: file.id, sent, total } })
+    return upload(this.http, content, { ...options, client_id, signal, onProgress }, true)
+  }
+
+  /** Takes a message out of the outbox. @param {number} place @param {Outgoing} [entry] */
+  async discard(place, entry) {
+    await this.ready
+    entry ??= this.state.outbox.get(place)
     if (!entry) return
     await this.#store.commit({ settled: [place] })
     this.#tell({ outbox: [{ ...entry, error: 'discarded' }], settled: [place] })
@@ -131,13 +190,13 @@ export class Device {
     await this.#store.close()
   }
 
-  /** Ends every tab's client, and removes all that is stored. */
-  async logout(clear = (/** @type {Store} */ store) => store.clear()) {
+  /** Ends every tab's client and the device, and removes all that is stored. @param {number} wait_ms for a node's confirmation */
+  async logout(wait_ms, clear = (/** @type {Store} */ store) => store.clear()) {
     await this.ready
     this.#tabs?.tell({ logout: true })
     this.#end(LOGGED_OUT)
     await this.#writing.catch(() => {})
-    await clear(this.#store)
+    await this.logouts.add(this.state.position?.logout_key, () => clear(this.#store), wait_ms)
   }
 
   async #open() {
@@ -162,6 +221,8 @@ export class Device {
       this.#tabs.close()
       return this.#store.close()
     }
+    this.logouts.open(`${shared} ${this.state.device}`)
+    this.logouts.flush()
     this.#tabs.start()
     this.#tabs.ask('status', {}).then(
       (status) => this.#ended || this.#noticed({ status }),
@@ -216,7 +277,10 @@ export class Device {
   #stored(name) {
     return this.platform.open(name, {
       gone: (why) => this.#end(why),
-      damaged: (damaged) => this.hearer.noticed({ damaged }),
+      damaged: (damaged) => {
+        this.#sync?.repair()
+        this.hearer.noticed({ damaged })
+      },
     })
   }
 
@@ -224,7 +288,17 @@ export class Device {
   async #lead(term) {
     const { platform } = this
     const { kind = platform.kind, WebSocket = platform.WebSocket ?? globalThis.WebSocket } = this.options
+    // An application's own store may be its archive.
+    const {
+      store,
+      storageLimit: limit = store ? Infinity : DEFAULT_LIMIT,
+      maxBacklog = MAX_BACKLOG,
+    } = this.options
     const sync = new Sync({
+      limit,
+      maxBacklog: Math.floor(maxBacklog),
+      logouts: this.logouts,
+      upload: this.#upload,
       nodes: this.nodes,
       tokens: this.tokens,
       state: this.state,
@@ -280,6 +354,8 @@ export class Device {
     if (what === 'members') return sync.members(input)
     if (what === 'older') return sync.older(input)
     if (what === 'read') return sync.read(input)
+    if (what === 'listen') sync.hasListeners = true
+    if (what === 'sync') return sync.sync(input)
     if (what === 'wake') return sync.wake()
     if (what === 'watch') return sync.watch(input)
     return sync.status
@@ -287,10 +363,15 @@ export class Device {
 
   /** @param {boolean} isInBackground */
   #moved(isInBackground) {
+    const isLeaving = isInBackground && !this.#isInBackground
     this.#isInBackground = isInBackground
     this.#sync?.adjust()
+    if (!isLeaving) this.reconnect()
+  }
+
+  reconnect() {
     this.#retry()
-    if (!isInBackground) this.ask('wake').catch(() => {})
+    this.ask('wake').catch(() => {})
   }
 
   /** Tells all tabs, this one too, what was written. @param {Changes} changes */
@@ -303,6 +384,7 @@ export class Device {
   #merge(changes) {
     this.hearer.changed(changes)
     if (changes.messages) this.#sync?.purger.note(changes.messages)
+    if (changes.settled?.length) this.previews.release()
     if (changes.outbox) this.#sync?.outbox.pump()
     this.#sync?.adjust()
   }
@@ -323,6 +405,8 @@ export class Device {
     this.#ended = true
     this.#tabs?.close()
     this.#unwatch()
+    this.logouts.close()
+    this.previews.release(true)
     this.hearer.noticed({ status: { state: 'closed', error: { code: error.code, message: error.message } } })
   }
 }

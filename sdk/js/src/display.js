@@ -19,6 +19,8 @@ export class Display {
   #wanted = new Set()
   /** Those that are about to be asked for. @type {string[]} */
   #batch = []
+  /** The rows' stored profiles, until a node has answered; then `null`. @type {Map<string, Profile | null>} */
+  #stored = new Map()
   #device
   #changed
 
@@ -31,7 +33,7 @@ export class Display {
 
   /** A user's profile, which is watched from now on. @param {string} user */
   profile(user) {
-    const live = this.#profiles.get(user) ?? new Live(/** @type {Profile} */ ({}))
+    const live = this.#profiles.get(user) ?? new Live(this.#stored.get(user) ?? {})
     if (!this.#wanted.has(user)) {
       this.#profiles.set(user, live)
       this.#wanted.add(user)
@@ -40,7 +42,18 @@ export class Display {
     return live
   }
 
+  /** Shows the profiles that these rows have stored. @param {Conversation[]} rows */
+  restore(rows) {
+    for (const [user, profile] of rows.flatMap(({ profiles = [] }) => profiles)) {
+      const known = this.#stored.get(user)
+      if (known === null || JSON.stringify(known) === JSON.stringify(profile)) continue
+      this.#stored.set(user, profile)
+      this.#profiles.get(user)?.set(profile)
+    }
+  }
+
   forget() {
+    this.#stored.clear()
     for (const live of this.#profiles.values()) live.set({})
   }
 
@@ -67,11 +80,14 @@ export class Display {
     if (piece) this.texts.take(piece)
     for (const user of unwatched) {
       this.#wanted.delete(user)
-      if (!this.#profiles.get(user)?.isObserved) this.#profiles.delete(user)
+      if (this.#profiles.get(user)?.isObserved) continue
+      this.#profiles.delete(user)
+      this.#stored.delete(user)
     }
     let isNew = false
     for (const [user, profile] of profiles) {
       const live = this.#profiles.get(user)
+      if (live) this.#stored.set(user, null)
       if (!live || JSON.stringify(live.value) === JSON.stringify(profile)) continue
       live.set(profile)
       isNew = true

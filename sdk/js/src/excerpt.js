@@ -118,7 +118,9 @@ export class Excerpt extends MessageList {
     const underWay = this.#loading.get(direction)
     if (underWay) return underWay.done
     const [loading, { thread }, items] = [this.#loading, this.#part, /** @type {Item[]} */ ([])]
-    const read = Promise.all(ranges.map((range) => readPage(this.device, this.#id, { ...range, thread })))
+    const source = (/** @type {Range} */ range) =>
+      storedPage(this.device, this.#id, range) ?? readPage(this.device, this.#id, range)
+    const read = Promise.all(ranges.map((range) => source({ ...range, thread })))
     const done = read.then((pages) => {
       // Not earlier: an item may come in between.
       loading.delete(direction)
@@ -198,12 +200,33 @@ export class Excerpt extends MessageList {
   }
 }
 
+/** Without a connection, a page from the store if that covers its start. @param {Device} device @param {string} conversation @param {Range} range */
+function storedPage(device, conversation, { before, after, thread, limit }) {
+  const { from = Infinity, tail = 0 } = device.state.conversations.get(conversation) ?? {}
+  const start = thread ?? after ?? (before ?? Infinity) - 1
+  if (device.isOnline || start < from || start > tail) return
+  const isWanted = (/** @type {Message} */ one) =>
+    one.seq >= from && one.seq > (after ?? 0) && (!thread || one.thread === thread)
+  const end = before ?? tail + 1
+  return device
+    .page(conversation, end, thread || after !== undefined ? Math.max(1, end - start) : limit + 1)
+    .then((stored) => {
+      const all = stored.filter(isWanted)
+      const hasOlder = after === undefined && !thread && from > 1
+      if (hasOlder && !all.length) return readPage(device, conversation, { before, limit })
+      return {
+        messages: after === undefined ? all.slice(-limit) : all.slice(0, limit),
+        more: hasOlder || all.length > limit,
+      }
+    })
+}
+
 /**
  * A page of `history`, with the messages that only this device still has.
  * @param {Device} device @param {string} conversation @param {Range} range
  * @returns {Promise<{ messages: Message[], more: boolean }>}
  */
-async function readPage(device, conversation, range) {
+export async function readPage(device, conversation, range) {
   const { before = Infinity, after, thread, limit } = range
   // The node may not have the message yet.
   if (range.before && before > (device.state.conversations.get(conversation)?.tail ?? 0) + 1)
@@ -239,7 +262,7 @@ export async function readOne(device, conversation, seq) {
   return lasting(device, messages[0], seq)
 }
 
-/** The same from the store. @param {Device} device @param {string} conversation @param {number} seq */
+/** One message from the store. @param {Device} device @param {string} conversation @param {number} seq */
 export async function storedOne(device, conversation, seq) {
   await device.ready
   const row = device.state.conversations.get(conversation)

@@ -3,7 +3,8 @@
 import { readable } from './attachments.js'
 import { download } from './download.js'
 import { RoostError } from './errors.js'
-import { Http, unlessAborted } from './http.js'
+import { unlessAborted } from './http.js'
+import { isLocal } from './local-files.js'
 import { terminate } from './tus.js'
 import { upload } from './upload.js'
 import { Urls } from './urls.js'
@@ -21,8 +22,10 @@ export class Files {
   /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
   constructor(device, status) {
     /** For the SDK. */
-    this.http = new Http(device)
-    this.#urls = new Urls(this.http)
+    this.http = device.http
+    /** For the SDK. */
+    this.previews = device.previews
+    this.#urls = new Urls(this.http, this.previews)
     status.subscribe(({ state, address, error }) => {
       if (state === 'online') {
         this.http.follow(address)
@@ -85,6 +88,7 @@ export class Files {
 
   /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
   async stream(file, { thumbnail, signal } = {}) {
+    if (isLocal(file)) return (await this.previews.blob(file, thumbnail)).stream()
     return (await download(this.http, readable(file, thumbnail), signal)).stream
   }
 
@@ -93,6 +97,7 @@ export class Files {
    * @param {FileRef} file @param {DownloadOptions} [options]
    */
   async blob(file, { thumbnail, signal } = {}) {
+    if (isLocal(file)) return this.previews.blob(file, thumbnail)
     const { stream, type } = await download(this.http, readable(file, thumbnail), signal)
     const [reader, pieces] = [stream.getReader(), /** @type {BlobPart[]} */ ([])]
     for (let next = await reader.read(); !next.done; next = await reader.read()) pieces.push(next.value)

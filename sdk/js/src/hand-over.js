@@ -1,12 +1,15 @@
 // Another user has signed in to the site, and the page has not called `logout()` for the last one.
 
 import { keptTo } from './items.js'
+import { Logouts } from './logouts.js'
 import { web } from './platform.js'
 import { Roost } from './roost.js'
 import { sharedName, unlessOpen } from './tabs.js'
 
 /** After so many, a store that other tabs keep writing to is left as it is. */
 const ATTEMPTS = 5
+/** How long a user's next client may wait for the cluster to confirm the sign-out. */
+const LOGOUT_MS = 1_000
 
 /** This page's open clients: the name of each one's store, once known, and when it is open. @type {Map<Roost, { name: string, opened?: Promise<unknown> }>} */
 const watched = new Map()
@@ -56,7 +59,7 @@ export function openSuccessor(options, url) {
     if (isNoted || state !== 'online') return
     isNoted = true
     // The browser may forbid storage, and React Native has none of this kind.
-    noteUser(client, options.name ?? '', url).catch(() => {})
+    noteUser(client, options, url).catch(() => {})
   })
   return client
 }
@@ -67,8 +70,8 @@ export function openSuccessor(options, url) {
  */
 const noteOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
 
-/** @param {Roost} client @param {string} cluster @param {string} url */
-async function noteUser(client, cluster, url) {
+/** @param {Roost} client @param {import('./roost.js').Options} options @param {string} url */
+async function noteUser(client, { name: cluster = '', nodes = [location.host], fetch }, url) {
   const own = sharedName(cluster, client.user)
   const source = url && checksum(new URL(url, document.baseURI).href)
   localStorage.setItem(own, [source, ...noteOf(own).slice(1)].join(' '))
@@ -85,7 +88,15 @@ async function noteUser(client, cluster, url) {
     const signOut = async () => {
       if (!isPredecessor()) return
       const store = await web.open(name, { gone() {}, damaged() {} })
-      if (store) await keepOnlyCopies(store)
+      if (store) {
+        const { position, device } = await store.load()
+        await new Logouts(web, nodes, fetch).add(
+          position?.logout_key,
+          () => keepOnlyCopies(store),
+          LOGOUT_MS,
+          `${name} ${device}`,
+        )
+      }
       localStorage.removeItem(name)
     }
     const isShown = [...watched.values()].some((store) => store.name === name)
@@ -119,7 +130,7 @@ async function deleteCopies(store) {
   // After a restore, a group's name tells whether its ID has gone to another.
   const addressed = conversations
     .filter((row) => !keptTo(row) && outbox.some(({ conversation }) => conversation === row.id))
-    .map((row) => ({ ...row, last: null, from: row.tail + 1 }))
+    .map((row) => ({ ...row, last: null, profiles: [], from: row.tail + 1 }))
   const kept = { conversations: [...delivered, ...addressed], messages: pages.flat() }
   await store.commit({ reset: true, position: position && { ...position, emptied: true }, ...kept }, term)
   await store.clearDrafts?.()

@@ -1,6 +1,8 @@
 // A conversation's messages on screen: the newest first, older ones as somebody scrolls up.
 
-import { MessageList, merged } from './list.js'
+import { readPage } from './excerpt.js'
+import { isSkipped, react } from './items.js'
+import { find, MessageList, merged } from './list.js'
 import { READS_TOLD } from './sync.js'
 
 /**
@@ -53,14 +55,19 @@ export class History extends MessageList {
     return this.#loading
   }
 
+  /** Frees memory: drops all but the newest messages, which `older` loads again. @param {number} [length] */
+  trim(length = 50) {
+    if (this.#loading || !(length >= 1 && length < this.#stored.length)) return
+    this.#stored = this.#stored.slice(-length)
+    this.#from = this.#stored[0].seq
+    this.#show()
+  }
+
   /** For the SDK. @param {Changes} changes */
   changed(changes) {
     const row = this.device.state.find(this.target)
     const id = row?.id ?? ''
-    const newest = this.#stored[this.#stored.length - 1]?.seq ?? 0
-    // Another conversation, or a hole between what is shown and what is stored.
-    const isReset = changes.reset || changes.reloaded?.includes(id)
-    if (id !== this.#id || isReset || (row && newest && row.from > newest + 1)) {
+    if (id !== this.#id || changes.reset || changes.reloaded?.includes(id) || this.#isOutdated(changes)) {
       this.#id = id
       this.#from = Infinity
       this.#beginning += 1
@@ -77,6 +84,33 @@ export class History extends MessageList {
     this.#show()
   }
 
+  /** Where the store's complete messages begin. Those that are shown below it are only in memory. */
+  get #cachedFrom() {
+    return this.device.state.conversations.get(this.#id)?.from ?? 0
+  }
+
+  /** Whether these changes leave the shown messages in doubt. @param {Changes} changes */
+  #isOutdated({ items = [], evicted, recalled = [] }) {
+    const isUncached = Math.max(1, this.#from) < this.#cachedFrom
+    // Another tab's eviction may have come between this one's read and the news of it.
+    if (evicted) return recalled.some((place) => this.#covers(place) && !this.#at(place.seq))
+    return (
+      isUncached &&
+      items.some(
+        (item) => item.conversation === this.#id && (item.kind === 'conversation' || isSkipped(item)),
+      )
+    )
+  }
+
+  /** @param {import('./roost.js').Place} place */
+  #covers = ({ conversation, seq }) => conversation === this.#id && seq >= this.#from
+
+  /** @param {number} seq */
+  #at(seq) {
+    const message = this.#stored[find(this.#stored, seq)]
+    return message?.seq === seq ? message : undefined
+  }
+
   /** Reads from the store, then from a node, until there are so many more. @param {number} limit */
   async #load(limit) {
     const beginning = this.#beginning
@@ -85,27 +119,36 @@ export class History extends MessageList {
       /** @type {Changes[]} */
       const meanwhile = []
       this.#meanwhile = meanwhile
-      const read = await this.device.page(id, this.#from, wanted)
-      const from = this.device.state.conversations.get(id)?.from
-      if (beginning !== this.#beginning || from === undefined) return
+      const uncached =
+        this.#from < this.#cachedFrom &&
+        (await readPage(this.device, id, { before: this.#from, limit: wanted }))
+      const read = uncached ? uncached.messages : await this.device.page(id, this.#from, wanted)
+      if (beginning !== this.#beginning) return
+      const from = uncached ? (uncached.more && read[0]?.seq) || 0 : this.#cachedFrom
       this.#meanwhile = undefined
       const page = read.filter(({ seq }) => seq >= from)
       this.#stored = this.#from === Infinity ? page : page.concat(this.#stored)
-      this.#from = page.length === wanted ? page[0].seq : from
+      this.#from = page.length === wanted ? page[0].seq : Math.min(from, this.#from)
       for (const changes of meanwhile) this.#apply(changes)
       this.#show()
       wanted -= page.length
       if (!wanted || from <= 1) return
-      await this.device.ask('older', { conversation: id, limit })
+      if (this.#from >= this.#cachedFrom) await this.device.ask('older', { conversation: id, limit })
       if (beginning !== this.#beginning) return
     }
   }
 
   /** @param {Changes} changes */
-  #apply({ messages = [], recalled = [] }) {
-    const shown = (/** @type {{ conversation: string, seq: number }} */ { conversation, seq }) =>
-      conversation === this.#id && seq >= this.#from
-    const [fresh, taken] = [messages.filter(shown), recalled.filter(shown)]
+  #apply({ messages = [], recalled = [], items = [], evicted }) {
+    if (evicted) return
+    // The store reports no changes of the messages that it has evicted.
+    for (const { kind, conversation, message, reaction } of items) {
+      const old = conversation === this.#id && this.#at((message ?? reaction)?.seq ?? 0)
+      if (!old) continue
+      if (reaction) this.#stored = merged(this.#stored, [react(old, reaction, this.device.state.user)])
+      else if (message && kind === 'edit') this.#stored = merged(this.#stored, [{ ...message, conversation }])
+    }
+    const [fresh, taken] = [messages.filter(this.#covers), recalled.filter(this.#covers)]
     if (fresh.length || taken.length) this.#stored = merged(this.#stored, fresh, taken)
   }
 

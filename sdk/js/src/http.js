@@ -1,6 +1,7 @@
 // HTTP requests for files: which node gets them, how long it may be silent, and when to try again.
 
 import { pause } from './backoff.js'
+import { PROBE_MS } from './connection.js'
 import { lost, RoostError } from './errors.js'
 
 /**
@@ -79,7 +80,7 @@ export class Http {
   #node
   /** Requests and pauses that are under way. @type {Set<AbortController>} */
   #running = new Set()
-  /** Ends each pause early. @type {Set<() => void>} */
+  /** Called on a new connection: they end each pause, and shorten each timeout. @type {Set<() => void>} */
   #wakers = new Set()
   /** Why the client was closed. @type {RoostError | undefined} */
   #closed
@@ -116,7 +117,15 @@ export class Http {
     let node = this.#node
     /** @type {Exchange['within']} */
     const within = async (step) => {
-      const timer = setTimeout(() => controller.abort(new Error('no answer')), PATIENCE)
+      const giveUp = () => controller.abort(new Error('no answer'))
+      let timer = setTimeout(giveUp, PATIENCE)
+      // Its socket may belong to the previous network.
+      const hurry = () => {
+        this.#wakers.delete(hurry)
+        clearTimeout(timer)
+        timer = setTimeout(giveUp, PROBE_MS)
+      }
+      this.#wakers.add(hurry)
       try {
         return await unlessAborted(step, controller.signal)
       } catch (error) {
@@ -124,6 +133,7 @@ export class Http {
         this.#leave(node)
         throw lost(`${node}: ${/** @type {Error} */ (error).message}`)
       } finally {
+        this.#wakers.delete(hurry)
         clearTimeout(timer)
       }
     }

@@ -19,6 +19,8 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').LocalFile} LocalFile
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
+ * @typedef {import('./types.js').NewFile} NewFile
+ * @typedef {import('./types.js').Outgoing} OutboxEntry
  * @typedef {import('./types.js').ReadersPage} ReadersPage
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Progress} Progress

@@ -31,11 +31,12 @@ export function conversation(told, user) {
     recalled: [],
     mentions: told.mentions ?? 0,
     mentioned: [],
-    rank_ms: last?.at_ms ?? 0,
+    rank_ms: told.active_at_ms ?? last?.at_ms ?? 0,
     // The newest message says itself when it expires.
     ends_known: told.unread === (last && last.seq > told.read && counts(last, user) ? 1 : 0),
   }
-  if (row.unread && last) addEnds(row, [last])
+  row.ends_known ||= told.active_at_ms !== undefined
+  if (row.unread) addEnds(row, [last ?? {}, { expires_at_ms: told.stale_at_ms }])
   if (keptTo(row) && row.from > 1) row.review = true
   return titled(row)
 }
@@ -50,7 +51,7 @@ export const keptTo = (row) => (row.retention === 'until_delivered' ? Infinity :
 export const counts = ({ sender, silent, system, notify = false }, user) =>
   sender !== user && !silent && (!system || notify)
 
-/** Notes when unread messages expire. @param {Conversation} row @param {Message[]} messages @param {number} [now] */
+/** Notes when unread messages expire. @param {Conversation} row @param {{ expires_at_ms?: number }[]} messages @param {number} [now] */
 export function addEnds(row, messages, now = 0) {
   const ends = new Set(row.ends)
   for (const { expires_at_ms: end = 0 } of messages) if (end > now) ends.add(Math.ceil(end / 1_000) * 1_000)
@@ -158,9 +159,12 @@ export function takeOver(state, items, found, reacted, shown) {
   const messages = new Map()
   /** @type {Map<string, { conversation: string, seq: number }>} */
   const recalled = new Map()
-  const outbox = new Map([...state.outbox.values()].map((entry) => [entry.client_id, entry]))
-  /** @type {number[]} */
-  const settled = []
+  const entries = [...state.outbox.values()]
+  const outbox = new Map(entries.filter((entry) => !entry.operation).map((entry) => [entry.client_id, entry]))
+  const after = items[items.length - 1].seq
+  const settled = entries
+    .filter(({ operation, seq }) => operation && seq && seq <= after)
+    .map(({ place }) => place)
   const begins = beginnings(items)
   const stored = new Map(reacted.map((message) => [key(message), message]))
   for (const row of found) {

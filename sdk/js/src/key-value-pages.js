@@ -3,6 +3,8 @@
 // Records are grouped into pages, each under a key that is written once. The root key lists the pages.
 // A write stores new pages, replaces the root, and then removes the old pages: whenever the program is
 // killed, the root names a complete state. Every value begins with its checksum.
+//
+// An archive page has older messages of one conversation. The root describes it, and it is read only when needed.
 
 import { RoostError } from './errors.js'
 
@@ -17,8 +19,9 @@ import { RoostError } from './errors.js'
 
 /**
  * @typedef {'outbox' | 'conversations' | 'kept' | 'history'} Table a page has records of one
- * @typedef {{ table: Table, key: string, value: any, bytes: number }} Entry
- * @typedef {{ name: string, table: Table, entries: Entry[], bytes: number, isStale?: boolean }} Page
+ * @typedef {{ table: Table, key: string, value: any, bytes: number, isArchived?: boolean }} Entry
+ * @typedef {[conversation: string, first: number, last: number, at_ms: number, bytes: number]} Span of an archive page
+ * @typedef {{ name: string, table: Table, entries: Entry[], bytes: number, isStale?: boolean, span?: Span }} Page
  * @typedef {Map<string, Entry | undefined>} Edits by key; `undefined` deletes
  * @typedef {object} Head what the root has besides the pages' names
  * @property {string} device
@@ -27,7 +30,8 @@ import { RoostError } from './errors.js'
  * @property {number} epoch how often all history was dropped
  */
 
-const VERSION = 1
+/** Version 2 has archive pages, and outbox entries that version 1 would send as empty messages. */
+const VERSION = 2
 /** A page is at most this long, in bytes, unless it has only one record. */
 export const PAGE_BYTES = 32_768
 
@@ -52,6 +56,8 @@ export function bytesOf(all) {
 export class Pages {
   /** All stored records, by key. @type {Map<string, Entry>} */
   entries = new Map()
+  /** Each stands for an archive page that is not read yet, and has its name as key. @type {Set<Entry>} */
+  placeholders = new Set()
   /** @type {Map<string, Page>} */
   #pageOf = new Map()
   /** @type {Page[]} */
@@ -75,6 +81,17 @@ export class Pages {
     return this.#pages.flatMap((page) => (page.table === table ? page.entries : []))
   }
 
+  /** The oldest messages in whole pages, whose removal needs no free space. @param {Table} table @param {number} bytes at least */
+  oldest(table, bytes) {
+    const newest = (/** @type {Page} */ { entries }) => Math.max(...entries.map(({ value }) => value.at_ms))
+    const found = []
+    for (const page of this.#pages
+      .filter((page) => page.table === table)
+      .sort((a, b) => newest(a) - newest(b)))
+      if (bytesOf(found) < bytes) found.push(...page.entries)
+    return found
+  }
+
   /** The size of a table's records, in bytes. @param {Table} table */
   bytes(table) {
     return bytesOf(this.#pages.filter((page) => page.table === table))
@@ -90,11 +107,13 @@ export class Pages {
     const read = (/** @type {string} */ name) => (names.includes(name) ? this.#get(name) : undefined)
     const rootText = await read(ROOT)
     const root = unsealed(rootText)
-    if (root && root.version !== VERSION)
+    if (root && root.version > VERSION)
       throw new RoostError('outdated', 'a newer version of the SDK wrote the stored data')
     /** Without a root, any page may belong to the last state. @type {string[]} */
     const listed = root?.pages ?? present
-    const texts = await Promise.all(listed.map(read))
+    /** @type {Record<string, Span | undefined>} */
+    const spans = root?.spans ?? {}
+    const texts = await Promise.all(listed.map((name) => (spans[name] ? undefined : read(name))))
     this.#last = [...present, ...listed].reduce((last, name) => Math.max(last, numberOf(name)), 0)
     this.#garbage = present.filter((name) => !listed.includes(name))
     if (root) await this.#collect()
@@ -107,9 +126,14 @@ export class Pages {
       /** @type {[string, unknown][] | undefined} */
       const records = unsealed(texts[at])
       const entries = records?.map(([key, value]) => entry(table, key, value)) ?? []
-      if (!records) lost.push([name, texts[at]])
+      const span = spans[name]
+      if (span && present.includes(name)) {
+        const [conversation, first, seq, at_ms, bytes] = span
+        entries.push({ table, key: name, value: { conversation, first, seq, at_ms }, bytes })
+        this.placeholders.add(entries[0])
+      } else if (!records) lost.push([name, texts[at]])
       for (const one of entries) salvaged.set(one.key, one)
-      this.#pages.push({ name, table, entries, bytes: bytesOf(entries) })
+      this.#pages.push({ name, table, entries, bytes: bytesOf(entries), span })
     }
     // Of two pages with the same record, the newer one holds. The next write replaces the older one.
     for (const page of this.#pages) {
@@ -128,6 +152,27 @@ export class Pages {
     return { head: root?.head, damage: { outbox: own.length > 0 } }
   }
 
+  /** Reads an archive page. A damaged one stays listed until it is deleted. @param {Entry} placeholder @returns {Promise<Entry[] | undefined>} */
+  async read(placeholder) {
+    const { key, table } = placeholder
+    /** @type {[string, unknown][] | undefined} */
+    const records = unsealed(await this.#get(key))
+    const page = this.#pageOf.get(key)
+    this.placeholders.delete(placeholder)
+    if (!records || !page) return
+    this.#forget(key)
+    page.entries = records.map(([key, value]) => ({ ...entry(table, key, value), isArchived: true }))
+    this.#index(page)
+    return page.entries
+  }
+
+  /** @param {string} key */
+  #forget(key) {
+    this.placeholders.delete(/** @type {Entry} */ (this.entries.get(key)))
+    this.entries.delete(key)
+    this.#pageOf.delete(key)
+  }
+
   /** All or nothing. A write that only empties pages needs no free space. @param {Head} head @param {Edits} edits */
   async write(head, edits) {
     const stale = new Set([...edits.keys()].flatMap((key) => this.#pageOf.get(key) ?? []))
@@ -136,7 +181,8 @@ export class Pages {
     const added = [...edits.values()].flatMap((one) => one ?? [])
     // Small pages join those that are written anyway.
     const tables = new Set([...added, ...[...stale].flatMap(left)].map(({ table }) => table))
-    for (const page of this.#pages) if (tables.has(page.table) && page.bytes < PAGE_BYTES / 4) stale.add(page)
+    for (const page of this.#pages)
+      if (tables.has(page.table) && !page.span && page.bytes < PAGE_BYTES / 4) stale.add(page)
     const fresh = this.#pack([...stale].flatMap(left).concat(added))
     const pages = this.#pages.filter((page) => !stale.has(page)).concat(fresh)
 
@@ -147,7 +193,8 @@ export class Pages {
       await this.#remove(fresh.map(nameOf))
       throw error
     }
-    const root = sealed({ version: VERSION, head, pages: pages.map(nameOf) })
+    const spans = Object.fromEntries(pages.map(({ name, span }) => [name, span]))
+    const root = sealed({ version: VERSION, head, pages: pages.map(nameOf), spans })
     try {
       await this.#set(ROOT, root)
     } catch (error) {
@@ -159,10 +206,7 @@ export class Pages {
     }
 
     this.#pages = pages
-    for (const key of edits.keys()) {
-      this.entries.delete(key)
-      this.#pageOf.delete(key)
-    }
+    for (const key of edits.keys()) this.#forget(key)
     for (const page of fresh) this.#index(page)
     this.#garbage.push(...[...stale].map(nameOf))
     await this.#collect()
@@ -192,18 +236,32 @@ export class Pages {
   #pack(entries) {
     /** @type {Page[]} */
     const pages = []
-    /** @type {Map<Table, Page>} */
+    /** @type {Map<string, Page>} */
     const open = new Map()
     for (const one of entries) {
-      const { table } = one
-      let page = open.get(table)
+      const {
+        table,
+        isArchived,
+        value: { conversation, seq, at_ms },
+      } = one
+      const group = isArchived ? `${table} ${conversation}` : table
+      let page = open.get(group)
       if (!page || page.bytes + one.bytes > PAGE_BYTES) {
         page = { name: `${table}-${++this.#last}`, table, entries: [], bytes: 0 }
-        open.set(table, page)
+        open.set(group, page)
         pages.push(page)
       }
       page.entries.push(one)
       page.bytes += one.bytes
+      const [, first = seq, last = seq, oldest = at_ms] = page.span ?? []
+      if (isArchived)
+        page.span = [
+          conversation,
+          Math.min(first, seq),
+          Math.max(last, seq),
+          Math.min(oldest, at_ms),
+          page.bytes,
+        ]
     }
     return pages
   }
@@ -253,14 +311,14 @@ const nameOf = ({ name }) => name
 const numberOf = (name) => Number(name.split('-')[1])
 
 /** 32-bit FNV-1a over UTF-16 code units. @param {string} text */
-function checksum(text) {
+export function checksum(text) {
   let hash = 0x811c9dc5
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193)
   return (hash >>> 0).toString(16).padStart(8, '0')
 }
 
 /** @param {unknown} value */
-function sealed(value) {
+export function sealed(value) {
   // Older engines leave half a surrogate pair as it is, which a storage in UTF-8 would replace.
   const text = JSON.stringify(value).replace(/[\ud800-\udbff][\udc00-\udfff]|[\ud800-\udfff]/g, (units) =>
     units.length > 1 ? units : `\\u${units.charCodeAt(0).toString(16)}`,
@@ -269,7 +327,7 @@ function sealed(value) {
 }
 
 /** @param {unknown} stored @returns {any} `undefined` if it is missing or damaged */
-function unsealed(stored) {
+export function unsealed(stored) {
   if (typeof stored !== 'string') return
   const text = stored.slice(8)
   if (text && stored.startsWith(checksum(text))) return JSON.parse(text)

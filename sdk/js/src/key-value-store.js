@@ -3,11 +3,13 @@
 // A running client reads from memory. The storage has what the next start needs, within a limit: the
 // outbox and the conversations always, and the newest messages. Eviction changes only the storage, so
 // nothing leaves the screen; a stored conversation's `from` tells the next start what to fetch again.
+// A start reads only each conversation's newest messages, and the archive pages with older ones as they are needed.
 
 import { closed, RoostError } from './errors.js'
 import { keptTo } from './items.js'
 import { bytesOf, entry, PAGE_BYTES, Pages } from './key-value-pages.js'
 import { find, merged } from './list.js'
+import { localFiles } from './local-files.js'
 import { isPurged } from './review.js'
 
 /**
@@ -21,6 +23,15 @@ import { isPurged } from './review.js'
  * @typedef {import('./types.js').Store} Store
  */
 
+/**
+ * Where one store keeps the copies of its outbox's files. Each name begins with its entry's place.
+ * @typedef {object} Folder
+ * @property {(name: string, content: import('./platform.js').Content) => Promise<unknown>} write
+ * @property {(name: string) => Promise<import('./types.js').FileData>} open
+ * @property {() => Promise<string[]>} list
+ * @property {(name: string) => Promise<unknown>} remove
+ */
+
 /** The default limit, in bytes. While pages are replaced it can take twice as much, and WeChat allows 10 MB. */
 const LIMIT = 4_000_000
 const OUTBOX_ENTRIES = 1_000
@@ -30,6 +41,8 @@ const LARGEST = 500_000
 const ROW_BYTES = 4_096
 /** The newest messages of a conversation that stay in memory, once it has twice as many. */
 const IN_MEMORY = 1_000
+/** The newest messages of a conversation that are not archived, once it has twice as many. */
+const RECENT = 50
 /** How long a client waits before it tries a full storage again, in milliseconds. */
 const FULL_MS = 3_000
 
@@ -56,7 +69,7 @@ export class KeyValueStore {
   #head = { device: '', places: 0, epoch: 0 }
   /** @type {Map<string, Conversation>} */
   #rows = new Map()
-  /** By conversation, in order. It has all that the storage has. @type {Map<string, Message[]>} */
+  /** By conversation, in order. It has all that the storage has, except unread archive pages. @type {Map<string, Message[]>} */
   #messages = new Map()
   /** Below these sequences, a conversation's stored messages have gaps. @type {Map<string, number>} */
   #floors = new Map()
@@ -71,6 +84,9 @@ export class KeyValueStore {
   #events
   #newDevice
   #forget
+  #folder
+  /** The places whose entries have copies of files. @type {Set<number>} */
+  #withFiles = new Set()
 
   /**
    * Takes over from the store that has the name, since two would overwrite each other.
@@ -80,8 +96,10 @@ export class KeyValueStore {
    * @param {() => Promise<string>} options.newDevice makes a device ID
    * @param {import('./platform.js').StoreEvents} options.events
    * @param {number} [options.limit] in bytes
+   * @param {Folder} [options.folder]
    */
-  constructor(storage, name, { newDevice, events, limit = LIMIT }) {
+  constructor(storage, name, { newDevice, events, limit = LIMIT, folder }) {
+    this.#folder = folder
     this.#pages = new Pages(storage, name)
     this.#newDevice = newDevice
     this.#limit = limit
@@ -101,7 +119,7 @@ export class KeyValueStore {
       const { head, damage } = await this.#pages.load().catch((error) => {
         throw error instanceof RoostError ? error : failure('cannot read the storage', error)
       })
-      const entries = [...this.#pages.entries.values()]
+      const entries = [...this.#pages.entries.values()].filter((one) => !this.#pages.placeholders.has(one))
       const outbox = this.#outbox().map(({ value }) => /** @type {Outgoing} */ (value))
       // Without a root, which conversations' history was dropped is unknown: a new epoch doubts all of them.
       const epoch = entries.reduce((newest, { value }) => Math.max(newest, (value.epoch ?? -1) + 1), 0)
@@ -111,6 +129,8 @@ export class KeyValueStore {
       if (damage) this.#head = { ...this.#head, position: undefined }
       const expired = this.#restore(entries)
       if (!head || damage || expired.size) await this.#pages.write(this.#head, expired).catch(() => {})
+      this.#withFiles = new Set(outbox.filter((one) => localFiles(one).length).map(({ place }) => place))
+      await this.#deleteUnusedFiles()
       if (damage) this.#events.damaged(damage)
       const { device, position } = this.#head
       return { device, position, conversations: [...this.#rows.values()], outbox }
@@ -119,9 +139,45 @@ export class KeyValueStore {
 
   /** @param {string} conversation @param {number} before @param {number} limit */
   async page(conversation, before, limit) {
-    const all = this.#messages.get(conversation) ?? []
-    const end = find(all, before)
-    return all.slice(Math.max(0, end - limit), end)
+    for (;;) {
+      const all = this.#messages.get(conversation) ?? []
+      const end = find(all, before)
+      const page = all.slice(Math.max(0, end - limit), end)
+      const lacking = this.#archived(conversation, page.length < limit ? 0 : page[0]?.seq, before - 1)
+      if (!lacking.length) return page
+      await this.#inTurn(() => this.#read(lacking.sort((a, b) => b.value.seq - a.value.seq).slice(0, 1)))
+    }
+  }
+
+  /** The unread archive pages that may have messages of this range. @param {string} id */
+  #archived(id, from = 0, to = Infinity) {
+    return [...this.#pages.placeholders].filter(
+      ({ value }) => value.conversation === id && value.seq >= from && value.first <= to,
+    )
+  }
+
+  /** Takes archive pages into memory. @param {Entry[]} placeholders */
+  async #read(placeholders) {
+    for (const one of placeholders) {
+      if (!this.#pages.placeholders.has(one)) continue
+      const entries = await this.#pages.read(one)
+      if (entries) this.#remember({ messages: entries.map(({ value }) => value) })
+      else this.#events.damaged({ outbox: false })
+    }
+  }
+
+  /** @param {number} place @param {string} name */
+  async file(place, name) {
+    return this.#folder?.open(`${place}-${name}`)
+  }
+
+  async #deleteUnusedFiles() {
+    try {
+      for (const name of (await this.#folder?.list()) ?? [])
+        if (!this.#withFiles.has(Number.parseInt(name, 10))) await this.#folder?.remove(name)
+    } catch {
+      // The next start tries again.
+    }
   }
 
   /** @param {Changes} changes */
@@ -131,12 +187,15 @@ export class KeyValueStore {
       await this.#write(all, this.#room)
         .catch(() => this.#shed().then(() => this.#write(all, 0)))
         .catch(() => this.#pages.release().then(() => this.#write(all, 0)))
+        .catch(() => this.#shedKept().then(() => this.#write(all, 0)))
         .catch((error) => Promise.reject(failure('cannot write to the storage', error)))
+      if (changes.settled?.filter((place) => this.#withFiles.delete(place)).length)
+        await this.#deleteUnusedFiles()
     })
   }
 
-  /** @param {Omit<Outgoing, 'place'>} message */
-  enqueue(message) {
+  /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] */
+  enqueue(message, copies) {
     return this.#inTurn(async () => {
       const added = { ...message, place: this.#head.places + 1 }
       const { bytes } = entry('outbox', '', added)
@@ -146,13 +205,29 @@ export class KeyValueStore {
       if (waiting.length >= OUTBOX_ENTRIES || total > this.#limit / 2)
         throw new RoostError('outbox_full', 'too many messages are waiting to be sent')
       // Taking a message out of the outbox needs space too: a full storage must not keep it there.
-      const page = Math.max(bytes, Math.min(total, PAGE_BYTES), ...waiting.map((one) => one.bytes))
+      const page = Math.max(
+        bytes,
+        copies ? PAGE_BYTES : Math.min(total, PAGE_BYTES),
+        ...waiting.map((one) => one.bytes),
+      )
       const reserve = Math.min(LARGEST, 2 ** Math.ceil(Math.log2(2 * page + ROW_BYTES)))
-      const write = (/** @type {number} */ room) =>
-        this.#pages.reserve(reserve).then(() => this.#write({ outbox: [added] }, room))
-      await write(this.#room)
-        .catch(() => this.#shed().then(() => write(0)))
-        .catch((error) => Promise.reject(failure('cannot write to the storage', error)))
+      const write = async (/** @type {number} */ room) => {
+        await this.#pages.reserve(reserve)
+        for (const [name, content] of copies ?? [])
+          await this.#folder?.write(`${added.place}-${name}`, content)
+        await this.#write({ outbox: [added] }, room)
+      }
+      // History is not dropped for a file that is larger than all of it.
+      const size = [...(copies?.values() ?? [])].reduce((sum, { size }) => sum + size, 0)
+      try {
+        await write(this.#room).catch((error) =>
+          size > this.#limit ? Promise.reject(error) : this.#shed().then(() => write(0)),
+        )
+      } catch (error) {
+        await this.#deleteUnusedFiles()
+        throw Object(error).code === 'unreadable' ? error : failure('cannot write to the storage', error)
+      }
+      if (copies) this.#withFiles.add(added.place)
       return added
     })
   }
@@ -167,7 +242,11 @@ export class KeyValueStore {
   async clear() {
     if (this.#isReplaced) throw closed()
     const { device } = this.#head
-    const cleared = this.#last.then(() => this.#pages.clear({ device, places: 0, epoch: 0 }))
+    const cleared = this.#last.then(async () => {
+      await this.#pages.clear({ device, places: 0, epoch: 0 })
+      this.#withFiles.clear()
+      await this.#deleteUnusedFiles()
+    })
     this.#last = cleared.catch(() => {})
     this.close()
     this.#rows.clear()
@@ -223,9 +302,24 @@ export class KeyValueStore {
     })
   }
 
-  /** Changes the storage, and then memory. @param {Changes} changes @param {number} room for history, in bytes */
+  /** Changes the storage, and then memory. @param {Changes} changes @param {number} room for history, in bytes @returns {Promise<void>} */
   async #write(changes, room) {
-    const { reset, position, conversations = [], gone = [], outbox = [] } = changes
+    const {
+      reset,
+      position,
+      conversations = [],
+      gone = [],
+      outbox = [],
+      messages = [],
+      recalled = [],
+    } = changes
+    if (!reset && this.#pages.placeholders.size) {
+      const moved = conversations.filter((row) => keptTo(row) !== keptTo(this.#rows.get(row.id) ?? row))
+      await this.#read([...gone, ...moved.map(({ id }) => id)].flatMap((id) => this.#archived(id)))
+      await this.#read(
+        [...messages, ...recalled].flatMap(({ conversation, seq }) => this.#archived(conversation, seq, seq)),
+      )
+    }
     const rows = new Map(reset ? [] : this.#rows)
     const floors = new Map(reset ? [] : this.#floors)
     for (const row of conversations) rows.set(row.id, row)
@@ -240,12 +334,16 @@ export class KeyValueStore {
     }
     for (const id of [...conversations.map(({ id }) => id), ...gone]) putRow(id)
     const evicted = this.#excess(edits, room)
+    // The running client still expects them in memory.
+    if (evicted.some((one) => this.#pages.placeholders.has(one)))
+      return this.#read(evicted).then(() => this.#write(changes, room))
     for (const { key, value } of evicted) {
       edits.set(key, undefined)
       floors.set(value.conversation, Math.max(floors.get(value.conversation) ?? 0, value.seq + 1))
     }
     for (const id of new Set(evicted.map(({ value }) => value.conversation))) putRow(id)
 
+    if (room && !reset) this.#archive(edits, messages)
     const places = outbox.reduce((last, { place }) => Math.max(last, place), this.#head.places)
     const head = { ...this.#head, position: position ?? this.#head.position, places }
     if (edits.size || position) await this.#pages.write(head, edits)
@@ -253,6 +351,25 @@ export class KeyValueStore {
     this.#rows = rows
     this.#floors = floors
     this.#remember(changes)
+  }
+
+  /** Moves the older messages of conversations that have grown to archive pages. @param {Edits} edits @param {Message[]} added */
+  #archive(edits, added) {
+    // Looking at every tenth message is enough.
+    for (const id of new Set(
+      added.filter(({ seq }) => seq % 10 === 0).map(({ conversation }) => conversation),
+    )) {
+      const all = merged(
+        this.#messages.get(id) ?? [],
+        added.filter(({ conversation }) => conversation === id),
+      )
+      const loose = all.map(messageKey).flatMap((key) => {
+        const one = (edits.has(key) ? edits : this.#pages.entries).get(key)
+        return one?.table === 'history' && !one.isArchived ? one : []
+      })
+      if (loose.length >= 2 * RECENT)
+        for (const one of loose.slice(0, -RECENT)) edits.set(one.key, { ...one, isArchived: true })
+    }
   }
 
   /** What changes do to the records of messages and of the outbox. @param {Changes} changes @param {Map<string, Conversation>} rows after them */
@@ -298,7 +415,7 @@ export class KeyValueStore {
     })
   }
 
-  /** The messages to evict: the oldest, and those in `kept` last. @param {Edits} edits @param {number} room */
+  /** The messages to evict: the oldest. @param {Edits} edits @param {number} room */
   #excess(edits, room) {
     const pages = this.#pages
     const size = { outbox: 0, conversations: 0, kept: 0, history: 0 }
@@ -308,22 +425,30 @@ export class KeyValueStore {
       if (old) size[old.table] -= old.bytes
       if (added) size[added.table] += added.bytes
     }
-    const free = this.#limit - size.outbox - size.conversations
-    const oldest = (/** @type {'history' | 'kept'} */ table, /** @type {number} */ most) => {
-      if (size[table] <= Math.max(0, most)) return []
-      const added = [...edits.values()].flatMap((one) => (one?.table === table ? one : []))
-      const all = added.concat(pages.of(table).filter(({ key }) => !edits.has(key)))
-      all.sort(({ value: a }, { value: b }) => a.at_ms - b.at_ms || a.seq - b.seq)
-      // An eighth more than needed, so that this is rare.
-      let [count, left] = [0, size[table]]
-      while (count < all.length && left > (most * 7) / 8) left -= all[count++].bytes
-      return all.slice(0, count)
-    }
-    return oldest('history', Math.min(room, free - size.kept)).concat(oldest('kept', free))
+    const max = Math.min(room, this.#limit - size.outbox - size.conversations - size.kept)
+    if (size.history <= Math.max(0, max)) return []
+    const added = [...edits.values()].flatMap((one) => (one?.table === 'history' ? one : []))
+    const all = added.concat(pages.of('history').filter(({ key }) => !edits.has(key)))
+    all.sort(({ value: a }, { value: b }) => a.at_ms - b.at_ms || a.seq - b.seq)
+    // An eighth more than needed, so that this is rare.
+    let [count, left] = [0, size.history]
+    while (count < all.length && left > (max * 7) / 8) left -= all[count++].bytes
+    return all.slice(0, count)
+  }
+
+  /**
+   * Drops the oldest `until_delivered` messages, as far as they exceed the limit in a full storage. They would otherwise
+   * block the queue for good, also the item of a `cleared_to` that frees them.
+   */
+  async #shedKept() {
+    const excess = this.#pages.bytes('kept') - this.#limit
+    const oldest = this.#pages.oldest('kept', Math.min(excess, LARGEST))
+    if (oldest.length) await this.#pages.write(this.#head, new Map(oldest.map(({ key }) => [key, undefined])))
   }
 
   /** Drops all history from a full storage. A new epoch tells the next start, since rewriting conversations would need space. */
   async #shed() {
+    await this.#read([...this.#pages.placeholders])
     const history = this.#pages.of('history')
     if (!history.length) return
     const head = { ...this.#head, epoch: this.#head.epoch + 1 }

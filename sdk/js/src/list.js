@@ -1,5 +1,6 @@
 // What every live list of messages does: it drops expired ones, counts replies, and adds streamed text and the outbox.
 
+import { amended } from './amend.js'
 import { Live } from './live.js'
 import { same, variant } from './variant.js'
 
@@ -22,6 +23,8 @@ export class MessageList extends Live {
   #lasting = []
   /** @type {Message[]} */
   #outgoing = []
+  /** @type {import('./types.js').Outgoing[]} */
+  #amendments = []
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiry
 
@@ -68,8 +71,15 @@ export class MessageList extends Live {
     const [stored, { thread, to = Infinity }] = this.#given
     const { state } = this.device
     const lane = state.lane(this.target)
+    const amendments = state.amendments(lane)
+    isStale ||= !same(amendments, this.#amendments)
+    this.#amendments = amendments
     const outgoing = [...state.outbox.values()].filter(
-      (entry) => state.lane(entry) === lane && to === Infinity && (!thread || entry.thread === thread),
+      (entry) =>
+        !entry.operation &&
+        state.lane(entry) === lane &&
+        to === Infinity &&
+        (!thread || entry.thread === thread),
     )
     // One that the cluster has already may be in a page that was read since.
     const sent = new Set(outgoing.length ? stored.slice(-200).map(({ client_id }) => client_id) : [])
@@ -91,7 +101,8 @@ export class MessageList extends Live {
     const shown = []
     // Backwards, since replies follow the message that starts their thread.
     for (let at = stored.length - 1; at >= 0; at--) {
-      let message = stored[at]
+      let message = this.#amendments.length ? amended(stored[at], this.#amendments) : stored[at]
+      if (!message) continue
       const { seq, thread, last_reply = 0, expires_at_ms: end = Infinity } = message
       if (end <= now) continue
       next = Math.min(next, end)

@@ -2,6 +2,7 @@
 
 import { conversation, isSkipped, keptTo, unknown } from './items.js'
 import { differ, follows, retained } from './review.js'
+import { inBatches } from './watches.js'
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -20,21 +21,51 @@ export const AT_A_TIME = 32
 /** The newest stored messages that are checked against a conversation's retention. */
 const CHECKED = 50
 
-/** Newest first. @param {Connection} connection @param {string} user */
-export async function* list(connection, user) {
+/** The list by activity. Its first page is about one screen. @param {Connection} connection @param {string} user */
+async function* pages(connection, user) {
   for (let after; ; ) {
-    const page = await connection.request('conversations', { order: 'activity', after, limit: 200 })
-    for (const told of page.conversations) yield conversation(told, user)
+    /** @type {{ conversations: object[], more: boolean, next?: string }} */
+    const page = await connection.request('conversations', {
+      order: 'activity',
+      after,
+      limit: after ? 200 : 50,
+      times: true,
+    })
+    yield { rows: page.conversations.map((told) => conversation(told, user)), more: page.more }
     if (!page.more) return
     after = page.next
   }
 }
 
-/** @param {Connection} connection @param {string} user */
-export async function all(connection, user) {
-  const rows = []
-  for await (const row of list(connection, user)) rows.push(row)
-  return rows
+/** @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page */
+export async function all(connection, user, each) {
+  /** @type {Map<string, Conversation>} */
+  const listed = new Map()
+  let isPaged = false
+  for await (const { rows, more } of pages(connection, user)) {
+    for (const row of rows) listed.set(row.id, row)
+    isPaged ||= more
+    await each?.(rows, more)
+  }
+  // A conversation that moved to the front between two pages was on neither.
+  const front = []
+  for await (const { rows } of isPaged ? pages(connection, user) : []) {
+    const isUnmoved = rows.slice(-1).every(({ id, tail }) => listed.get(id)?.tail === tail)
+    for (const { id } of rows) listed.delete(id)
+    front.push(...rows)
+    if (isUnmoved) break
+  }
+  return [...front, ...listed.values()]
+}
+
+/** Those that a node gives; the list does without the others. @param {Connection} connection @param {string[]} wanted */
+export async function profiles(connection, wanted) {
+  /** @type {[string, import('./types.js').Profile][]} */
+  const found = []
+  const ask = async (/** @type {string[]} */ users) =>
+    found.push(...Object.entries(await connection.request('profiles', { users })))
+  await inBatches(wanted, ask).catch(() => {})
+  return found
 }
 
 /**
@@ -54,15 +85,20 @@ export async function find(connection, items, state, absent) {
   for (const id of wanted) sought.add(id)
   const [found, listed] = /** @type {Conversation[][]} */ ([[], []])
   if (sought.size) {
-    for await (const row of list(connection, own)) {
-      listed.push(row)
-      if (wanted.delete(row.id)) found.push(row)
-      if (!sought.delete(row.id) && !sought.size && conversations.has(row.id)) break
-    }
+    search: for await (const { rows } of pages(connection, own))
+      for (const row of rows) {
+        listed.push(row)
+        if (wanted.delete(row.id)) found.push(row)
+        if (!sought.delete(row.id) && !sought.size && conversations.has(row.id)) break search
+      }
   }
   for (const id of wanted) absent.add(id)
   return { found, listed }
 }
+
+/** The `seq` of the queue's newest item. @param {Connection} connection @param {boolean} [linearizable] @returns {Promise<number>} */
+export const queueTail = async (connection, linearizable) =>
+  (await connection.request('pull', { after: 2 ** 52, limit: 1, linearizable })).tail
 
 /** The user may have left, or the node is too old. @param {RoostError} error */
 function unlessRefused(error) {
@@ -71,7 +107,9 @@ function unlessRefused(error) {
 
 /** @param {Connection} connection @param {string} id @param {string} user */
 export async function one(connection, id, user) {
-  const answer = await connection.request('conversation', { conversation: id }).catch(unlessRefused)
+  const answer = await connection
+    .request('conversation', { conversation: id, times: true })
+    .catch(unlessRefused)
   return answer ? conversation(answer.conversation, user) : undefined
 }
 

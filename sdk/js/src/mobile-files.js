@@ -4,6 +4,7 @@ import { readable } from './attachments.js'
 import { RoostError } from './errors.js'
 import { Files } from './files.js'
 import { HttpError } from './http.js'
+import { isLocal } from './local-files.js'
 
 /**
  * @typedef {import('./types.js').DownloadOptions} DownloadOptions
@@ -18,6 +19,7 @@ const QUICK_MS = 1_000
 export class MobileFiles extends Files {
   /** @override @param {FileRef} file @param {DownloadOptions} [options] */
   async bytes(file, options) {
+    if (isLocal(file)) return (await this.previews.read(file, options?.thumbnail)).bytes
     let bytes = new Uint8Array(0)
     await this.ranges(
       file,

@@ -61,30 +61,49 @@ export function decode(bytes) {
   return text
 }
 
+/** @param {Uint8Array} bytes one for each character */
+function toBinary(bytes) {
+  let text = ''
+  for (let at = 0; at < bytes.length; at += 4_096)
+    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + 4_096))
+  return text
+}
+
+const DIGITS = Array.from({ length: 128 }, (_, code) => BASE64.indexOf(String.fromCharCode(code)))
+
 /** @param {string} base64 */
-export function atob(base64) {
-  let [binary, bits, count] = ['', 0, 0]
-  for (const char of base64.replace(/=+$/, '')) {
-    if (!BASE64.includes(char)) throw new TypeError('not base64')
-    bits = (bits << 6) | BASE64.indexOf(char)
+export function fromBase64(base64) {
+  let [end, length, bits, count] = [base64.length, 0, 0, 0]
+  while (base64[end - 1] === '=') end--
+  const bytes = new Uint8Array(Math.floor((end * 3) / 4))
+  for (let at = 0; at < end; at++) {
+    const digit = DIGITS[base64.charCodeAt(at)]
+    if (!(digit >= 0)) throw new TypeError('not base64')
+    bits = (bits << 6) | digit
     count += 6
     if (count < 8) continue
     count -= 8
-    binary += String.fromCharCode((bits >> count) & 255)
+    bytes[length++] = bits >> count
   }
-  return binary
+  return bytes
 }
 
-/** @param {string} binary */
-export function btoa(binary) {
-  let base64 = ''
-  for (let at = 0; at < binary.length; at += 3) {
-    const bits = (binary.charCodeAt(at) << 16) | (binary.charCodeAt(at + 1) << 8) | binary.charCodeAt(at + 2)
-    for (let digit = 0; digit < 4; digit++)
-      base64 += at + digit > binary.length ? '=' : BASE64[(bits >> (18 - 6 * digit)) & 63]
+/** @param {Uint8Array} bytes */
+export function toBase64(bytes) {
+  const codes = new Uint8Array(4 * Math.ceil(bytes.length / 3)).fill('='.charCodeAt(0))
+  for (let at = 0, length = 0; at < bytes.length; at += 3) {
+    const bits = (bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2]
+    for (let digit = 0; digit < 4 && at + digit <= bytes.length; digit++)
+      codes[length++] = BASE64.charCodeAt((bits >> (18 - 6 * digit)) & 63)
   }
-  return base64
+  return toBinary(codes)
 }
+
+/** @param {string} base64 */
+export const atob = (base64) => toBinary(fromBase64(base64))
+
+/** @param {string} binary */
+export const btoa = (binary) => toBase64(Uint8Array.from(binary, (char) => char.charCodeAt(0)))
 
 /** @param {string} node `host:port` or a URL */
 export function base(node) {
@@ -128,14 +147,15 @@ export function described(file) {
  * @param {MobileOptions} options
  * @param {import('./key-value-pages.js').KeyValueStorage} storage
  * @param {Pick<Platform, 'getRandomValues'> & { ready?: Promise<unknown> }} random
+ * @param {(name: string) => import('./key-value-store.js').Folder} folderOf where a store keeps its outbox's files
  */
-export function mobile({ nodes, storageLimit: limit }, storage, random) {
+export function mobile({ nodes, storageLimit: limit }, storage, random, folderOf) {
   if (!Array.isArray(nodes) || !nodes.length)
     throw new TypeError('which nodes? Pass their addresses as `nodes`')
-  if (limit !== undefined && !(limit > 0))
-    throw new TypeError('`storageLimit` must be a positive number of bytes')
+
   const newDevice = () => Promise.resolve(random.ready).then(() => randomId(random))
   /** @type {Platform['open']} */
-  const open = async (name, events) => new KeyValueStore(storage, name, { newDevice, events, limit })
-  return { open, getRandomValues: random.getRandomValues, encode, decode, atob, btoa, base }
+  const open = async (name, events) =>
+    new KeyValueStore(storage, name, { newDevice, events, limit, folder: folderOf(name) })
+  return { open, logouts: storage, getRandomValues: random.getRandomValues, encode, decode, atob, btoa, base }
 }

@@ -1,4 +1,4 @@
-// Sends what was written, in order for each conversation, until the cluster has it.
+// Transmits messages, their files and other writes, in order within each conversation, until the cluster has them.
 //
 // A message leaves the outbox when the user's queue brings it back, in the same transaction that
 // stores it. So one whose answer was lost is known to be there, however late this device is back;
@@ -7,6 +7,8 @@
 import { sendable } from './attachments.js'
 import { pause, sleep } from './backoff.js'
 import { RESTORED } from './errors.js'
+import { isLocal, localFiles } from './local-files.js'
+import { queueTail } from './lookups.js'
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -20,10 +22,16 @@ import { RESTORED } from './errors.js'
 
 /** By how much clocks may differ, in milliseconds. */
 const SKEW = 3_600_000
+/** Entries whose files are uploaded at a time. */
+const MAX_UPLOADS = 2
+/** So many failed edits, recalls and reactions stay for an application that does not discard them. */
+const MAX_FAILED = 20
+/** The `seq` of an answered reaction, until the queue's tail is known. */
+const UNKNOWN = Number.MAX_SAFE_INTEGER
 
 /** Whether a restore may have changed what a message refers to. @param {Outgoing} entry @param {string[]} [reused] conversation IDs */
-export const isUnsafe = ({ reply_to, thread, conversation }, reused) =>
-  Boolean(reply_to || thread || reused?.includes(conversation))
+export const isUnsafe = ({ reply_to, thread, conversation, fields }, reused) =>
+  Boolean(fields?.seq || reply_to || thread || reused?.includes(conversation))
 
 /** How such a message is refused. @type {Answer} */
 export const AFTER_RESTORE = { error: RESTORED.code, error_message: RESTORED.message }
@@ -36,10 +44,13 @@ export class Outbox {
   /** Counts the `expired` items and recalls of own messages: each may have stood for one that is under way. */
   passed = 0
 
-  /** @param {import('./state.js').State} state @param {(change: () => Changes) => Promise<void>} commit */
-  constructor(state, commit) {
-    this.state = state
-    this.commit = commit
+  /** Cancels each upload, by its entry's place. @type {Map<number, AbortController>} */
+  #uploads = new Map()
+
+  /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'commit' | 'upload' | 'platform'>} parts */
+  constructor(parts) {
+    this.parts = parts
+    this.state = parts.state
   }
 
   /** Sends here, once the queue has told all that was sent before. @param {Connection} [connection] */
@@ -48,8 +59,9 @@ export class Outbox {
     this.pump()
   }
 
-  /** Sends the next message of each conversation in which none is under way. */
+  /** Starts the next entry of each idle conversation, and cancels the uploads of discarded ones. */
   pump() {
+    for (const [place, aborter] of this.#uploads) if (!this.#isWaiting(place)) aborter.abort()
     const connection = this.#connection
     if (!connection) return
     const busy = new Set([...this.#sending].map((entry) => this.state.lane(entry)))
@@ -57,8 +69,48 @@ export class Outbox {
       const lane = this.state.lane(entry)
       if (entry.seq || entry.error || busy.has(lane)) continue
       busy.add(lane)
-      this.#send(connection, entry)
+      if (entry.uploaded || !localFiles(entry).length) this.#send(connection, entry)
+      else if (this.#uploads.size < MAX_UPLOADS) this.#upload(entry)
     }
+  }
+
+  /** @param {number} place */
+  #isWaiting(place) {
+    const entry = this.state.outbox.get(place)
+    return entry && !entry.error
+  }
+
+  /** Commits the files' IDs before the send, so that each repeat is the same request. @param {Outgoing} entry */
+  async #upload(entry) {
+    const { upload, commit, platform } = this.parts
+    const aborter = platform.abortController()
+    this.#sending.add(entry)
+    this.#uploads.set(entry.place, aborter)
+    /** @type {Answer} */
+    let outcome
+    try {
+      const uploaded = []
+      for (const file of entry.files ?? [])
+        uploaded.push(
+          isLocal(file)
+            ? await upload(file, entry.reuploaded ? `${file.id}-2` : file.client_id, aborter.signal)
+            : file,
+        )
+      outcome = { uploaded }
+    } catch (error) {
+      const { code, message } = /** @type {RoostError} */ (error)
+      outcome = unlessExpired(entry, {
+        error: typeof code === 'string' ? code : 'unreadable',
+        error_message: message,
+      })
+    }
+    // The entry waits for a client with a valid token.
+    if (outcome.error === 'unauthorized') outcome = await sleep(pause(4)).then(() => ({}))
+    this.#uploads.delete(entry.place)
+    const change = () => (this.#isWaiting(entry.place) ? { outbox: [{ ...entry, ...outcome }] } : {})
+    await commit(change).catch((error) => this.#connection?.end(error))
+    this.#sending.delete(entry)
+    if (!this.#connection?.why) this.pump()
   }
 
   /** @param {Connection} connection @param {Outgoing} entry */
@@ -75,30 +127,52 @@ export class Outbox {
     }
     const lost = outcome instanceof Error
     if (!lost) {
-      const { duplicate, ...sent } = { ...entry, .../** @type {Answer} */ (outcome) }
+      const answer = /** @type {Answer} */ (outcome)
+      const { duplicate, ...sent } = { ...entry, ...(entry.uploaded ? unlessExpired(entry, answer) : answer) }
       const change = () => {
+        const { outbox, position } = this.state
         // The queue may have brought it meanwhile, or passed it as recalled or expired.
-        if (!this.state.outbox.has(entry.place)) return {}
-        const isPassed = sent.seq && (duplicate || passed !== this.passed)
-        return { outbox: [sent], settled: isPassed ? [entry.place] : [] }
+        if (!outbox.has(entry.place)) return {}
+        const isPassed = entry.operation
+          ? sent.seq <= (position?.after ?? 0)
+          : duplicate || passed !== this.passed
+        const failed = [...outbox.values()].filter(({ operation, error }) => operation && error)
+        const settled = failed.slice(0, -MAX_FAILED).map(({ place }) => place)
+        return { outbox: [sent], settled: sent.seq && isPassed ? [entry.place, ...settled] : settled }
       }
-      await this.commit(change).catch((error) => connection.end(error))
+      await this.parts.commit(change).catch((error) => connection.end(error))
+      if (sent.seq === UNKNOWN) this.#locate(connection, sent).catch((error) => connection.end(error))
     }
     this.#sending.delete(entry)
     // A lost connection takes no more; the next one is offered all of it.
     if (!lost || connection !== this.#connection) this.pump()
   }
 
+  /** A reaction's response names no item, and one that changes nothing has none. @param {Connection} connection @param {Outgoing} entry */
+  async #locate(connection, entry) {
+    const seq = await queueTail(connection).catch(() => 0)
+    if (connection.why) return
+    await this.parts.commit(() => {
+      const { outbox, position } = this.state
+      return outbox.has(entry.place) && seq > (position?.after ?? 0)
+        ? { outbox: [{ ...entry, seq }] }
+        : { settled: [entry.place] }
+    })
+  }
+
   /**
-   * Which messages are among one's own already, where the queue no longer tells.
+   * The places of the entries that the cluster has already, where their items are skipped.
    * @param {Connection} connection
    * @param {Conversation[]} conversations
+   * @param {number} safe_ms a node still detects the repeat of an entry from after this time
    */
-  async stored(connection, conversations) {
+  async stored(connection, conversations, safe_ms) {
     /** @type {number[]} */
     const places = []
     for (const entry of this.state.outbox.values()) {
-      if (entry.seq || (await this.#find(connection, entry, conversations))) places.push(entry.place)
+      const isInDoubt = !entry.operation && entry.at_ms - SKEW < safe_ms
+      if (entry.seq || (isInDoubt && (await this.#find(connection, entry, conversations))))
+        places.push(entry.place)
     }
     return places
   }
@@ -128,17 +202,45 @@ export class Outbox {
   }
 }
 
+/** Replaces a refusal by one more upload, if the first may have expired. @param {Outgoing} entry @param {Answer} answer @returns {Answer} */
+const unlessExpired = ({ reuploaded, uploaded }, answer) =>
+  !reuploaded && (answer.error === 'not_found' || (!uploaded && answer.error === 'client_id_reused'))
+    ? { uploaded: undefined, reuploaded: true }
+    : answer
+
+/** Returns the queue position that shows the effect, if that is waited for. @param {Connection} connection @param {Outgoing} entry */
+async function perform(connection, { operation, conversation, client_id, fields }) {
+  const { seq, body, data, reaction, on } = fields ?? {}
+  if (operation === 'edit')
+    return (await connection.request('edit', { conversation, seq, body, data, client_id })).seq
+  if (operation === 'recall')
+    return (await connection.request('recall', { conversation, seq, client_id })).seq
+  if (operation === 'leave') return void (await connection.request('leave', { conversation }))
+  await connection.request('react', { conversation, seq, reaction, on })
+  return UNKNOWN
+}
+
 /**
- * Sends a message once: what the node said of it, or why it said nothing that lasts.
+ * Transmits an entry once. Returns the node's final answer, or a retryable error.
  * @param {Connection} connection
  * @param {Outgoing} entry
  * @returns {Promise<Answer | RoostError>}
  */
 async function ask(connection, entry) {
   const { to, conversation, client_id, body, body_base64, content_type, ttl_ms } = entry
-  const { reply_to, thread, streaming, mentions, data, silent, files } = entry
+  const {
+    reply_to,
+    thread,
+    streaming,
+    mentions,
+    data,
+    silent,
+    operation,
+    uploaded: files = entry.files,
+  } = entry
   const target = to && !((reply_to || thread) && conversation) ? { to } : { conversation }
   try {
+    if (operation) return { seq: (await perform(connection, entry)) || 1 }
     const answer = await connection.request('send', {
       ...target,
       client_id,
@@ -160,6 +262,7 @@ async function ask(connection, entry) {
       seq: answer.seq,
       at_ms: answer.at_ms,
       duplicate: answer.duplicate,
+      ...(files && { files }),
     }
   } catch (failed) {
     const error = /** @type {RoostError} */ (failed)

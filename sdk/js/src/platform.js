@@ -35,6 +35,8 @@ import { IndexedStore } from './store.js'
  * @property {(name: string, events: StoreEvents) => Promise<Store | undefined>} open a user's store; none for memory
  * @property {(listener: (isInBackground: boolean) => void) => () => void} watch calls the listener when the
  *   application moves to the background or the foreground and when the network changes, until the returned function is called
+ * @property {import('./key-value-pages.js').KeyValueStorage} [logouts] keeps unconfirmed logouts; `localStorage` by default
+ * @property {(copy: any, type: string) => string | Promise<string>} [localUrl] the URL of a store's `file`; an object URL by default
  * @property {() => number} now milliseconds of a clock that never goes back
  * @property {(bytes: Uint8Array<ArrayBuffer>) => unknown} getRandomValues fills the array
  * @property {(text: string) => Uint8Array} encode as UTF-8

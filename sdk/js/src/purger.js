@@ -2,6 +2,7 @@
 //
 // The device's clock only decides when to look. What is deleted depends on a time that a node has told.
 
+import { NEVER, sizeOf } from './cache.js'
 import { isPurged } from './review.js'
 
 /** Sequences that are read together. */
@@ -14,8 +15,8 @@ export class Purger {
   #blocks = new Map()
   /** When the next purge is due, in the server's time. */
   #next = 0
-  /** Whether what earlier clients stored has been noted. */
-  #isScanned = false
+  /** The conversations whose stored messages have all been noted. Each is read when its `purge_ms` is due. @type {Set<string>} */
+  #scanned = new Set()
   #isBusy = false
   /** @type {(() => Promise<number>) | undefined} */
   #clock
@@ -63,7 +64,7 @@ export class Purger {
   async run() {
     this.#isBusy = true
     try {
-      if (!this.#isScanned) await this.#scan()
+      await this.#scan()
       this.#findNext()
       if (this.#clock && this.#wait <= 0) await this.#purge(await this.#clock())
       this.#findNext()
@@ -75,20 +76,23 @@ export class Purger {
   }
 
   #findNext() {
-    this.#next = this.#isScanned ? Infinity : 0
+    this.#next = Infinity
+    for (const { id, purge_ms = 0 } of this.parts.state.conversations.values())
+      if (purge_ms < NEVER && !this.#scanned.has(id)) this.#next = Math.min(this.#next, purge_ms)
     for (const { end } of this.#blocks.values()) this.#next = Math.min(this.#next, end)
   }
 
   async #scan() {
-    for (const id of [...this.parts.state.conversations.keys()]) {
+    for (const { id, purge_ms = 0 } of [...this.parts.state.conversations.values()]) {
+      if (this.#scanned.has(id) || purge_ms > Date.now() + this.parts.tokens.ahead_ms) continue
       for (let before = Infinity; before; ) {
         if (!this.#clock) return
         const messages = await this.parts.page(id, before, BLOCK)
         this.note(messages)
         before = messages.length < BLOCK ? 0 : messages[0].seq
       }
+      this.#scanned.add(id)
     }
-    this.#isScanned = true
   }
 
   /** @param {number} now a node's time */
@@ -104,7 +108,14 @@ export class Purger {
         this.#blocks.delete(key)
         this.note(messages.filter((message) => !isPurged(message, row, now)))
         const expired = messages.filter((message) => isPurged(message, row, now))
-        return { recalled: expired.map(({ conversation, seq }) => ({ conversation, seq })) }
+        const recalled = expired.map(({ conversation, seq }) => ({ conversation, seq }))
+        if (row?.bytes === undefined || !this.#scanned.has(row.id)) return { recalled }
+        let purge_ms = NEVER
+        for (const { id, end } of this.#blocks.values()) if (id === row.id) purge_ms = Math.min(purge_ms, end)
+        return {
+          recalled,
+          conversations: [{ ...row, purge_ms, bytes: Math.max(0, row.bytes - sizeOf(expired, row)) }],
+        }
       }).catch((error) => {
         this.#blocks.set(key, block)
         throw error

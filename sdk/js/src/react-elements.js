@@ -15,6 +15,7 @@ import {
 import { createPortal } from 'react-dom'
 import './elements.js'
 import { Live } from './live.js'
+import { useOptionalRoost } from './react.js'
 
 /**
  * @typedef {import('./react-tags.js').ChatProps} ChatProps
@@ -109,6 +110,8 @@ function Contents({ portals }) {
 
 /** @param {ChatProps} props @returns {import('react').ReactElement} */
 export function Chat({ elementRef, className, ...props }) {
+  const provided = useOptionalRoost()
+  if (!['client', 'token', 'tokenUrl', 'token-url'].some((name) => name in props)) props.client = provided
   const ref = useRef(/** @type {import('./elements.js').RoostChat | null} */ (null))
   const applied = useRef(/** @type {ChatProps} */ ({}))
   const [portals] = useState(() => /** @type {Portals} */ (new Live(new Map())))

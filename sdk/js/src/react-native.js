@@ -1,6 +1,7 @@
 // The SDK for React Native. It imports nothing of React Native's: the application passes in what it uses.
 
 import { RoostError } from './errors.js'
+import { chunkFolder } from './key-value-files.js'
 import { described, inMemory, mobile } from './mobile.js'
 import { MobileFiles } from './mobile-files.js'
 import { getRandomValues } from './random.js'
@@ -13,6 +14,7 @@ export * from './index.js'
  * @typedef {import('./platform.js').Content} Content
  * @typedef {object} NativeOptions
  * @property {KeyValueStorage} storage such as `AsyncStorage`
+ * @property {KeyValueStorage} [fileStorage] keeps the files of unsent messages, in base64; `storage` by default
  * @property {{ currentState?: string | null, addEventListener(type: 'change', listener: (state: string) => void): { remove(): void } }} AppState
  *   from `react-native`
  * @property {{ addEventListener(listener: (state: { isConnected: boolean | null }) => void): () => void }} [NetInfo]
@@ -84,13 +86,16 @@ async function content(data) {
 
 /** @param {Options} options @returns {Partial<import('./platform.js').Platform>} */
 function platform(options) {
-  const { storage, AppState, NetInfo } = options
+  const { storage, fileStorage = storage, AppState, NetInfo } = options
   const methods = /** @type {const} */ (['getItem', 'setItem', 'removeItem', 'getAllKeys'])
   if (!options.store && methods.some((name) => typeof storage?.[name] !== 'function'))
     throw new TypeError(`pass AsyncStorage as \`storage\`, or another object with ${methods.join(', ')}`)
   if (typeof AppState?.addEventListener !== 'function') throw new TypeError("pass React Native's `AppState`")
   return {
-    ...mobile(options, storage, { getRandomValues: options.getRandomValues ?? getRandomValues }),
+    ...mobile(options, storage, { getRandomValues: options.getRandomValues ?? getRandomValues }, (name) =>
+      chunkFolder(fileStorage, name),
+    ),
+    localUrl: async (copy, type) => `data:${type};base64,${await copy.base64()}`,
     kind: 'app',
     Files: NativeFiles,
     content,

@@ -39,7 +39,7 @@ import { userOf } from './token.js'
  * @typedef {object} HistoryActions they stay the same until the client or the target changes
  * @property {(limit?: number) => Promise<void>} older
  * @property {(limit?: number) => Promise<void>} newer
- * @property {(message: string | (Pick<Message, 'body' | 'body_base64'> & import('./roost.js').SendOptions)) => Promise<Message>} send
+ * @property {(message: string | import('./roost.js').NewMessage) => Promise<Message>} send
  *   sends to this conversation, or to this thread
  * @property {() => void} typing call it at each key
  * @property {() => Promise<void>} read marks the loaded messages as read
@@ -182,6 +182,12 @@ export function useRoost() {
   return useClient() ?? given
 }
 
+/** The provider's client for `<Chat>`, which also works without a provider. @returns {Roost | undefined} */
+export function useOptionalRoost() {
+  const session = useContext(SessionContext)
+  return useLive(session?.client, undefined) ?? session?.given
+}
+
 /** The state of the connection. @returns {import('./types.js').Status} */
 export function useStatus() {
   return useLive(useClient()?.status, CONNECTING)
@@ -192,7 +198,7 @@ export function useConversations() {
   return useLive(useClient()?.conversations, NONE)
 }
 
-/** The same, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
+/** The user's conversations, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
 export function useConversationList() {
   const [conversations, status] = [useConversations(), useStatus()]
   const error = failureOf(status, conversations)

@@ -3,7 +3,7 @@
 // The effect of a recall, a partial read, a change of members or an expiry depends on what the device
 // may not have. It shows an estimate, and stores a mark that the conversation needs a review.
 
-import { counts, keptTo, rank, readBy, readUpTo } from './items.js'
+import { addEnds, counts, keptTo, rank, readBy, readUpTo } from './items.js'
 
 /**
  * @typedef {import('./types.js').Conversation} Conversation
@@ -81,6 +81,13 @@ export function reviewed(known, told, asked_ms) {
     row.rank_ms = rank(row)
     row.active_ms = Math.max(row.active_ms, told.active_ms)
     row.with = told.with ?? row.with
+    if (told.ends_known) {
+      row.ends_known = true
+      addEnds(
+        row,
+        (told.ends ?? []).map((end) => ({ expires_at_ms: Math.max(end, asked_ms + 1) })),
+      )
+    }
   }
   row.ends_known ||= !row.unread
   if (hasExpired(row.last, asked_ms)) row.last = null

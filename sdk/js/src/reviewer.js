@@ -66,9 +66,12 @@ export class Reviewer {
     /** @type {Answers} */
     const answers = {}
     if (lacks(row)) answers.older = await lookups.page(connection, id, { before: from })
-    // Before the counts: a message that expires in between is then still waited for.
-    if (unread && !ends_known) answers.unread = (await lookups.page(connection, id, { after: read })).messages
-    return { ...answers, told: await lookups.one(connection, id, this.parts.state.user) }
+    const summary = () => lookups.one(connection, id, this.parts.state.user)
+    const told = await summary()
+    if (!unread || ends_known || (told?.ends_known && told.tail >= row.tail)) return { ...answers, told }
+    // Nodes up to 0.1.3 report no next expiry. The counts are read last, since a message may expire in between.
+    answers.unread = (await lookups.page(connection, id, { after: read })).messages
+    return { ...answers, told: await summary() }
   }
 
   /** @param {Conversation} known @param {Answers} answers @param {number} asked_ms */

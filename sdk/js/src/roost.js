@@ -1,6 +1,8 @@
-// The SDK's face: one object for each tab or program.
+// The client's public interface: one object for each tab or program.
 
+import { amended } from './amend.js'
 import { allPlaced, handedOut, lastPlaced, pending, pictureText } from './attachments.js'
+import { within } from './backoff.js'
 import { Device } from './device.js'
 import { Display } from './display.js'
 import { RoostError } from './errors.js'
@@ -9,6 +11,7 @@ import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
 import { Live, tell } from './live.js'
+import { isLocal, isUploaded } from './local-files.js'
 import { Presence } from './presence.js'
 import { subscribe, unsubscribe } from './push.js'
 import { randomId } from './random.js'
@@ -33,6 +36,8 @@ import { inBatches } from './watches.js'
  *   a conversation, or the direct one with a user
  * @typedef {{ conversation: string, seq: number }} Place a message, or anything that names one
  * @typedef {import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }>} SendOptions
+ * @typedef {Pick<Message, 'body' | 'body_base64'> & Omit<SendOptions, 'files'> & { files?: (FileRef | string | import('./types.js').NewFile)[] | undefined }} NewMessage
+ * @typedef {{ onAccepted?: () => void }} WriteOptions `onAccepted` is called once the write is stored in the outbox
  * @typedef {object} NewConversation
  * @property {'group' | 'channel'} [kind]
  * @property {string} [name]
@@ -52,6 +57,8 @@ import { inBatches } from './watches.js'
  * @property {string} [device] a lasting name for this device; by default a random one, kept with the rest
  * @property {'app' | 'web' | 'official_account' | 'mini_program'} [kind]
  * @property {Store} [store] where to keep things; by default IndexedDB, or memory where there is none
+ * @property {number} [storageLimit] the size of the cached messages, in bytes
+ * @property {number} [maxBacklog] a device that is more items behind shows the newest messages first; 1,000 by default
  * @property {string} [name] tells clusters apart that are used from one web origin
  * @property {typeof WebSocket} [WebSocket]
  * @property {(url: string, init: RequestInit) => Promise<Response>} [fetch] for files
@@ -67,26 +74,32 @@ import { inBatches } from './watches.js'
  * @property {Place & { user: string, text: string, on: boolean, count: number }} reaction somebody reacts to a
  *   message, or no longer does; `count` do so now
  * @property {{ conversation: string, user: string, change: 'joined' | 'left' | 'removed' }} member
- * @property {{ conversation: string }} conversation one shows something else, or its members have other roles
- * @property {Relation} relation another user is something else to this one
+ * @property {{ conversation: string }} conversation its details or roles have changed
+ * @property {Relation} relation the relation to another user has changed
  * @property {{ conversation: string, user: string }} typing
  * @property {import('./types.js').Signal} signal
  * @property {import('./types.js').Damage} damaged a phone's storage was damaged, and is filled again from the cluster
  */
 
-/** How long somebody types after the last sign of it, in milliseconds. */
+/** The events that come from the queue. */
+const ITEM_EVENTS = ['message', 'edit', 'recall', 'read', 'reaction', 'member', 'conversation', 'relation']
+
+/** How long a typing indicator lasts, in milliseconds. */
 const TYPING_MS = 5_000
 
-/** How long a logout waits for the cluster; and how long if the last attempt to connect failed. */
+/** How long a logout waits for the cluster, and how long if no answer is likely or needed. */
 const [LOGOUT_MS, LOGOUT_OFFLINE_MS] = [5_000, 1_000]
 
-/** What few wait for need not tell them that the client is closed. @param {RoostError} error */
+/** Ignores `closed` in calls that are rarely awaited. @param {RoostError} error */
 const unlessClosed = (error) => {
   if (error.code !== 'closed') throw error
 }
 
 /** A message that left the outbox, without what only that needs. @param {import('./types.js').Outgoing} entry @returns {Message} */
-const stored = ({ place: _, to: __, ttl_ms: ___, restores: ____, ...message }) => message
+function stored(entry) {
+  const { place, to, ttl_ms, restores, uploaded, reuploaded, ...message } = entry
+  return message
+}
 
 /** @param {Target | string} target a conversation's id stands for it @returns {Target} */
 const targetOf = (target) =>
@@ -94,12 +107,17 @@ const targetOf = (target) =>
     ? { conversation: target }
     : /** @type {Target} */ ({ conversation: target.conversation, to: target.to })
 
-/** A user's connection to a Roost cluster, with all that this device keeps of it. */
+/** A user's connection to a Roost cluster, and this device's stored state. */
 export class Roost {
   /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
   conversations = new Live(/** @type {Conversation[]} */ ([]))
   /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
   status = new Live(/** @type {Status} */ ({ state: 'connecting' }))
+
+  /** The writes that wait or have failed, in order. @type {Live<import('./types.js').Outgoing[]>} */
+  outbox = new Live(/** @type {import('./types.js').Outgoing[]} */ ([]))
+  /** The uploaded part of the outbox's local files, from 0 to 1, by file ID. @type {Live<Record<string, number>>} */
+  uploads = new Live({})
 
   #device
   #display
@@ -111,6 +129,8 @@ export class Roost {
   #sends = new Map()
   /** @type {Map<string, Set<(event: any) => void>>} */
   #listeners = new Map()
+  /** Listeners that do without skipped items. @type {Map<string, Set<(event: any) => void>>} */
+  #liveListeners = new Map()
   /** @type {Map<string, ReturnType<typeof setTimeout>>} */
   #typists = new Map()
 
@@ -144,12 +164,13 @@ export class Roost {
    * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
    * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages then stay unread, unless
    * `keep_unread` is false.
-   * `files` are uploaded ones, or those of other messages, which are forwarded.
-   * @param {Target & Pick<Message, 'body' | 'body_base64'> & SendOptions} message
-   * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
+   * `files` are local ones, which the outbox copies and uploads; uploaded ones; or those of other messages, to forward.
+   * @param {Target & NewMessage} message
+   * @param {WriteOptions} [options]
+   * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it or the outbox refuses
    */
-  send(message) {
-    return this.#send(message)
+  send(message, options) {
+    return this.#send(message, options)
   }
 
   /**
@@ -162,17 +183,12 @@ export class Roost {
    */
   async stream(target, pieces, options) {
     const stream = new Stream(this, this.#device, pieces)
-    return stream.write(this.#send({ ...options, ...targetOf(target), body: '' }, true))
+    return stream.write(this.#send({ ...options, ...targetOf(target), body: '' }, {}, true))
   }
 
-  /** @param {Parameters<Roost['send']>[0]} given @param {true} [streaming] */
-  #send({ conversation = '', to, body, body_base64, files, ...options }, streaming) {
+  /** @param {Parameters<Roost['send']>[0]} given @param {WriteOptions} [write] @param {true} [streaming] */
+  #send({ conversation = '', to, body, body_base64, files, ...options }, write, streaming) {
     const { content_type, ttl_ms, reply_to, thread, keep_unread, mentions, data, silent } = options
-    const client_id = randomId(this.#device.platform)
-    /** @type {Promise<Message>} */
-    const sent = new Promise((resolve, reject) => this.#sends.set(client_id, { resolve, reject }))
-    // Who does not wait for it finds a refused message in the history.
-    sent.catch(() => {})
     const given = {
       to,
       body,
@@ -187,17 +203,39 @@ export class Roost {
       data,
       silent,
     }
+    const all = [...(files ?? [])]
+    const local = all.every(isUploaded) ? undefined : all
     // Without a body, a message with files is stored with an empty one.
-    const attached = files?.length && { files: files.map(pending), body: body_base64 ? body : (body ?? '') }
-    // A copy: each repetition must be the same request, whatever becomes of what was given.
-    const message = JSON.parse(JSON.stringify({ conversation, client_id, ...given, ...attached }))
-    this.#device.enqueue(message).catch((error) => this.#settle(message, error))
+    const attached = all.length && {
+      files: local ? [] : /** @type {FileRef[]} */ (all).map(pending),
+      body: body_base64 ? body : (body ?? ''),
+    }
+    return this.#enqueue({ conversation, ...given, ...attached }, write, local)
+  }
+
+  /** @param {Partial<import('./types.js').Outgoing>} fields @param {WriteOptions} [options] @param {unknown[]} [files] if one is local */
+  #enqueue(fields, options, files) {
+    // A copy: each repeat must be the same request, even if the caller changes its object.
+    const entry = JSON.parse(JSON.stringify({ ...fields, client_id: randomId(this.#device.platform) }))
+    /** @type {Promise<Message>} */
+    const sent = new Promise((resolve, reject) => this.#sends.set(entry.client_id, { resolve, reject }))
+    // A caller that does not wait finds a refused message in the history.
+    sent.catch(() => {})
+    this.#device.enqueue(entry, files).then(
+      () => options?.onAccepted && tell(options.onAccepted, undefined),
+      (error) => this.#settle(entry, error),
+    )
     return sent
   }
 
-  /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
+  /** Removes a refused or waiting entry from the outbox, and cancels its uploads. @param {Message} message */
   async discard({ place }) {
-    if (place) await this.#device.discard(place)
+    if (!place) return
+    const { files = [], uploaded = [], error } = this.#device.state.outbox.get(place) ?? {}
+    await this.#device.discard(place)
+    // This frees their quota. Otherwise they are deleted after a day.
+    for (const [at, file] of uploaded.entries())
+      if (error && isLocal(files[at])) this.files.delete(file).catch(() => {})
   }
 
   /** What `setDraft` has stored. @param {string} key */
@@ -249,7 +287,8 @@ export class Roost {
    */
   async message(conversation, seq) {
     const kept = this.status.value.state !== 'online' && (await storedOne(this.#device, conversation, seq))
-    const message = kept || (await readOne(this.#device, conversation, seq))
+    const found = kept || (await readOne(this.#device, conversation, seq))
+    const message = found && amended(found, this.#device.state.amendments(conversation))
     if (!message?.streaming) return message
     const text = await this.#device.once('partial', { conversation, seq }).catch(() => message)
     return { ...message, body: text.body }
@@ -282,7 +321,7 @@ export class Roost {
       else if ('streaming' in message || body === (await this.message(conversation, seq))?.body)
         body = undefined
     }
-    await this.request('edit', { conversation, seq, body, data, client_id: randomId(this.#device.platform) })
+    await this.#enqueue({ conversation, operation: 'edit', fields: { seq, body, data } })
   }
 
   /** Ends a streaming message for good, with its text so far. @param {Place} message */
@@ -291,9 +330,9 @@ export class Roost {
     await this.request('edit', { conversation, seq, client_id, interrupted: true, final: true })
   }
 
-  /** Takes a message back. @param {Place} message */
+  /** Recalls a message, through the outbox. @param {Place} message */
   async recall({ conversation, seq }) {
-    await this.request('recall', { conversation, seq, client_id: randomId(this.#device.platform) })
+    await this.#enqueue({ conversation, operation: 'recall', fields: { seq } })
   }
 
   /**
@@ -304,7 +343,7 @@ export class Roost {
    * @param {boolean} [on]
    */
   async react(conversation, seq, reaction, on = true) {
-    await this.request('react', { conversation, seq, reaction, on })
+    await this.#enqueue({ conversation, operation: 'react', fields: { seq, reaction, on } })
   }
 
   /** Who reacts to a message, and how. @param {Place} message @returns {Promise<{ user: string, texts: string[] }[]>} */
@@ -323,7 +362,7 @@ export class Roost {
     return this.request('readers', { conversation, seq, unread, after, limit, applied })
   }
 
-  /** Pins a message for all members, or no longer. @param {Place} message @param {boolean} [on] */
+  /** Pins or unpins a message for all members. @param {Place} message @param {boolean} [on] */
   async pin({ conversation, seq }, on = true) {
     await this.request('pin', { conversation, seq, on })
   }
@@ -372,7 +411,7 @@ export class Roost {
     return conversation
   }
 
-  /** The same as `createConversation`. @param {NewConversation} wish */
+  /** An alias of `createConversation`. @param {NewConversation} wish */
   create(wish) {
     return this.createConversation(wish)
   }
@@ -383,7 +422,7 @@ export class Roost {
   }
 
   /**
-   * Changes what a group or channel shows, and its terms. What is not named stays, and an empty text takes away what was there.
+   * Changes a group's or channel's details and permissions. Omitted fields stay, and an empty string removes a value.
    * @param {string} conversation
    * @param {{ version?: number, name?: string, picture?: string | FileRef, data?: Record<string, string>, terms?: Terms }} change with
    *   `version`, only if it still has that one; `picture` may be an uploaded file
@@ -398,7 +437,7 @@ export class Roost {
     return { version, done }
   }
 
-  /** One conversation as it is now, and for who runs it whom it has banned. @param {string} id @returns {Promise<Conversation & { banned: string[] }>} */
+  /** A conversation's current state, with the banned users for its owner and admins. @param {string} id @returns {Promise<Conversation & { banned: string[] }>} */
   async conversation(id) {
     const { conversation: told, banned = [] } = await this.request('conversation', { conversation: id })
     const { reads = {}, typing = [] } = this.#device.state.conversations.get(id) ?? {}
@@ -412,8 +451,8 @@ export class Roost {
   }
 
   /**
-   * Where the user wants a conversation, on all devices: at the top of the list, out of it until the next message, or marked as
-   * unread. What was said up to the message `cleared_to` is gone for this user alone. What is not named stays.
+   * Pins a conversation, hides it until the next message, or marks it as unread, on all of the user's devices.
+   * `cleared_to` hides the messages up to that `seq` from this user. Omitted fields stay.
    * @param {string} conversation
    * @param {{ pinned?: boolean, hidden?: boolean, unread?: boolean, cleared_to?: number }} wish
    */
@@ -436,9 +475,9 @@ export class Roost {
     await this.request('remove_members', { conversation, members })
   }
 
-  /** @param {string} conversation */
+  /** Leaves a group or channel, after the writes that wait for it. @param {string} conversation */
   async leave(conversation) {
-    await this.request('leave', { conversation })
+    await this.#enqueue({ conversation, operation: 'leave' })
   }
 
   /** Changes how long a conversation keeps its messages, those that are there too. @param {string} conversation @param {Retention} retention */
@@ -461,12 +500,12 @@ export class Roost {
     await this.request('ban', { conversation, user, on })
   }
 
-  /** Replaces all that the user shows of itself; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
+  /** Replaces the user's profile; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
   async setProfile(profile) {
     await this.request('set_profile', { ...profile, picture: pictureText(profile.picture) })
   }
 
-  /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
+  /** Fetches users' profiles, omitting those who have none. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
   async profiles(users) {
     /** @type {[string, Profile][]} */
     const found = []
@@ -476,13 +515,13 @@ export class Roost {
     return Object.fromEntries(found)
   }
 
-  /** What a user shows of itself, live; empty until a node has answered. @param {string} user @returns {Live<Profile>} */
+  /** A user's profile, live. Until a node has answered, it has the stored name and picture, if any. @param {string} user @returns {Live<Profile>} */
   profile(user) {
     return this.#display.profile(user)
   }
 
   /**
-   * Changes what another user is to this one. What is not named stays.
+   * Changes the relation to another user: contact, remark or block. Omitted fields stay.
    * @param {string} user
    * @param {{ contact?: boolean, text?: string, remark?: string, blocked?: boolean }} change `contact` asks to be contacts or says
    *   yes, or with `false` ends it; `text` goes with the question
@@ -491,7 +530,7 @@ export class Roost {
     await this.request('set_relation', { ...change, user })
   }
 
-  /** What all others are to this user. @returns {Promise<Relation[]>} */
+  /** The user's contacts, remarks and blocks. @returns {Promise<Relation[]>} */
   relations() {
     return this.#all('relations')
   }
@@ -507,12 +546,17 @@ export class Roost {
   }
 
   /**
-   * Says how this device is notified while it is away: what its push service calls the application here; `null` for not
-   * at all. `service` is your back end's own name for that service.
+   * Registers this device's push token, or removes it with `null`. `service` names the sender that delivers to it.
    * @param {string | null} token
    * @param {string} [service]
    */
   async setPush(token, service) {
+    // The previous user's device may still have this token.
+    if (token)
+      this.#device.ready.then(
+        () => this.#device.logouts.flush(),
+        () => {},
+      )
     await this.request('set_push', { token, service })
   }
 
@@ -541,7 +585,7 @@ export class Roost {
     await this.request('set_notifications', { conversation, on, mentions })
   }
 
-  /** Has `online` tell of these users too. @param {string[]} users */
+  /** Watches these users' presence in `online`. @param {string[]} users */
   async watch(users) {
     await this.#presence.watch([...new Set(users)]).catch(unlessClosed)
   }
@@ -553,12 +597,42 @@ export class Roost {
    * @template {keyof Events} Name
    * @param {Name} name
    * @param {(event: Events[Name]) => void} listener
+   * @param {{ onSkip?: () => void }} [options] with `onSkip`, a device that is far behind calls that instead of
+   *   downloading the items that it skipped
    * @returns {() => void}
    */
-  on(name, listener) {
-    const listeners = this.#listeners.get(name) ?? new Set()
-    this.#listeners.set(name, listeners.add(listener))
-    return () => void listeners.delete(listener)
+  on(name, listener, { onSkip } = {}) {
+    /** @param {string} name @param {(event: any) => void} listener */
+    const add = (name, listener) => {
+      const all = onSkip ? this.#liveListeners : this.#listeners
+      const listeners = all.get(name) ?? new Set()
+      all.set(name, listeners.add(listener))
+      return () => listeners.delete(listener)
+    }
+    const stops = [add(name, listener), onSkip && add('skip', () => onSkip())]
+    this.#reportListeners()
+    return () => {
+      for (const stop of stops) stop?.()
+    }
+  }
+
+  /**
+   * Catches up and sends the outbox, as a push handler or a background task needs. It fails with `timeout` at its
+   * time limit, and keeps its progress.
+   * @param {{ timeout_ms?: number }} [options]
+   */
+  async sync({ timeout_ms = 25_000 } = {}) {
+    const outcome = await within(
+      Math.min(timeout_ms, 2 ** 30),
+      this.#device.sync(timeout_ms).catch((error) => error),
+    )
+    if (outcome !== true)
+      throw outcome || new RoostError('timeout', 'sync reached its timeout', { retry: true })
+  }
+
+  /** Connects at once, or checks the connection. Call it when the network changes, where the platform does not report that. */
+  reconnect() {
+    this.#device.reconnect()
   }
 
   /**
@@ -577,22 +651,29 @@ export class Roost {
   }
 
   /**
-   * Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers.
+   * Ends the client in all tabs, and deletes the user's stored data. The cluster removes the device and its push token;
+   * without a network that happens later, also through another user's client.
    * @param {{ clear?: (store: import('./types.js').Store) => Promise<void> }} [options] `clear` replaces the store's own
    */
   async logout(options) {
     const wait = this.status.value.error ? LOGOUT_OFFLINE_MS : LOGOUT_MS
-    /** @type {ReturnType<typeof setTimeout> | undefined} */
-    let timer
-    const late = new Promise((resolve) => (timer = setTimeout(resolve, wait)))
-    this.#device.ask('wake').catch(() => {})
-    const steps = [this.setPush(null), unsubscribe(this.#device)]
-    await Promise.race([Promise.all(steps.map((step) => step.catch(() => {}))), late])
-    clearTimeout(timer)
-    return this.#device.logout(options?.clear)
+    const device = this.#device
+    await device.ready
+    const hasKey = device.state.position?.logout_key
+    if (!hasKey) device.reconnect()
+    // An older node gives no key, and a proxy may not forward it.
+    const steps = [unsubscribe(device), ...(hasKey && !device.isOnline ? [] : [this.setPush(null)])]
+    await within(hasKey ? LOGOUT_OFFLINE_MS : wait, Promise.all(steps.map((step) => step.catch(() => {}))))
+    return device.logout(wait, options?.clear)
   }
 
   // Inside
+
+  /** Asks the leading tab to replay skipped items, if this tab listens to them. */
+  #reportListeners() {
+    if (ITEM_EVENTS.some((name) => this.#listeners.get(name)?.size))
+      this.#device.ask('listen').catch(() => {})
+  }
 
   /** All pages of a list. @param {'reactions' | 'relations'} name @param {object} [fields] @returns {Promise<any[]>} */
   async #all(name, fields) {
@@ -611,10 +692,16 @@ export class Roost {
     const { reset, conversations = [], gone = [], outbox = [], settled = [] } = changes
     const answered = settled.flatMap((place) => state.outbox.get(place) ?? [])
     state.merge(changes)
+    this.#display.restore(conversations)
     this.#display.texts.changed(changes)
     if (reset || conversations.length || gone.length || outbox.length || settled.length) this.#showList()
     for (const history of this.#histories.values()) history.changed(changes)
     for (const entry of outbox) {
+      // Its caller gets the error. Without one, as after a restart, it stays in the outbox.
+      if (entry.error && entry.operation && this.#sends.has(entry.client_id)) {
+        state.outbox.delete(entry.place)
+        this.#device.discard(entry.place, entry).catch(() => {})
+      }
       if (entry.error)
         this.#settle(entry, new RoostError(entry.error, entry.error_message ?? 'the message was not taken'))
       else if (entry.seq) this.#settle(entry, stored(entry))
@@ -626,7 +713,20 @@ export class Roost {
         item?.message ? { ...item.message, conversation: item.conversation ?? '' } : stored(entry),
       )
     }
-    for (const item of changes.items ?? []) this.#emit(item)
+    if (outbox.length || settled.length) this.outbox.set([...state.outbox.values()])
+    if (settled.length && Object.keys(this.uploads.value).length) this.#showUploads()
+    if (reset) this.#tell('skip', {})
+    // During a replay, new items reach its listeners through it, so that they stay in order.
+    const audience = state.position?.replay === undefined ? undefined : [this.#liveListeners]
+    for (const item of changes.items ?? []) this.#emit(item, audience)
+    for (const item of changes.replayed ?? []) this.#emit(item, [this.#listeners])
+  }
+
+  /** @param {Record<string, number>} [progress] */
+  #showUploads(progress) {
+    const ids = this.outbox.value.flatMap(({ files = [] }) => files.map(({ id }) => id))
+    const all = Object.entries({ ...this.uploads.value, ...progress })
+    this.uploads.set(Object.fromEntries(all.filter(([id]) => ids.includes(id))))
   }
 
   #showList() {
@@ -634,7 +734,7 @@ export class Roost {
     if (!same(list, this.conversations.value)) this.conversations.set(list)
   }
 
-  /** Tells who waits for a message how it went. @param {{ client_id?: string }} sent @param {Message | Error} outcome */
+  /** Settles the promise of an outbox entry. @param {{ client_id?: string }} sent @param {Message | Error} outcome */
   #settle({ client_id }, outcome) {
     const waiting = this.#sends.get(client_id)
     this.#sends.delete(client_id)
@@ -642,21 +742,24 @@ export class Roost {
     else waiting?.resolve(outcome)
   }
 
-  /** @param {import('./types.js').Item} item */
-  #emit({ kind, conversation, message, read, reaction, relation, user, change }) {
+  /** @param {import('./types.js').Item} item @param {Map<string, Set<(event: any) => void>>[]} [audience] */
+  #emit({ kind, conversation, message, read, reaction, relation, user, change }, audience) {
     if (kind === 'message' && message?.sender === this.user) return
     const about = message ?? read ?? reaction ?? (user && { user, change })
-    this.#tell(kind, relation ?? { conversation, ...about })
+    this.#tell(kind, relation ?? { conversation, ...about }, audience)
   }
 
   /** @param {string} name @param {object} event */
-  #tell(name, event) {
-    for (const listener of [...(this.#listeners.get(name) ?? [])]) tell(listener, event)
+  #tell(name, event, audience = [this.#listeners, this.#liveListeners]) {
+    for (const listeners of audience)
+      for (const listener of [...(listeners.get(name) ?? [])]) tell(listener, event)
   }
 
-  /** @param {{ status?: Status, typing?: Events['typing'], signal?: Events['signal'], damaged?: Events['damaged'], presence?: import('./presence.js').Change }} notice */
+  /** @param {{ status?: Status, upload?: { id: string, sent: number, total: number }, typing?: Events['typing'], signal?: Events['signal'], damaged?: Events['damaged'], presence?: import('./presence.js').Change }} notice */
   #noticed(notice) {
-    const { status, typing, signal, damaged } = notice
+    const { status, typing, signal, damaged, upload } = notice
+    if (upload) this.#showUploads({ [upload.id]: upload.total ? upload.sent / upload.total : 1 })
+    if (status?.state === 'online') this.#reportListeners()
     this.#display.noticed(notice)
     this.#presence.noticed(notice)
     if (signal) this.#tell('signal', signal)

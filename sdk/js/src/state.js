@@ -1,5 +1,6 @@
 // What a tab knows in memory: all conversations and the outbox, but only the messages on screen.
 
+import { amended } from './amend.js'
 import { rank } from './items.js'
 
 /**
@@ -48,7 +49,10 @@ export class State {
     const rows = new Map(this.conversations)
     for (const entry of this.outbox.values()) {
       const row = rows.get(this.find(entry)?.id ?? '')
-      if (row && !entry.error)
+      if (!row || entry.error) continue
+      if (entry.operation)
+        rows.set(row.id, { ...row, last: (row.last && amended(row.last, [entry])) ?? null })
+      else
         rows.set(row.id, {
           ...row,
           last: entry,
@@ -60,6 +64,13 @@ export class State {
     const listed = [...rows.values()].filter(({ hidden }) => !hidden)
     return listed.sort(
       (a, b) => Number(b.pinned ?? 0) - Number(a.pinned ?? 0) || rank(b) - rank(a) || (a.id < b.id ? -1 : 1),
+    )
+  }
+
+  /** The edits, recalls and reactions that wait for a conversation. @param {string} [id] */
+  amendments(id) {
+    return [...this.outbox.values()].filter(
+      (entry) => entry.operation && !entry.error && entry.conversation === id,
     )
   }
 

@@ -13,7 +13,21 @@ import { randomId } from './random.js'
 /** Messages of a conversation that memory keeps; older ones are asked from a node again. */
 const KEPT = 1_000
 
-/** Memory: gone with the program. Back ends may keep the same things elsewhere. @implements {Store} */
+/** Reads files into buffers: a picked file may change, and Safari's private windows store no `Blob`. @param {import('./types.js').Copies} copies */
+async function buffered(copies) {
+  /** @type {Map<string, ArrayBuffer>} */
+  const buffers = new Map()
+  for (const [name, content] of copies) {
+    const read = content.slice(0, content.size).arrayBuffer()
+    buffers.set(
+      name,
+      await read.catch(({ message }) => Promise.reject(new RoostError('unreadable', message))),
+    )
+  }
+  return buffers
+}
+
+/** A store in memory, which ends with the program. @implements {Store} */
 export class MemoryStore {
   /** @type {import('./types.js').Position | undefined} */
   #position
@@ -25,6 +39,8 @@ export class MemoryStore {
   #messages = new Map()
   /** @type {Map<number, Outgoing>} */
   #outbox = new Map()
+  /** By place and name. @type {Map<number, Map<string, ArrayBuffer>>} */
+  #files = new Map()
 
   async load() {
     const [conversations, outbox] = [[...this.#conversations.values()], [...this.#outbox.values()]]
@@ -69,7 +85,10 @@ export class MemoryStore {
       this.#messages.delete(id)
     }
     for (const entry of outbox) this.#outbox.set(entry.place, entry)
-    for (const place of settled) this.#outbox.delete(place)
+    for (const place of settled) {
+      this.#outbox.delete(place)
+      this.#files.delete(place)
+    }
   }
 
   /** Keeps the newest messages of a conversation, if there are too many. @param {import('./types.js').Conversation} row */
@@ -81,11 +100,17 @@ export class MemoryStore {
     row.from = Math.max(row.from, seqs[seqs.length - KEPT])
   }
 
-  /** @param {Omit<Outgoing, 'place'>} message */
-  async enqueue(message) {
+  /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] */
+  async enqueue(message, copies) {
     const entry = { ...message, place: ++this.#places }
+    if (copies) this.#files.set(entry.place, await buffered(copies))
     this.#outbox.set(entry.place, entry)
     return entry
+  }
+
+  /** @param {number} place @param {string} name */
+  async file(place, name) {
+    return this.#files.get(place)?.get(name)
   }
 
   close() {}
@@ -96,7 +121,9 @@ export class MemoryStore {
   }
 }
 
-const STORES = ['state', 'conversations', 'messages', 'outbox']
+/** Version 2 has `files`, and outbox entries that version 1 would send as empty messages. */
+const VERSION = 2
+const STORES = ['state', 'conversations', 'messages', 'outbox', 'files']
 const OUTDATED = new RoostError('outdated', 'another tab has a newer version: load this page again')
 const superseded = () => new RoostError('superseded', 'another tab leads')
 /** What browsers call the failures of a connection that they closed. */
@@ -121,9 +148,11 @@ export class IndexedStore {
    *   the browser closed the database and does not open it again
    */
   static async open(name, gone) {
-    const request = indexedDB.open(name, 1)
-    request.onupgradeneeded = () => {
+    const request = indexedDB.open(name, VERSION)
+    request.onupgradeneeded = ({ oldVersion }) => {
       const db = request.result
+      db.createObjectStore('files')
+      if (oldVersion) return
       db.createObjectStore('state')
       db.createObjectStore('conversations', { keyPath: 'id' })
       db.createObjectStore('messages', { keyPath: ['conversation', 'seq'] })
@@ -151,24 +180,26 @@ export class IndexedStore {
     const range = IDBKeyRange.bound([conversation, 0], [conversation, before], false, true)
     /** @type {(messages: IDBObjectStore) => Promise<Message[]>} */
     const read = (messages) =>
-      new Promise((resolve, reject) => {
-        /** @type {Message[]} */
-        const page = []
-        const request = messages.openCursor(range, 'prev')
-        request.onerror = () => reject(request.error)
-        request.onsuccess = () => {
-          const cursor = request.result
-          if (cursor) page.push(cursor.value)
-          if (cursor && page.length < limit) cursor.continue()
-          else resolve(page.reverse())
-        }
-      })
+      limit === Infinity
+        ? done(messages.getAll(range))
+        : new Promise((resolve, reject) => {
+            /** @type {Message[]} */
+            const page = []
+            const request = messages.openCursor(range, 'prev')
+            request.onerror = () => reject(request.error)
+            request.onsuccess = () => {
+              const cursor = request.result
+              if (cursor) page.push(cursor.value)
+              if (cursor && page.length < limit) cursor.continue()
+              else resolve(page.reverse())
+            }
+          })
     return this.#use(['messages'], read, 'readonly')
   }
 
   /** @param {Changes} changes @param {number} [term] */
   commit(changes, term) {
-    return this.#use(STORES, (state, conversations, messages, outbox) => {
+    return this.#use(STORES, (state, conversations, messages, outbox, files) => {
       const { transaction } = state
       state.get('term').onsuccess = ({ target }) => {
         // Another tab took over while this one slept.
@@ -186,21 +217,40 @@ export class IndexedStore {
           messages.delete(IDBKeyRange.bound([id], [id, []]))
         }
         for (const entry of changes.outbox ?? []) outbox.put(entry)
-        for (const place of changes.settled ?? []) outbox.delete(place)
+        for (const place of changes.settled ?? []) {
+          outbox.delete(place)
+          files.delete(IDBKeyRange.bound([place], [place, []]))
+        }
       }
       return finished(transaction)
     })
   }
 
-  /** @param {Omit<Outgoing, 'place'>} message @returns {Promise<Outgoing>} */
-  enqueue(message) {
-    return this.#use(['outbox'], async (outbox) => {
+  /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] @returns {Promise<Outgoing>} */
+  async enqueue(message, copies) {
+    const buffers = copies && (await buffered(copies))
+    return this.#use(['outbox', 'files'], async (outbox, files) => {
+      const { transaction } = outbox
       const added = outbox.add(message)
+      try {
+        if (buffers) await done(added)
+        for (const [name, buffer] of buffers ?? []) files.add(buffer, [added.result, name])
+      } catch (error) {
+        if (!added.error) transaction.abort()
+        throw error
+      }
       // Without waiting for this tab, which may be closed right after.
-      outbox.transaction.commit?.()
-      await finished(outbox.transaction)
+      transaction.commit?.()
+      await finished(transaction)
       return { ...message, place: /** @type {number} */ (added.result) }
+    }).catch((error) => {
+      throw error instanceof RoostError ? error : new RoostError('storage', error.message || error.name)
     })
+  }
+
+  /** @param {number} place @param {string} name @returns {Promise<ArrayBuffer | undefined>} */
+  file(place, name) {
+    return this.#use(['files'], (files) => done(files.get([place, name])), 'readonly')
   }
 
   /** @param {string} key @returns {Promise<unknown>} */
@@ -299,7 +349,7 @@ export class IndexedStore {
   async #reopen(lost) {
     const open = async () => {
       lost.close()
-      const request = indexedDB.open(lost.name, 1)
+      const request = indexedDB.open(lost.name, VERSION)
       // Its data was removed: what this tab has in memory does not go with an empty database.
       request.onupgradeneeded = () => request.transaction?.abort()
       this.db = this.#watch(await done(request))

@@ -52,19 +52,29 @@ export class Stream {
     })
     const { conversation, seq } = sent
     let hasReconnected = false
+    // A replay would deliver these late. After skipped items, the next `append` reports the end.
+    const live = { onSkip() {} }
     const stops = [
-      this.#roost.on('recall', (message) => {
-        if (message.conversation === conversation && message.seq === seq)
-          this.#stop(new RoostError('not_found', 'the message was recalled'))
-      }),
-      this.#roost.on('edit', (message) => {
-        if (message.conversation !== conversation || message.seq !== seq || message.streaming) return
-        this.#isReplaced = !message.interrupted
-        if (this.#isReplaced) this.#stop(new RoostError('forbidden', 'this reply was stopped'))
-        // The next `append` tells a stop from an interruption.
-        this.#due = 0
-        this.#wake()
-      }),
+      this.#roost.on(
+        'recall',
+        (message) => {
+          if (message.conversation === conversation && message.seq === seq)
+            this.#stop(new RoostError('not_found', 'the message was recalled'))
+        },
+        live,
+      ),
+      this.#roost.on(
+        'edit',
+        (message) => {
+          if (message.conversation !== conversation || message.seq !== seq || message.streaming) return
+          this.#isReplaced = !message.interrupted
+          if (this.#isReplaced) this.#stop(new RoostError('forbidden', 'this reply was stopped'))
+          // The next `append` tells a stop from an interruption.
+          this.#due = 0
+          this.#wake()
+        },
+        live,
+      ),
       this.#roost.status.subscribe(({ state, error }) => {
         hasReconnected ||= state !== 'online'
         if (state === 'closed') this.#stop(new RoostError(error?.code ?? 'closed', error?.message ?? ''))

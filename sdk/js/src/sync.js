@@ -1,19 +1,23 @@
-// The one connection of a device: finds a node, and takes the user's queue over from there.
+// A device's connection: finds a node, and applies the user's queue from it.
 //
 // Only the tab that leads runs it. All that it learns goes through `commit`, which writes it in one
 // transaction and tells every tab.
 
-import { pause } from './backoff.js'
+import { pause, sleep } from './backoff.js'
+import { accounted, Evictor } from './cache.js'
 import { Calls } from './calls.js'
 import { Connection } from './connection.js'
-import { lost, RESTORED } from './errors.js'
-import { isSkipped, readBy, readUpTo, runs, takeOver } from './items.js'
+import { closed, lost, RESTORED } from './errors.js'
+import { isSkipped, keptTo, readBy, readUpTo, runs, takeOver } from './items.js'
 import * as lookups from './lookups.js'
-import { AFTER_RESTORE, isUnsafe, Outbox } from './outbox.js'
+import { Names } from './names.js'
+import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
 import { Purger } from './purger.js'
+import { replayPage } from './replay.js'
 import { isRankedBy, isUnconfirmed, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
+import { takeSnapshot } from './snapshot.js'
 import { Watches } from './watches.js'
 
 /**
@@ -31,9 +35,15 @@ const ACK_ITEMS = 128
 const ACK_MS = 1_000
 /** Groups of more members tell nobody how far each has read. */
 export const READS_TOLD = 20
-/** A fresh token needs a new connection; the node is as good as before. */
-const RENEWED = lost('the token is renewed')
-/** In the background there is no connection: connected devices get no push notifications. */
+/** Time for the screen's requests, and for tabs to report their listeners, before skipped items are replayed. */
+const REPLAY_DELAY_MS = 1_000
+/** An attempt to connect gets this long, however often the network changes. */
+const MIN_ATTEMPT_MS = 500
+/** How late an abandoned `connect` may arrive. */
+const STRAY_MS = 60_000
+/** Ends a connection that is replaced at once, at the same node. */
+const RENEWED = lost('the connection is replaced')
+/** Ends a connection in the background that has no work. */
 const SUSPENDED = lost('the application is in the background')
 
 export class Sync {
@@ -60,6 +70,22 @@ export class Sync {
   /** Places in the outbox of messages that the cluster had stored by then. @type {number[]} */
   #sent = []
   #acknowledged = 0
+  /** The last item that was applied in the foreground. Acknowledging a later one would cancel its notification. */
+  #noticed = 0
+  /** This connection's starting position, and how many items a node pushes beyond that or the last `ack`. */
+  #flow = { start: 0, window: Infinity }
+  /** Running calls of `sync`. */
+  #jobs = 0
+  /** Whether a tab needs every item. */
+  hasListeners = false
+  #mayReplay = false
+  #isDamaged = false
+  /** When each `connect` without a response was given up. It may still arrive, and replace its successor. @type {number[]} */
+  #strays = []
+  /** Ends the attempt to get a token and open a socket. */
+  #abandon = () => {}
+  names = new Names()
+  #evictor
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #ackTimer
   /** Conversations in the queue that this user is no longer in. @type {Set<string>} */
@@ -79,6 +105,10 @@ export class Sync {
    * @param {typeof WebSocket} parts.Socket
    * @param {import('./platform.js').Platform} parts.platform
    * @param {() => boolean} parts.isInBackground
+   * @param {number} parts.limit of the cache, in bytes
+   * @param {number} parts.maxBacklog
+   * @param {import('./logouts.js').Logouts} parts.logouts
+   * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>} parts.upload
    * @param {import('./types.js').Store['page']} parts.page
    * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
    * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
@@ -86,11 +116,18 @@ export class Sync {
    *   only token is not taken: stops this, unless trying again makes sense
    */
   constructor(parts) {
+    const { state, commit } = parts
+    parts.commit = (change) =>
+      commit(async () => {
+        const changes = accounted(await change(), state.conversations)
+        return { ...changes, conversations: changes.conversations?.map(this.names.named) }
+      })
     this.parts = parts
-    this.state = parts.state
-    this.outbox = new Outbox(parts.state, parts.commit)
+    this.state = state
+    this.outbox = new Outbox(parts)
     this.#reviewer = new Reviewer(parts)
     this.purger = new Purger(parts)
+    this.#evictor = new Evictor(parts)
   }
 
   // What tabs ask for
@@ -106,17 +143,81 @@ export class Sync {
     await this.#watches?.add(users)
   }
 
+  /** Passes profiles to all tabs, and stores those that the list shows. @param {import('./watches.js').Notice} notice */
+  #showProfiles = (notice) => {
+    this.names.learn(notice.profiles ?? [])
+    const outdated = () =>
+      [...this.state.conversations.values()].filter((row) => this.names.named(row) !== row)
+    if (outdated().length) this.parts.commit(() => ({ conversations: outdated() })).catch(() => {})
+    this.parts.tell(notice)
+  }
+
+  /** Catches up and sends what waits now, also in the background. Resolves with whether it finished in time. @param {number} timeout_ms */
+  async sync(timeout_ms) {
+    const { state, parts } = this
+    const deadline = parts.platform.now() + timeout_ms
+    const places = new Set(state.outbox.keys())
+    /** @type {{ connection?: Connection, tail: number }} */
+    let goal = { tail: Infinity }
+    /** The rows that have not been current since the goal was reached. @type {string[] | undefined} */
+    let stale
+    this.#jobs += 1
+    this.adjust()
+    if (!this.#connection) this.wake()
+    try {
+      for (; parts.platform.now() < deadline; await sleep(25)) {
+        if (!this.#running) throw closed()
+        const connection = this.#connection
+        if (connection && connection !== goal.connection) {
+          /** @type {typeof goal} */
+          const asked = { connection, tail: Infinity }
+          goal = asked
+          lookups.queueTail(connection, true).then(
+            (tail) => (asked.tail = tail),
+            (error) => sleep(pause(2, error.retry_after_ms)).then(() => (asked.connection = undefined)),
+          )
+        }
+        const { after = 0, replay = after, review } = state.position ?? {}
+        if (!connection || replay < goal.tail || review) continue
+        stale = (stale ?? [...state.conversations.keys()]).filter((id) => {
+          const row = state.conversations.get(id)
+          return row?.review || row?.unsent
+        })
+        if (
+          !stale.length &&
+          [...state.outbox.values()].every(({ place, error }) => error || !places.has(place))
+        )
+          return true
+      }
+      return false
+    } finally {
+      this.#jobs -= 1
+      this.adjust()
+    }
+  }
+
+  /** Reads the conversations again, since the store has lost messages. */
+  repair() {
+    this.#isDamaged = true
+    this.#connection?.end(RENEWED)
+  }
+
   /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */
   async older({ conversation: id, limit }) {
     const before = this.state.conversations.get(id)?.from ?? 0
     if (before <= 1) return
     const answer = await this.#calls.make('history', { conversation: id, before, limit })
     const { messages, from } = lookups.paged(id, answer)
-    await this.parts.commit(() => {
+    await this.parts.commit(async () => {
       const row = this.state.conversations.get(id)
       // Another page, a new beginning, or items that may change this page were faster.
       if (row?.from !== before || answer.applied < (this.state.position?.applied ?? 0)) return {}
-      return { conversations: [{ ...row, from }], messages }
+      // Stored messages below `from` may have missed their recall.
+      const present = new Set(messages.map(({ seq }) => seq))
+      const recalled = (await this.parts.page(id, before, before - from))
+        .filter(({ seq }) => seq >= from && seq > keptTo(row) && !present.has(seq))
+        .map(({ seq }) => ({ conversation: id, seq }))
+      return { conversations: [{ ...row, from }], messages, recalled }
     })
   }
 
@@ -199,9 +300,11 @@ export class Sync {
     if (this.parts.platform.now() >= this.#wakeAt) this.#wake()
   }
 
-  /** The network or the screen is back: does the node still answer? */
+  /** The network or the screen is back: connects at once, unless the connection still works. */
   async wake() {
-    this.#connection?.request('ping').catch(() => {})
+    this.#abandon()
+    this.#opened?.probe(RENEWED)
+    if (this.#connection) this.#acknowledge(this.#connection)
     // Earlier failures say little about the network of now.
     this.#failures = Math.min(this.#failures, this.parts.nodes.length)
     this.#wake()
@@ -209,6 +312,7 @@ export class Sync {
 
   /** In the background, connects only while a message or a call waits. It needs no timer, since Android stops those there. */
   adjust() {
+    if (!this.parts.isInBackground()) this.#noticed = this.state.position?.after ?? 0
     if (this.#isNeeded) return this.#resume()
     if (!this.#connection || this.#connection.why) return
     this.#leave(SUSPENDED)
@@ -216,7 +320,7 @@ export class Sync {
   }
 
   get #isNeeded() {
-    if (!this.parts.isInBackground() || this.#calls.size) return true
+    if (!this.parts.isInBackground() || this.#calls.size || this.#jobs) return true
     return [...this.state.outbox.values()].some(({ seq, error }) => !seq && !error)
   }
 
@@ -224,6 +328,7 @@ export class Sync {
 
   /** Serves until `stop`, or until the device is connected elsewhere. */
   async run() {
+    for (const { profiles = [] } of this.state.conversations.values()) this.names.learn(profiles)
     for (const { id, unsent } of this.state.conversations.values())
       if (unsent) this.#sendRead(id, unsent).catch(() => {})
     this.#planReview()
@@ -239,6 +344,8 @@ export class Sync {
       const error = await this.#session(node).catch((error) => error)
       if (!this.#running) return
       if (!error) continue
+      this.#strays = this.#strays.filter((at) => this.parts.platform.now() < at + STRAY_MS)
+      if (error.code === 'replaced' && this.#strays.shift() !== undefined) continue
       if (error.code === 'unauthorized') this.parts.tokens.drop()
       else this.#turn += 1
       if (error.code === 'unauthorized' || error.code === 'replaced') await this.parts.refused(error)
@@ -251,6 +358,7 @@ export class Sync {
   /** Another tab goes on, or none: what is not answered yet is `closed`. */
   stop() {
     this.#running = false
+    this.#abandon()
     this.#reviewer.stop()
     this.purger.use()
     this.#leave()
@@ -261,38 +369,79 @@ export class Sync {
 
   /** Acknowledges what is stored, and ends the connection. @param {Error} [why] */
   #leave(why) {
-    const seq = this.state.position?.after ?? 0
+    const seq = this.#acknowledgeable
     if (seq > this.#acknowledged) this.#connection?.request('ack', { seq }).catch(() => {})
     this.#opened?.end(why)
   }
 
+  /** Gets a token and opens a socket; nothing if the network changes meanwhile. @param {string} node */
+  async #dial(node) {
+    const { tokens, Socket, platform } = this.parts
+    const [began, patience] = [platform.now(), PATIENCE * 2 ** Math.min(this.#round, 5)]
+    let isAbandoned = false
+    const abandoned = new Promise((resolve) => {
+      this.#abandon = () => void setTimeout(resolve, Math.max(0, began + MIN_ATTEMPT_MS - platform.now()))
+    }).then(() => {
+      isAbandoned = true
+    })
+    try {
+      const token = await Promise.race([tokens.get(), abandoned])
+      if (!token) return
+      const pushed = (/** @type {object} */ push) => this.#pushed(push)
+      return { token, connection: await Connection.open(node, Socket, platform, patience, pushed, abandoned) }
+    } catch (error) {
+      if (!isAbandoned) throw error
+    } finally {
+      this.#abandon = () => {}
+    }
+  }
+
   /** One connection, from its opening to its end. Returns why another node is to be tried. @param {string} node */
   async #session(node) {
-    const { tokens, state, kind, Socket, platform } = this.parts
-    const token = await tokens.get()
-    const patience = PATIENCE * 2 ** Math.min(this.#round, 5)
-    const connection = await Connection.open(node, Socket, platform, patience, (push) => this.#pushed(push))
-    /** @type {ReturnType<typeof setTimeout> | undefined} */
-    let renewal
+    const { tokens, state, kind, platform, maxBacklog, logouts } = this.parts
+    const dialled = await this.#dial(node)
+    if (!dialled) return
+    const { token, connection } = dialled
+    /** @type {(ReturnType<typeof setTimeout> | undefined)[]} */
+    let [renewal, replaying] = []
     try {
       // A `connect` now would replace the client that follows this one.
       if (!this.#running) return
       connection.pulse.extra = this.#opened?.pulse.extra ?? 0
       this.#opened = connection
       const position = state.position
-      const answer = await connection.request('connect', {
-        token,
-        device: { id: state.device, kind },
-        count: true,
-        // A new device begins at the end of the queue, and must hear first where that is.
-        ...(position
-          ? { after: position.after, mark: position.mark, applied: position.applied }
-          : { window: 0 }),
-      })
+      const answer = await connection
+        .request('connect', {
+          token,
+          device: { id: state.device, kind },
+          count: true,
+          logout_key: true,
+          max_backlog: maxBacklog < 2 ** 31 ? maxBacklog : undefined,
+          ...(position && { after: position.after, mark: position.mark, applied: position.applied }),
+          ...((!position || position.emptied) && { window: 0 }),
+        })
+        .catch((error) => {
+          if (error.code === 'lost') this.#strays.push(platform.now())
+          throw error
+        })
       connection.pulse.connected(platform.now())
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
-      if (!position || position.emptied || !answer.resumed) return await this.#begin(connection, answer)
+      await logouts.reclaim(() => connection.request('set_push', { token: null }))
+      logouts.flush()
+      const { logout_key, limits: { window = Infinity } = {} } = answer
+      const isUsable = position && !position.emptied && !this.#isDamaged && answer.resumed
+      if (!isUsable || !window || answer.tail - position.after > maxBacklog)
+        return await this.#begin(connection, answer)
+      if (logout_key && logout_key !== position.logout_key)
+        await this.parts.commit(() => ({ position: { ...position, logout_key } }))
+      if (connection.why) throw connection.why
+      this.#flow = { start: position.after, window }
+      this.#mayReplay = false
+      replaying = setTimeout(() => {
+        this.#mayReplay = true
+        if (this.#isReplayDue) this.#take()
+      }, REPLAY_DELAY_MS)
       // A restore may have taken a read mark. The node reports none if the backup has this device's position.
       for (const row of [...state.conversations.values()].filter(isUnconfirmed))
         this.#change(row.id, (row) => {
@@ -303,7 +452,7 @@ export class Sync {
         )
 
       this.#connection = connection
-      this.#watches = new Watches(connection, this.parts.tell)
+      this.#watches = new Watches(connection, this.#showProfiles)
       this.#tail = answer.tail
       connection.isSettled = () => !this.#taking && (state.position?.after ?? 0) >= answer.tail
       this.#acknowledged = Math.min(answer.cursor, position.after)
@@ -316,11 +465,14 @@ export class Sync {
       this.#tellStatus({ state: 'online', node: answer.node, address: node })
       this.#calls.use(connection)
       this.#sent = [...state.outbox.values()].flatMap(({ seq, place }) => (seq ? place : []))
+      this.adjust()
       this.#acknowledge(connection)
       this.#take()
-      this.adjust()
       await connection.ended
+    } catch (error) {
+      if (connection.why !== RENEWED) throw error
     } finally {
+      clearTimeout(replaying)
       clearTimeout(renewal)
       clearTimeout(this.#ackTimer)
       this.#ackTimer = undefined
@@ -372,7 +524,7 @@ export class Sync {
     if (push.profile) {
       const { user, profile } = push.profile
       this.#watches?.pushed.add(user)
-      return this.parts.tell({ profiles: [[user, profile]] })
+      return this.#showProfiles({ profiles: [[user, profile]] })
     }
     if (!push.items) return this.parts.tell(push)
     this.#inbox.push(push.items)
@@ -387,13 +539,16 @@ export class Sync {
       do {
         await this.#takeOver(connection, this.#inbox.splice(0))
         await this.#caughtUp(connection)
+        if (!this.#isReplayDue) continue
+        await replayPage(this.parts, connection, this.hasListeners)
+        this.#acknowledge(connection)
       } while (this.#inbox.length)
     }
     this.#taking = all()
       .catch((error) => connection.end(error))
       .finally(() => {
         this.#taking = undefined
-        if (this.#inbox.length && !connection.why) this.#take()
+        if ((this.#inbox.length || this.#isReplayDue) && !connection.why) this.#take()
         else this.#planReview()
       })
   }
@@ -412,6 +567,10 @@ export class Sync {
       await this.#begin(connection, { cursor: after, head: 1, mark, applied })
     else for (const run of runs(items, this.state.user)) await this.#takeRun(connection, run, mark, applied)
     this.#acknowledge(connection)
+    // In the background nothing is acknowledged, so only a new connection opens the window again.
+    const { start, window } = this.#flow
+    if (this.parts.isInBackground() && after >= Math.max(start, this.#acknowledged) + window)
+      connection.end(RENEWED)
   }
 
   /** @param {Connection} connection @param {Item[]} items @param {string | undefined} mark @param {number} applied */
@@ -463,6 +622,12 @@ export class Sync {
     if (connection === this.#connection) this.outbox.use(connection)
     if (!connection.why) this.purger.use(() => this.#time(connection))
     await this.#reviewer.review(connection)
+    await this.#evictor.run()
+  }
+
+  get #isReplayDue() {
+    // The window may fill before the tail is reached, and only the replay lets acknowledgements pass.
+    return this.#mayReplay && this.state.position?.replay !== undefined
   }
 
   /** A node's time, once the items before it are stored: they may extend a retention. @param {Connection} connection @returns {Promise<number>} */
@@ -480,9 +645,14 @@ export class Sync {
     this.#reviewer.plan(isCaughtUp, () => (this.#connection ? this.#take() : this.#planReview()))
   }
 
+  get #acknowledgeable() {
+    const { after = 0, replay = after } = this.state.position ?? {}
+    return Math.min(replay, this.#noticed)
+  }
+
   /** @param {Connection} connection */
   #acknowledge(connection) {
-    const seq = this.state.position?.after ?? 0
+    const seq = this.#acknowledgeable
     if (seq <= this.#acknowledged) return
     // A device that has acknowledged nothing counts as new when it comes back.
     if (this.#acknowledged && seq - this.#acknowledged < ACK_ITEMS) {
@@ -494,58 +664,21 @@ export class Sync {
   #acknowledgeNow(connection) {
     clearTimeout(this.#ackTimer)
     this.#ackTimer = undefined
-    const seq = this.state.position?.after ?? 0
+    const seq = this.#acknowledgeable
     this.#acknowledged = seq
     connection.request('ack', { seq }).catch(() => {})
   }
 
   // Conversations
 
-  /**
-   * Begins anew from what the nodes say now: on a new device, and where the queue doesn't go on.
-   * Messages are read again when somebody looks at them.
-   * @param {Connection} connection
-   * @param {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, restored?: boolean }} answer
-   */
-  async #begin(connection, { head, tail = 0, cursor, mark, applied, restored }) {
-    const { state, parts } = this
-    const listed = await lookups.all(connection, state.user)
-    // A restored cluster gives the ids of the groups that it lost to new ones.
-    const isOther = (/** @type {Conversation} */ { id, kind, name, version }) => {
-      const known = state.conversations.get(id)
-      return known && (known.kind !== kind || (!known.version && !version && known.name !== name))
-    }
-    const others = new Set(restored ? listed.filter(isOther).map(({ id }) => id) : [])
-    const load = (/** @type {Conversation} */ row) => {
-      const known = others.has(row.id) ? undefined : state.conversations.get(row.id)
-      return lookups.beginning(connection, row, known, parts.page, this.#reviewer.now)
-    }
-    /** @type {import('./types.js').Message[][]} */
-    const loaded = []
-    for (let at = 0; at < listed.length; at += lookups.AT_A_TIME)
-      loaded.push(...(await Promise.all(listed.slice(at, at + lookups.AT_A_TIME).map(load))))
-    const settled = await this.outbox.stored(connection, listed)
-    const after = cursor && cursor >= head - 1 ? cursor : tail
-    await parts.commit(() => {
-      /** @type {import('./types.js').Outgoing[]} */
-      const outbox = []
-      for (const entry of state.outbox.values())
-        if (restored && isUnsafe(entry, [...others]) && !settled.includes(entry.place))
-          outbox.push({ ...entry, ...AFTER_RESTORE })
-      for (const [at, row] of listed.entries()) {
-        // One without a message has the time of the one above it.
-        row.active_ms ||= listed[at - 1]?.active_ms ?? Date.now()
-        row.unsent = restored ? undefined : state.conversations.get(row.id)?.unsent
-        if (row.unsent) readUpTo(Object.assign(row, { unconfirmed: 'waiting' }), row.unsent)
-      }
-      const [conversations, messages] = [ranked(listed, listed), loaded.flat()]
-      const position = { ...state.position, after, mark, applied, review: undefined, emptied: undefined }
-      if (restored) Object.assign(position, { restores: state.restores + 1, reused: [...others] })
-      return { reset: true, position, conversations, messages, outbox, settled }
-    })
+  /** @param {Connection} connection @param {import('./snapshot.js').Start} start */
+  async #begin(connection, start) {
+    if (start.restored) this.#noticed = 0
+    const reused = await takeSnapshot(this, connection, start, () => this.#calls.use(connection, 'history'))
+    this.#isDamaged = false
     this.#absent.clear()
     // Not earlier: until now the screen showed the messages from before.
-    if (restored) this.#calls.dropPlaced(RESTORED, others)
+    if (start.restored) this.#calls.dropPlaced(RESTORED, reused)
   }
 
   /** The newest message of a conversation, after that was taken back. @param {string} id */

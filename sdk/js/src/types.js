@@ -43,6 +43,8 @@
  * @property {string} name as the uploader gave it: text, and never safe to use as a path
  * @property {string} [conversation] of the message in which this user sees it
  * @property {number} [seq] of that message
+ * @property {string} [client_id] for the SDK: the idempotency key of a local file's upload
+ * @property {string} [thumbnail_type] for the SDK: the media type of a local file's thumbnail
  */
 
 /**
@@ -66,6 +68,13 @@
  */
 
 /** @typedef {Blob | ArrayBuffer | ArrayBufferView | LocalFile} FileData */
+
+/**
+ * A file for `send` that is not uploaded yet: its content alone, or with options.
+ * @typedef {FileData | ({ content: FileData } & Omit<UploadOptions, 'signal' | 'onProgress'>)} NewFile
+ */
+
+/** @typedef {Map<string, import('./platform.js').Content>} Copies an outbox entry's local files, by name */
 
 /**
  * @typedef {object} UploadOptions
@@ -126,6 +135,9 @@
  * @property {boolean} [ends_known] for the SDK: `ends` has the next of them
  * @property {number} [unsent] for the SDK: a read mark that the cluster has not answered
  * @property {'waiting' | 'overdue'} [unconfirmed] for the SDK: the queue has not brought this device's read mark; `overdue` after a reconnection
+ * @property {number} [bytes] for the SDK: at least the size of the stored messages that may be evicted
+ * @property {number} [purge_ms] for the SDK: no stored message is to be deleted before this time
+ * @property {[string, Profile][]} [profiles] for the SDK: the last known names and pictures of the users whom it shows
  * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
  */
 
@@ -142,7 +154,7 @@
  */
 
 /**
- * What a user shows of itself: `picture` is where that is, `data` the application's own.
+ * A user's profile: `picture` is a URL or an uploaded file, and `data` is the application's own.
  * @typedef {Wire['Profile']} Profile
  */
 
@@ -152,7 +164,7 @@
  */
 
 /**
- * What another user is to this one.
+ * The relation to another user: contact, remark and block.
  * @typedef {Wire['Relation']} Relation
  */
 
@@ -171,16 +183,29 @@
  */
 
 /**
- * A message on its way. `restores` is the position's when it was written.
- * @typedef {Message & { place: number, to?: string, ttl_ms?: number, keep_unread?: boolean, restores?: number }} Outgoing
+ * An outbox entry: a message, or with `operation` another write. Its `seq` is positive once the cluster has it.
+ * @typedef {Message & OutgoingFields} Outgoing
+ */
+
+/**
+ * @typedef {object} OutgoingFields
+ * @property {number} place
+ * @property {string} [to]
+ * @property {number} [ttl_ms]
+ * @property {boolean} [keep_unread]
+ * @property {number} [restores] the position's when it was written
+ * @property {'edit' | 'recall' | 'react' | 'leave'} [operation] `seq` is then the queue position that shows its effect
+ * @property {Pick<Message, 'body' | 'data'> & { seq?: number, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
+ * @property {boolean} [reuploaded] an upload expired, and was started again
  */
 
 /**
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean }} Position
- *   `emptied`: the conversations must be read again
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string }} Position
+ *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped
  */
 
 /**
@@ -195,7 +220,9 @@
  * @property {{ conversation: string, seq: number }[]} [recalled] messages to delete, also expired ones
  * @property {Outgoing[]} [outbox]
  * @property {number[]} [settled] places in the outbox that are free again
- * @property {Item[]} [items] what brought this about
+ * @property {Item[]} [items] the items that caused these changes
+ * @property {Item[]} [replayed] skipped items, for listeners
+ * @property {boolean} [evicted] the messages in `recalled` only leave the cache
  */
 
 /**
@@ -204,14 +231,15 @@
  */
 
 /**
- * Where a device keeps what it has. Each call of `commit` is all or nothing.
+ * A device's persistent state. Each `commit` is atomic.
  * @typedef {object} Store
  * @property {() => Promise<Stored>} load
  * @property {(conversation: string, before: number, limit: number) => Promise<Message[]>} page the
  *   newest messages below `before`, in ascending order
  * @property {(changes: Changes, term?: number) => Promise<void>} commit with `term`, fails if
  *   another tab leads since
- * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
+ * @property {(message: Omit<Outgoing, 'place'>, copies?: Copies) => Promise<Outgoing>} enqueue keeps the copies until the entry is settled
+ * @property {(place: number, name: string) => Promise<FileData | undefined>} [file] one of those copies; a store without it takes none
  * @property {(key: string) => Promise<unknown>} [draft]
  * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
  * @property {() => Promise<void>} [clearDrafts]

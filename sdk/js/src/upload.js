@@ -1,6 +1,7 @@
 // An upload from start to end: what is known of the file, its thumbnail, its bytes, and the cleanup after a failure.
 
 import { ANY_TYPE } from './attachments.js'
+import { within } from './backoff.js'
 import { throwIfAborted, unlessAborted } from './http.js'
 import { tell } from './live.js'
 import { randomId } from './random.js'
@@ -9,29 +10,45 @@ import { Tus } from './tus.js'
 /** How long a failed upload waits for its deletion, in milliseconds. That goes on in the background. */
 const CLEANUP_MS = 2_000
 
-/**
- * @param {import('./http.js').Http} http
- * @param {import('./types.js').FileData} data
- * @param {import('./types.js').UploadOptions} options
- * @returns {Promise<import('./types.js').Attachment>}
- */
-export async function upload(http, data, options) {
-  const { platform } = http
-  const blob = await platform.content(data)
-  const { signal, onProgress, client_id = randomId(platform) } = options
+/** As the reason of an abort, it keeps the upload for another call with its `client_id`. */
+export const PAUSED = 'paused'
+
+/** @typedef {import('./types.js').UploadOptions & { thumbnail_type?: string }} Options */
+
+/** A file's metadata and thumbnail. @param {import('./platform.js').Platform} platform @param {import('./platform.js').Content} blob @param {Options} options */
+export async function describe(platform, blob, options, isMeasured = false) {
   const name = options.name ?? blob.name ?? ''
   const content_type = options.content_type || blob.type || ANY_TYPE
-  throwIfAborted(signal)
-  const found = await unlessAborted(
-    platform.examine(blob, content_type, options.thumbnail === undefined),
-    signal,
-  )
+  const found =
+    isMeasured || (options.duration_ms && /^audio/.test(content_type))
+      ? {}
+      : await platform.examine(blob, content_type, options.thumbnail === undefined)
   const { width, height } = options.width === undefined && options.height === undefined ? found : options
-  const { duration_ms = found.duration_ms, thumbnail = found.thumbnail } = options
+  const { duration_ms = found.duration_ms, thumbnail: small = found.thumbnail } = options
   const known = Object.entries({ width, height, duration_ms }).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, Math.round(value)]],
   )
+  const thumbnail = small ? await platform.content(small) : undefined
   const about = { name, content_type, ...Object.fromEntries(known) }
+  return { about, thumbnail, thumbnail_type: options.thumbnail_type ?? thumbnail?.type }
+}
+
+/**
+ * @param {import('./http.js').Http} http
+ * @param {import('./types.js').FileData} data
+ * @param {Options} options
+ * @param {boolean} [isMeasured] the options have all that is known of the file
+ * @returns {Promise<import('./types.js').Attachment>}
+ */
+export async function upload(http, data, options, isMeasured) {
+  const { platform } = http
+  const blob = await platform.content(data)
+  const { signal, onProgress, client_id = randomId(platform) } = options
+  throwIfAborted(signal)
+  const { about, thumbnail, thumbnail_type } = await unlessAborted(
+    describe(platform, blob, options, isMeasured),
+    signal,
+  )
   const report = (/** @type {import('./types.js').Progress} */ progress) => {
     if (onProgress) tell(onProgress, progress)
   }
@@ -42,9 +59,8 @@ export async function upload(http, data, options) {
   let file
   try {
     if (thumbnail) {
-      const picture = await platform.content(thumbnail)
-      small = new Tus(http, picture, {
-        content_type: picture.type,
+      small = new Tus(http, thumbnail, {
+        content_type: thumbnail_type,
         client_id: thumbnailId(platform.encode(client_id)),
       })
       await small.run(signal, ({ error }) => error && report({ sent: 0, total: blob.size, error }))
@@ -54,8 +70,9 @@ export async function upload(http, data, options) {
     throwIfAborted(signal)
     return { id: file.id, ...about, size: blob.size, ...(small && { thumbnail: true }) }
   } catch (error) {
+    if (signal?.reason === PAUSED) throw error
     // Only a caller who chose the client ID can resume.
-    if (signal?.aborted || !options.client_id || !file?.id) await briefly(remove(file, small))
+    if (signal?.aborted || !options.client_id || !file?.id) await within(CLEANUP_MS, remove(file, small))
     throw error
   }
 }
@@ -81,10 +98,3 @@ async function remove(file, thumbnail) {
   // A file that exists holds its thumbnail, and takes it along.
   if (!file?.id) await thumbnail?.remove().catch(() => {})
 }
-
-/** @param {Promise<void>} work */
-const briefly = (work) =>
-  new Promise((resolve) => {
-    const timer = setTimeout(resolve, CLEANUP_MS)
-    work.then(resolve, resolve).then(() => clearTimeout(timer))
-  })

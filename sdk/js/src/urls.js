@@ -2,6 +2,7 @@
 
 import { RoostError } from './errors.js'
 import { tell } from './live.js'
+import { isLocal } from './local-files.js'
 
 /**
  * @typedef {ReturnType<typeof import('./attachments.js').readable>} Wanted
@@ -27,13 +28,15 @@ export class Urls {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
 
-  /** @param {import('./http.js').Http} http */
-  constructor(http) {
+  /** @param {import('./http.js').Http} http @param {import('./previews.js').Previews} previews */
+  constructor(http, previews) {
+    this.previews = previews
     this.#http = http
   }
 
   /** @param {Wanted} file @returns {Promise<string>} */
   async get(file) {
+    if (isLocal(file)) return this.previews.url(file, file.thumbnail)
     const key = JSON.stringify(file)
     let entry = this.#cache.get(key)
     if (!entry || entry.renew_ms <= Date.now()) {

@@ -3,6 +3,7 @@
 /// <reference path="../wx.d.ts" />
 
 import { RoostError } from './errors.js'
+import { checksum } from './key-value-pages.js'
 import { described, inMemory } from './mobile.js'
 import { MobileFiles } from './mobile-files.js'
 import { randomId } from './random.js'
@@ -88,6 +89,28 @@ export async function examine({ path, video }, type, wantsThumbnail) {
     if ((await sizeOf(tempFilePath)) <= THUMBNAIL_BYTES) return { tempFilePath }
   }
   return { width, height, thumbnail: wantsThumbnail ? await shrink().catch(() => undefined) : undefined }
+}
+
+/** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./key-value-store.js').Folder} */
+export function folderOf(store) {
+  const [files, dirPath] = [wx.getFileSystemManager(), wx.env.USER_DATA_PATH]
+  // A user's ID may be too long for a file name, or have any character.
+  const prefix = `roost-${checksum(store)}${checksum([...store].reverse().join())}-`
+  const pathOf = (/** @type {string} */ name) => `${dirPath}/${prefix}${name}`
+  return {
+    async write(name, /** @type {Content} */ { path: srcPath, slice, size }) {
+      if (srcPath) return called((then) => files.copyFile({ srcPath, destPath: pathOf(name), ...then }))
+      const data = await slice(0, size).arrayBuffer()
+      return called((then) => files.writeFile({ filePath: pathOf(name), data, ...then }))
+    },
+    open: async (name) => ({ path: pathOf(name) }),
+    async list() {
+      /** @type {WechatMiniprogram.ReaddirSuccessCallbackResult} */
+      const found = await called((then) => files.readdir({ dirPath, ...then }))
+      return found.files.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []))
+    },
+    remove: (name) => called((then) => files.unlink({ filePath: pathOf(name), ...then })),
+  }
 }
 
 export class WeChatFiles extends MobileFiles {

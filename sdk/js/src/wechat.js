@@ -5,7 +5,7 @@
 import { mobile } from './mobile.js'
 import { getRandomValues } from './random.js'
 import { Roost as Base } from './roost.js'
-import { called, content, examine, WeChatFiles } from './wechat-files.js'
+import { called, content, examine, folderOf, WeChatFiles } from './wechat-files.js'
 import { AbortController, request, Socket } from './wechat-network.js'
 
 export * from './index.js'
@@ -98,7 +98,8 @@ function platform(options) {
   if (typeof wx === 'undefined')
     throw new TypeError('roost-im/wechat runs only in a mini program: there is no `wx`')
   return {
-    ...mobile(options, storageOf(wx), randomSource()),
+    ...mobile(options, storageOf(wx), randomSource(), folderOf),
+    localUrl: ({ path }) => path,
     kind: 'mini_program',
     WebSocket: /** @type {any} */ (Socket),
     fetch: /** @type {any} */ (request),

@@ -2,8 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { transformSync } from 'esbuild'
 import { until } from './cluster.js'
-import { cluster, complaints, newTabs } from './embedding.js'
+import { cluster, complaints, files, newTabs, ORIGIN } from './embedding.js'
 import { MARKDOWN, Visitor } from './visitor.js'
 
 test('in a modal drawer the wheel scrolls, and Escape closes only the inner dialog', async () => {
@@ -11,12 +12,6 @@ test('in a modal drawer the wheel scrolls, and Escape closes only the inner dial
   await ann.getsMany(100)
   await cluster.act(ann.user, 'read', { conversation: ann.conversation, seq: 100 })
   await ann.open()
-  await ann.page.evaluate(`{
-    const drawer = Object.assign(document.createElement('div'), { role: 'dialog' })
-    document.body.appendChild(drawer).append(chat)
-    document.addEventListener('wheel', (event) => event.preventDefault(), { passive: false })
-    document.addEventListener('keydown', ({ key }) => key === 'Escape' && drawer.remove(), true)
-  }`)
   await ann.holds('chat.tabIndex === 0 && chat.shadowRoot.querySelector("[role=feed]")?.scrollHeight > 1500')
   await ann.log.hover()
   await ann.page.mouse.wheel(0, -600)
@@ -128,4 +123,46 @@ test('a draft that another tab has sent leaves the field', async () => {
   await first.holds(`${draft}.then((stored) => !stored)`)
   await first.page.evaluate('dispatchEvent(new Event("focus"))')
   await until('it is empty', async () => !(await first.field.inputValue()))
+})
+
+test('an action bar covers no message, and no search is offered while that is off', async () => {
+  const ann = await Visitor.create('desktop')
+  for (const body of ['long '.repeat(60), 'short', 'wide '.repeat(60)]) await ann.gets(body)
+  await ann.open()
+  for (const width of ['100%', '320px'])
+    for (const name of ['short', 'wide']) {
+      await ann.page.evaluate(`chat.style.width = '${width}'`)
+      await ann.message(name).hover()
+      const boxOf = (/** @type {string} */ part) =>
+        until(part, () => ann.message(name).locator(`[part~=${part}]`).boundingBox())
+      const [bar, bubble] = [await boxOf('message-actions'), await boxOf('bubble')]
+      assert.ok(
+        bar.x >= bubble.x + bubble.width &&
+          bar.y >= bubble.y &&
+          bar.y + bar.height <= bubble.y + bubble.height + 1,
+      )
+    }
+  const search = ann.page.getByRole('button', { name: 'Search this chat' })
+  assert.equal(await search.count(), 0)
+  await cluster.call('PUT', '/v1/search/settings', { enabled: true })
+  await ann.open()
+  await search.waitFor()
+})
+
+test('in a browser that is too old, the import succeeds and the element says so', async () => {
+  // Without the feature, esbuild rewrites each literal that would be a syntax error.
+  const compile = (/** @type {boolean} */ has) =>
+    transformSync(files['/bundle.js'], { supported: { 'regexp-lookbehind-assertions': has } }).code
+  assert.ok(compile(false) === compile(true))
+  const [page] = await newTabs(1)
+  await page.addInitScript(`
+    delete ShadowRoot.prototype.adoptedStyleSheets
+    CSSStyleSheet = function () { throw new TypeError('Illegal constructor') }
+    RegExp = new Proxy(RegExp, { construct: (Real, input) => /\\(\\?<[!=]/.test(input[0]) ? new Real('(') : new Real(...input) })
+    addEventListener('roost-error', ({ detail }) => (window.problem = detail.message))`)
+  files['/old'] =
+    '<script type="module" src="/bundle.js"></script><roost-chat id="chat" token-url="/token"></roost-chat>'
+  await page.goto(`${ORIGIN}/old`)
+  assert.match(await until('the event', () => page.evaluate('window.problem')), /unsupported browser/)
+  assert.match(await page.evaluate('chat.shadowRoot.textContent'), /too old/)
 })

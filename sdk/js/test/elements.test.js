@@ -24,7 +24,11 @@ import {
 } from './embedding.js'
 
 test('a server can import the elements', async () => {
-  assert.deepEqual(Object.keys(await import('../src/elements.js')), ['RoostChat', 'RoostConversations'])
+  assert.deepEqual(Object.keys(await import('../src/elements.js')), [
+    'Roost',
+    'RoostChat',
+    'RoostConversations',
+  ])
 })
 
 test("one script from a node and one tag are a chat, which the page's styles and shortcuts leave alone", async () => {
@@ -218,7 +222,7 @@ test('an expired message leaves IndexedDB, and is not called recalled', async ()
   const inDatabase = (work) =>
     page.evaluate(`new Promise((resolve) => {
       indexedDB.open('roost//hal').onsuccess = ({ target: { result: db } }) => {
-        const store = db.transaction('messages', 'readwrite').objectStore('messages')
+        const store = db.transaction(['messages', 'conversations'], 'readwrite').objectStore('messages')
         store.getAll().onsuccess = ({ target: { result: messages } }) => {
           const value = ${work}
           store.transaction.oncomplete = () => resolve(value)
@@ -228,6 +232,8 @@ test('an expired message leaves IndexedDB, and is not called recalled', async ()
     })`)
   // As if the hour had passed while the page was closed.
   await inDatabase('void store.put({ ...messages[1], expires_at_ms: 1 })')
+  await inDatabase(`void (store.transaction.objectStore('conversations').openCursor().onsuccess =
+    ({ target: { result: row } }) => row.update({ ...row.value, purge_ms: row.value.purge_ms - 3_600_000 }))`)
   await open(`<roost-chat ${as('hal')} conversation="${conversation}"></roost-chat>`)
   await page.getByText('A message is no longer available').waitFor()
   await until(

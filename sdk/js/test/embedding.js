@@ -70,7 +70,7 @@ await watch(page)
 afterEach(() => assert.deepEqual(complaints.splice(0), []))
 
 /** @param {import('playwright-core').Page} page */
-async function watch(page) {
+export async function watch(page) {
   // Some errors, such as a ResizeObserver's, reach only the window.
   await page.addInitScript(
     'addEventListener("error", ({ error, message }) => error || console.error(message))',

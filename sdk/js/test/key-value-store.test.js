@@ -1,8 +1,10 @@
 // The phones' store by itself: kills between any two writes, limits, a full storage, and damage.
 
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { conversation } from '../src/items.js'
+import { chunkFolder } from '../src/key-value-files.js'
 import { KeyValueStore } from '../src/key-value-store.js'
 import { MemoryStore } from '../src/store.js'
 import { Disk } from './platforms/native.js'
@@ -32,7 +34,12 @@ async function open(disk, { limit, name = 'roost//ann' } = {}) {
     gone: (/** @type {{ code: string }} */ { code }) => told.push(code),
     damaged: (/** @type {object} */ damage) => told.push(damage),
   }
-  const store = new KeyValueStore(disk, name, { newDevice: async () => `device-${++devices}`, events, limit })
+  const store = new KeyValueStore(disk, name, {
+    newDevice: async () => `device-${++devices}`,
+    events,
+    limit,
+    folder: chunkFolder(disk, name),
+  })
   return { store, told, loaded: await store.load() }
 }
 
@@ -144,10 +151,13 @@ test('past its limit it evicts the oldest history, but not the outbox, kept mess
   assert.equal((await next.store.page('a', Infinity, 1))[0].seq, 600)
   assert.equal(next.loaded.outbox.length, 1)
 
-  // Kept messages go when nothing else is left.
+  // Kept messages pass the limit, and go only when they also fill the storage.
   await store.commit(arrival('b', 21, 400, { retention: 'until_delivered' }))
-  await assertNoGaps(await restart(disk))
-  assert.ok(disk.bytes < 220_000)
+  assert.equal((await (await restart(disk)).store.page('b', Infinity, Infinity)).length, 400)
+  disk.capacity = disk.bytes
+  await store.commit(arrival('b', 401, 420, { retention: 'until_delivered' }))
+  const left = await (await restart(disk)).store.page('b', Infinity, Infinity)
+  assert.ok(left.length > 180 && left.length < 400 && left[0].seq === 421 - left.length, `${left.length}`)
 })
 
 test('memory is limited too', async () => {
@@ -335,4 +345,62 @@ test('the first stored format stays readable', async () => {
   assert.deepEqual([told, loaded.device, loaded.position], [[], 'phone', { after: 1 }])
   assert.deepEqual([loaded.conversations[0].id, loaded.outbox[0].place], ['a', 1])
   assert.deepEqual(await store.page('a', Infinity, 9), [message('a', 1, 5)])
+})
+
+test('the second stored format stays readable', async () => {
+  const golden = JSON.parse(readFileSync(new URL('golden/key-value-2.json', import.meta.url), 'utf8'))
+  const { store, loaded, told } = await open(
+    Object.assign(new Disk(), { items: new Map(Object.entries(golden)) }),
+  )
+  const copy = /** @type {Blob} */ (await store.file(1, 'local-1'))
+  assert.equal(String(Buffer.from(await copy.slice(0, copy.size).arrayBuffer())), 'photo')
+  assert.deepEqual(await store.page('a', Infinity, 9), [message('a', 1, 5)])
+  assert.deepEqual([told, loaded.outbox[1].operation, loaded.position?.replay], [[], 'recall', 0])
+})
+
+test('a start reads only recent messages; older ones are read, changed, evicted and found damaged later', async (test) => {
+  const [disk, model] = [new Disk(), new MemoryStore()]
+  const { store } = await open(disk)
+  for (let seq = 1; seq < 1_000; seq += 50)
+    for (const one of [store, model]) await one.commit(arrival('a', seq, seq + 49, { length: 20 }))
+  const copy = disk.copy()
+  const { mock } = test.mock.method(copy, 'getItem')
+  const next = await open(copy)
+  await next.store.page('a', Infinity, 50)
+  assert.ok(mock.calls.map(({ result }) => result).join().length < disk.bytes / 10)
+  for (const one of [next.store, model])
+    await one.commit({ messages: [message('a', 7)], recalled: [message('a', 300)] })
+  for (const { store } of [next, await restart(copy)])
+    for (const [before, limit] of [
+      [320, 90],
+      [Infinity, 60],
+      [Infinity, Infinity],
+    ])
+      assert.deepEqual(await store.page('a', before, limit), await model.page('a', before, limit))
+
+  const small = disk.copy()
+  const limited = await open(small, { limit: 40_000 })
+  await limited.store.commit(arrival('b', 1, 1))
+  for (const opened of [limited, await restart(small)]) await assertNoGaps(opened)
+  assert.ok(small.bytes < 45_000)
+
+  for (const [key, value] of disk.items) if (value.includes('a:7:')) disk.items.set(key, value.slice(1))
+  const damaged = await restart(disk)
+  await damaged.store.page('a', 9, 9)
+  assert.deepEqual(damaged.told, [{ outbox: false }])
+})
+
+test('a file is stored with its entry or not at all, also after a kill and with a full storage', async () => {
+  const disk = new Disk()
+  const { store } = await open(disk)
+  const files = [{ id: 'local-1', name: '', content_type: '', size: 500_000 }]
+  const enqueue = () =>
+    store.enqueue({ ...outgoing(), files }, new Map([['local-1', new Blob([new Uint8Array(500_000)])]]))
+  const chunks = (/** @type {Disk} */ one) => one.getAllKeys().filter((key) => key.includes('local-1')).length
+  const copies = record(disk)
+  await store.commit({ settled: [(await enqueue()).place] })
+  disk.capacity = 500_000
+  await assert.rejects(enqueue(), { code: 'storage' })
+  assert.equal(chunks(disk), 0)
+  for (const copy of copies) assert.equal(4 * (await open(copy)).loaded.outbox.length, chunks(copy))
 })

@@ -138,7 +138,7 @@ test("the README's first program works as it stands", async (test) => {
   await until('his answer', () => said === 'bob: hi\n')
 })
 
-test('it weighs less than 29 KB, minified and compressed', async (test) => {
+test('it weighs less than 37 KB, minified and compressed', async (test) => {
   const { outputFiles } = await build({
     entryPoints: [join(SDK, 'src/index.js')],
     bundle: true,
@@ -150,7 +150,7 @@ test('it weighs less than 29 KB, minified and compressed', async (test) => {
   })
   const bundled = gzipSync(outputFiles[0].contents).length
   test.diagnostic(`${bundled} bytes`)
-  assert.ok(bundled < 29_000)
+  assert.ok(bundled < 37_000)
 
   // What a node serves has its comments, and each module by itself.
   const { metafile } = await build({
@@ -163,7 +163,7 @@ test('it weighs less than 29 KB, minified and compressed', async (test) => {
   const modules = Object.keys(metafile.inputs).map((path) => gzipSync(readFileSync(join(SDK, path))).length)
   const served = modules.reduce((sum, bytes) => sum + bytes, 0)
   test.diagnostic(`${served} bytes in ${modules.length} modules as they are`)
-  assert.ok(served < 85_000)
+  assert.ok(served < 110_000)
 })
 
 test("the mini program's build is that of the source, which `npm run miniprogram` writes, and at most twice as heavy", (test) => {

@@ -21,6 +21,8 @@ export class Phone {
   network = 'up'
   /** Sees each request, and when its connection began. @type {(request: Record<string, any>, since: number) => void} */
   onrequest = () => {}
+  /** Whether requests lose the fields that nodes up to 0.1.3 ignore. */
+  hasOldNode = false
   /** @type {Set<NodeWebSocket>} */
   #sockets = new Set()
   /** @type {(() => void)[]} */
@@ -49,7 +51,7 @@ export class Phone {
       /** @override @param {string} text */
       send(text) {
         phone.onrequest(JSON.parse(text), this.#since)
-        super.send(text)
+        super.send(phone.hasOldNode ? text.replace(/,"(times|max_backlog|logout_key)":\w+/g, '') : text)
       }
     }
     this.options = { ...options, store: this.store, WebSocket }

@@ -120,15 +120,16 @@ for (const platform of PLATFORMS)
       /** Messages that were on the screen. @type {Set<string | undefined>} */
       const shown = new Set()
       for (let writes = 1; writes <= 24; writes++) {
-        const { runtime, roost } = start(test, ann, { disk, device: 'phone' })
+        const { runtime, roost } = start(test, ann, { disk, device: 'phone', storageLimit: 30_000 })
         const last = disk.writes + writes
         disk.onwrite = () => disk.writes === last && runtime.kill()
         roost.history({ to: bob }).subscribe((messages) => {
           for (const { body } of messages) shown.add(body)
         })
         for (let count = 0; runtime.isAlive; count++) {
-          roost.send({ to: bob, body: `hers ${writes} ${count}` })
-          await cluster.act(bob, 'send', { to: ann, body: `his ${writes} ${count}` })
+          const body = `hers ${writes} ${count}`
+          roost.send({ to: bob, body, files: (writes + count) % 2 ? [Buffer.from(body)] : [] })
+          await cluster.act(bob, 'send', { to: ann, body: `his ${writes} ${count}`.padEnd(2_000) })
           await new Promise((resolve) => setTimeout(resolve, 20))
         }
       }
@@ -139,6 +140,14 @@ for (const platform of PLATFORMS)
       const all = roost.history({ conversation }).value.map(({ body }) => body)
       assert.equal(new Set(all).size, all.length)
       assert.ok(shown.size > 24)
+      const withFiles = roost.history({ conversation }).value.filter(({ files }) => files)
+      assert.ok(withFiles.length > 3)
+      for (const { body, files = [] } of withFiles)
+        assert.equal(String(Buffer.from(await roost.files.bytes(files[0]))), body)
+      await until(
+        'no copy is left',
+        () => ![...disk.getAllKeys(), ...disk.files.keys()].join().includes('local-'),
+      )
       assert.deepEqual(
         [...shown].filter((body) => !all.includes(body)),
         [],

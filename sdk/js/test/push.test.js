@@ -102,7 +102,7 @@ async function open(test, user, url, permissions = ['notifications']) {
 
 /** @param {string} user @returns {Promise<{ token: string, service: string } | undefined>} */
 const registered = async (user) =>
-  (await cluster.call('GET', `/v1/users/${encodeURIComponent(user)}/devices`)).devices[0].push
+  (await cluster.call('GET', `/v1/users/${encodeURIComponent(user)}/devices`)).devices[0]?.push
 /** @param {import('playwright-core').Page} page @returns {Promise<string[]>} */
 const scopes = (page) =>
   page.evaluate(

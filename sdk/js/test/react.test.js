@@ -55,7 +55,7 @@ const PAGE = `
     MemoryStore,
     Roost,
     shop: (token) => createRoot(main).render(<StrictMode><Support token={token} agent="bob" /></StrictMode>),
-    cards: (token) => createRoot(main, { onCaughtError() {} }).render(<Chat token={token} to="bob" renderMessage={({ data }) => data && <Card data={data} />} />),
+    cards: (token) => createRoot(main, { onCaughtError() {} }).render(<hooks.RoostProvider token={token}><Chat to="bob" renderMessage={({ data }) => data && <Card data={data} />} /></hooks.RoostProvider>),
     example() {
       const app = <StrictMode><App /></StrictMode>
       main.innerHTML = renderToString(app)
@@ -303,7 +303,7 @@ test('<Chat> draws React components, which keep their state', async (test) => {
   await page.getByText('Status: shipped').waitFor({ state: 'detached' })
 })
 
-test('a component that throws gives way to the default, and the page stays', async (test) => {
+test("<Chat> uses its provider's client, and a component that throws gives way to the default", async (test) => {
   const { page } = await open(test)
   await bob.send({ to: 'xia', body: 'first', data: { order: '{"id": 1}' } })
   const card = await bob.send({ to: 'xia', body: 'second', data: { order: '{' } })

@@ -97,9 +97,16 @@ export class Scenario {
   /** The same device without its store, or another one. @param {string} device */
   #newPhone(device = randomUUID()) {
     this.#phone = new Phone(
-      { nodes: this.cluster.addresses, token: this.#token, device },
+      {
+        nodes: this.cluster.addresses,
+        token: this.#token,
+        device,
+        ...(this.seed % 2 && { storageLimit: 600 }),
+        ...(this.seed % 3 && { maxBacklog: 3 }),
+      },
       this.platform && host(this.platform, this.seed),
     )
+    this.#phone.hasOldNode = this.seed % 5 === 4
     this.#phone.onrequest = (request, since) => {
       const meant = this.#meant.get(target(request) ?? '')
       const { from, to } = this.#lost
@@ -203,6 +210,8 @@ export class Scenario {
       }
     return {
       writes: ({ conversation }) => void roost.send({ conversation, ...this.#said() }),
+      attaches: ({ conversation }) =>
+        void roost.send({ conversation, ...this.#said(), files: [new Uint8Array(this.done.length)] }),
       replies: on('send', ({ conversation, seq }) =>
         roost.send({ conversation, body: 'reply', reply_to: seq }),
       ),
@@ -215,6 +224,7 @@ export class Scenario {
       connects: () => phone.use('up'),
       stalls: () => phone.network === 'up' && phone.use('stalled'),
       disconnects: () => phone.use('down'),
+      trims: ({ conversation }) => roost.history({ conversation }).trim(1),
       reloads: () => phone.reload(),
     }
   }

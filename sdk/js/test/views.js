@@ -29,9 +29,16 @@ const FIELDS = [
 /** @param {Message | null} message */
 function line(message) {
   if (!message) return null
-  const { seq, client_id, body, expires_at_ms, reactions = [] } = message
+  const { seq, client_id, body, expires_at_ms, reactions = [], files = [] } = message
   const reacted = reactions.map(({ text, count, mine }) => `${text} ${count}${mine ? ' mine' : ''}`).sort()
-  return [seq, client_id, body, expires_at_ms, ...reacted].join()
+  return [
+    seq,
+    client_id,
+    body,
+    expires_at_ms,
+    ...reacted,
+    ...files.map(({ id, size }) => `${id} ${size}`),
+  ].join()
 }
 
 /** @param {Conversation} row */

@@ -1,4 +1,5 @@
 // A new user in a group with Bob and Cy, who has a node's bundle open on a desktop or a phone.
+// The chat is in a modal drawer, and gets its tokens from the site's login.
 
 import { until } from './cluster.js'
 import { audit, bob, cluster, files, NODE, newPage, ORIGIN } from './embedding.js'
@@ -17,6 +18,13 @@ export const MARKDOWN = { content_type: 'text/markdown' }
 
 files['/full.css'] =
   'body { margin: 0 } h1 { position: absolute; top: -9em } roost-chat { height: 100vh } .card { color: rgb(0, 90, 0) }'
+// As in Radix, the scroll lock and the Escape handler do not see into a shadow root.
+files['/drawer.js'] = `
+  for (const type of ['wheel', 'touchmove'])
+    document.addEventListener(type, (event) => event.cancelable && event.preventDefault(), { passive: false })
+  document.addEventListener('keydown', ({ key }) => {
+    if (key === 'Escape' && chat.shadowRoot.querySelector('dialog[open]')) throw new Error('Escape closed the drawer')
+  }, true)`
 await cluster.upgraded()
 await cluster.act('cy', 'set_profile', { name: 'Cy Young' })
 
@@ -58,7 +66,8 @@ export class Visitor {
     files['/visit'] =
       `<!doctype html><html ${html}><meta charset="utf-8"><meta name="viewport" content="width=device-width">
       <title>Shop</title><link rel="stylesheet" href="/full.css"><script type="module" src="http://${NODE}/sdk/elements.js"></script>
-      <main><h1>Shop</h1><roost-chat id="chat" token-url="/token" ${hasList ? '' : `conversation="${this.conversation}"`}></roost-chat></main>`
+      <main><h1>Shop</h1><script src="/drawer.js"></script><div role="alertdialog" aria-modal="true" aria-label="Help">
+      <roost-chat id="chat" token-url="/token" ${hasList ? '' : `conversation="${this.conversation}"`}></roost-chat></div></main>`
     await this.page.goto(`${ORIGIN}/visit`)
     await this.holds('chat.client?.status.value.state === "online"')
   }

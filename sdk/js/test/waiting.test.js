@@ -22,7 +22,7 @@ test('after a restore, nothing that waits hits the message that has its seq now'
     roost.send({ conversation, body: 'an answer', reply_to: 1 }),
   ].map((call) => call.catch((error) => error.code))
   const [read, left] = [roost.read(place), roost.leave(conversation)]
-  await until('all were asked', () => node.count('send') && node.count('read') && node.count('leave'))
+  await until('the first were asked', () => node.count('recall') && node.count('read'))
   node.asked.length = 0
   Object.assign(node.answers, withBob([message(1, 'another')]), {
     connect: (/** @type {{ mark?: string }} */ { mark }) =>
@@ -43,18 +43,20 @@ test('after a restore, nothing that waits goes to the group that has the id of a
   const node = new ScriptedNode(group('Surprise party'))
   const roost = node.client()
   await online(roost)
-  const waiting = [roost.send({ conversation: 'g-1', body: 'secret' }), roost.leave('g-1')].map((call) =>
-    call.catch((error) => error.code),
-  )
-  await until('both were asked', () => node.count('send') && node.count('leave'))
+  const waiting = [
+    roost.send({ conversation: 'g-1', body: 'secret' }),
+    roost.leave('g-1'),
+    roost.addMembers('g-1', ['cy']),
+  ].map((call) => call.catch((error) => error.code))
+  await until('both were asked', () => node.count('send') && node.count('add_members'))
   Object.assign(node.answers, group('Work'), {
     connect: (/** @type {{ mark?: string }} */ { mark }) =>
       mark === 'new' ? {} : { resumed: false, restored: true, mark: 'new' },
   })
   node.socket.onclose({})
-  assert.deepEqual(await Promise.all(waiting), ['restored', 'restored'])
+  assert.deepEqual(await Promise.all(waiting), Array(3).fill('restored'))
   await online(roost)
-  assert.deepEqual([node.count('send'), node.count('leave')], [1, 1])
+  assert.deepEqual([node.count('send'), node.count('leave'), node.count('add_members')], [1, 0, 1])
   await roost.close()
 })
 

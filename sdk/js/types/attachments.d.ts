@@ -22,7 +22,7 @@ export declare const handedOut: WeakSet<object>;
 export declare function placed<T extends Omit<Message, 'conversation'> & {
     conversation?: string;
 }>(message: T, conversation?: string): T;
-/** The same for a conversation's newest message. @param {import('./types.js').Conversation} row */
+/** Applies `placed` to a conversation's newest message. @param {import('./types.js').Conversation} row */
 export declare function lastPlaced(row: import('./types.js').Conversation): {
     id: import("./wire.js").components["schemas"]["Id"];
     kind: import("./wire.js").components["schemas"]["ConversationKind"];
@@ -65,10 +65,13 @@ export declare function lastPlaced(row: import('./types.js').Conversation): {
     ends_known?: boolean;
     unsent?: number;
     unconfirmed?: 'waiting' | 'overdue';
+    bytes?: number;
+    purge_ms?: number;
+    profiles?: [string, import("./types.js").Profile][];
     kept_to?: number;
     last: import("./types.js").Message | null;
 };
-/** The same for all messages of a transaction. @param {Changes} changes @returns {Changes} */
+/** Applies `placed` to all messages of a transaction. @param {Changes} changes @returns {Changes} */
 export declare const allPlaced: (changes: Changes) => Changes;
 /** A file as a pending message shows it. @param {FileRef | string} file @returns {Attachment} */
 export declare const pending: (file: FileRef | string) => Attachment;

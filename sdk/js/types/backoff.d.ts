@@ -2,3 +2,5 @@
 export declare const pause: (tries: number, least?: number) => number;
 /** @param {number} ms */
 export declare const sleep: (ms: number) => Promise<any>;
+/** The promise's result, or `undefined` if it fails or takes longer. @template T @param {number} ms @param {Promise<T>} promise @returns {Promise<T | undefined>} */
+export declare const within: <T>(ms: number, promise: Promise<T>) => Promise<T | undefined>;

@@ -18,8 +18,8 @@ export declare class Calls {
      * @returns {Promise<any>}
      */
     make(operation: string, fields?: object): Promise<any>;
-    /** All that is open is asked here; nothing is without a connection. @param {Connection} [connection] */
-    use(connection?: Connection): void;
+    /** Sends the open calls on this connection. @param {Connection} [connection] @param {string} [only] an operation; the others wait */
+    use(connection?: Connection, only?: string): void;
     /** Gives up the open calls that name a message by its `seq`, or one of these conversations. @param {Error} error @param {Set<string>} ids */
     dropPlaced(error: Error, ids: Set<string>): void;
     close(): void;

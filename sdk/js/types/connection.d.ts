@@ -6,6 +6,8 @@ export type Asked = {
     resolve: (ok: any) => void;
     reject: (error: Error) => void;
 };
+/** After a change of network, a socket that is silent for this many milliseconds is replaced. */
+export declare const PROBE_MS = 2000;
 export declare class Connection {
     #private;
     socket: WebSocket;
@@ -33,14 +35,17 @@ export declare class Connection {
      * @param {Platform} platform
      * @param {number} patience
      * @param {(push: any) => void} pushed
+     * @param {Promise<unknown>} [abandoned] ends the attempt
      * @returns {Promise<Connection>}
      */
-    static open(node: string, Socket: typeof WebSocket, platform: Platform, patience: number, pushed: (push: any) => void): Promise<Connection>;
+    static open(node: string, Socket: typeof WebSocket, platform: Platform, patience: number, pushed: (push: any) => void, abandoned?: Promise<unknown>): Promise<Connection>;
     /** Ends it from here. What was asked may have been done. @param {Error} [why] */
     end(why?: Error): void;
     /** @param {string} operation @param {object} [fields] @returns {Promise<any>} */
     request(operation: string, fields?: object): Promise<any>;
-    /** Looks whether the node lives. Tabs that are not hidden call it for one whose timers are late. */
+    /** Ends the connection unless something arrives soon, whatever time a slow link was allowed. @param {Error} why */
+    probe(why: Error): void;
+    /** Checks that the node is alive. Tabs that are not hidden call it for one whose timers are late. */
     look: () => void;
 }
 /** What a node's HTTP paths are appended to. @param {string} node `host:port` or a URL */

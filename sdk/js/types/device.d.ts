@@ -1,3 +1,6 @@
+import { Http } from './http.js';
+import { Logouts } from './logouts.js';
+import { Previews } from './previews.js';
 import { State } from './state.js';
 import { Tokens } from './token.js';
 export type Changes = import('./types.js').Changes;
@@ -13,14 +16,6 @@ export type Hearer = {
      */
     noticed: (notice: any) => void;
 };
-/**
- * @typedef {import('./types.js').Changes} Changes
- * @typedef {import('./types.js').Outgoing} Outgoing
- * @typedef {import('./types.js').Store} Store
- * @typedef {object} Hearer
- * @property {(changes: Changes) => void} changed something was written: merges it into the state
- * @property {(notice: any) => void} noticed what is not stored, such as typing and the status
- */
 export declare class Device {
     #private;
     options: import("./roost.js").Options;
@@ -30,18 +25,24 @@ export declare class Device {
     /** Addresses of the cluster's nodes. */
     nodes: string[];
     tokens: Tokens;
+    /** @type {Http} */
+    http: Http;
+    /** @type {Previews} */
+    previews: Previews;
+    logouts: Logouts;
     /** Settles when what is stored is in `state`. */
     ready: Promise<unknown>;
     state: State;
+    isOnline: boolean;
     /** @param {import('./roost.js').Options} options @param {Hearer} hearer */
     constructor(options: import('./roost.js').Options, hearer: Hearer);
     /**
      * Has the tab that leads do something.
-     * @param {'call' | 'members' | 'older' | 'read' | 'wake' | 'watch'} what a method of `Sync`
+     * @param {'call' | 'listen' | 'members' | 'older' | 'read' | 'sync' | 'wake' | 'watch'} what a method of `Sync`
      * @param {unknown} [input]
      * @returns {Promise<any>}
      */
-    ask(what: 'call' | 'members' | 'older' | 'read' | 'wake' | 'watch', input?: unknown): Promise<any>;
+    ask(what: 'call' | 'listen' | 'members' | 'older' | 'read' | 'sync' | 'wake' | 'watch', input?: unknown): Promise<any>;
     /** Makes a request until a node answers it. @param {string} operation @param {object} fields @returns {Promise<any>} */
     request(operation: string, fields: object): Promise<any>;
     /**
@@ -55,13 +56,19 @@ export declare class Device {
     notify(notice: object): void;
     /** @type {Store['page']} */
     page: Store['page'];
-    /** Puts a message into the outbox. @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message */
-    enqueue(message: Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>): Promise<void>;
-    /** Takes a message out of the outbox. @param {number} place */
-    discard(place: number): Promise<void>;
+    /**
+     * Stores an outbox entry. Entries keep the order of the calls, however long their files take to copy.
+     * @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message @param {unknown[]} [given] its files, if one is local
+     */
+    enqueue(message: Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>, given?: unknown[]): Promise<void>;
+    /** Runs a `sync` job that includes the entries which are still being stored. @param {number} timeout_ms @returns {Promise<boolean>} */
+    sync(timeout_ms: number): Promise<boolean>;
+    /** Takes a message out of the outbox. @param {number} place @param {Outgoing} [entry] */
+    discard(place: number, entry?: Outgoing): Promise<void>;
     /** The store, while the client is open. */
     store(): Promise<import("./types.js").Store>;
     close(): Promise<void>;
-    /** Ends every tab's client, and removes all that is stored. */
-    logout(clear?: (/** @type {Store} */ store: Store) => Promise<void>): Promise<void>;
+    /** Ends every tab's client and the device, and removes all that is stored. @param {number} wait_ms for a node's confirmation */
+    logout(wait_ms: number, clear?: (/** @type {Store} */ store: Store) => Promise<void>): Promise<void>;
+    reconnect(): void;
 }

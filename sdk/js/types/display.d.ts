@@ -15,6 +15,8 @@ export declare class Display {
             [key: string]: string;
         };
     }>;
+    /** Shows the profiles that these rows have stored. @param {Conversation[]} rows */
+    restore(rows: Conversation[]): void;
     forget(): void;
     /** The list of conversations as it is shown. @param {Conversation[]} rows */
     list(rows: Conversation[]): import("./types.js").Conversation[];

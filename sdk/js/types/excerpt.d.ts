@@ -44,9 +44,18 @@ export declare class Excerpt extends MessageList {
     close(): void;
 }
 /**
+ * A page of `history`, with the messages that only this device still has.
+ * @param {Device} device @param {string} conversation @param {Range} range
+ * @returns {Promise<{ messages: Message[], more: boolean }>}
+ */
+export declare function readPage(device: Device, conversation: string, range: Range): Promise<{
+    messages: Message[];
+    more: boolean;
+}>;
+/**
  * One message as a node has it; `undefined` if the user cannot see it.
  * @param {Device} device @param {string} conversation @param {number} seq
  */
 export declare function readOne(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;
-/** The same from the store. @param {Device} device @param {string} conversation @param {number} seq */
+/** One message from the store. @param {Device} device @param {string} conversation @param {number} seq */
 export declare function storedOne(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;

@@ -1,4 +1,3 @@
-import { Http } from './http.js';
 export type Attachment = import('./types.js').Attachment;
 export type DownloadOptions = import('./types.js').DownloadOptions;
 export type FileRef = import('./types.js').FileRef;
@@ -11,7 +10,9 @@ export type FileRef = import('./types.js').FileRef;
 export declare class Files {
     #private;
     /** For the SDK. */
-    http: Http;
+    http: import("./http.js").Http;
+    /** For the SDK. */
+    previews: import("./previews.js").Previews;
     /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
     constructor(device: import('./device.js').Device, status: import('./live.js').Live<import('./types.js').Status>);
     /**

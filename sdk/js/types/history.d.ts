@@ -23,6 +23,8 @@ export declare class History extends MessageList {
      * @returns {Promise<void>}
      */
     older(limit?: number): Promise<void>;
+    /** Frees memory: drops all but the newest messages, which `older` loads again. @param {number} [length] */
+    trim(length?: number): void;
     /** For the SDK. @param {Changes} changes */
     changed(changes: Changes): void;
 }

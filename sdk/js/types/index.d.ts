@@ -15,6 +15,8 @@ export type FileRef = import('./types.js').FileRef;
 export type LocalFile = import('./types.js').LocalFile;
 export type Member = import('./types.js').Member;
 export type Message = import('./types.js').Message;
+export type NewFile = import('./types.js').NewFile;
+export type OutboxEntry = import('./types.js').Outgoing;
 export type ReadersPage = import('./types.js').ReadersPage;
 export type Profile = import('./types.js').Profile;
 export type Progress = import('./types.js').Progress;
@@ -41,6 +43,8 @@ export type SearchRange = import('./search.js').SearchRange;
  * @typedef {import('./types.js').LocalFile} LocalFile
  * @typedef {import('./types.js').Member} Member
  * @typedef {import('./types.js').Message} Message
+ * @typedef {import('./types.js').NewFile} NewFile
+ * @typedef {import('./types.js').Outgoing} OutboxEntry
  * @typedef {import('./types.js').ReadersPage} ReadersPage
  * @typedef {import('./types.js').Profile} Profile
  * @typedef {import('./types.js').Progress} Progress

@@ -11,8 +11,10 @@ export declare const rank: (row: Conversation) => number;
 export declare const keptTo: (row: Conversation) => number;
 /** Whether a message counts while it is unread. @param {Message} message @param {string} user */
 export declare const counts: ({ sender, silent, system, notify }: Message, user: string) => boolean;
-/** Notes when unread messages expire. @param {Conversation} row @param {Message[]} messages @param {number} [now] */
-export declare function addEnds(row: Conversation, messages: Message[], now?: number): void;
+/** Notes when unread messages expire. @param {Conversation} row @param {{ expires_at_ms?: number }[]} messages @param {number} [now] */
+export declare function addEnds(row: Conversation, messages: {
+    expires_at_ms?: number;
+}[], now?: number): void;
 /** Others have read so far. @param {Conversation} row @param {Record<string, number>} reads */
 export declare function readBy(row: Conversation, reads: Record<string, number>): import("./types.js").Conversation;
 /**

@@ -10,13 +10,16 @@ export type Entry = {
     key: string;
     value: any;
     bytes: number;
+    isArchived?: boolean;
 };
+export type Span = [conversation: string, first: number, last: number, at_ms: number, bytes: number];
 export type Page = {
     name: string;
     table: Table;
     entries: Entry[];
     bytes: number;
     isStale?: boolean;
+    span?: Span;
 };
 export type Edits = Map<string, Entry | undefined>;
 export type Head = {
@@ -43,10 +46,14 @@ export declare class Pages {
     #private;
     /** All stored records, by key. @type {Map<string, Entry>} */
     entries: Map<string, Entry>;
+    /** Each stands for an archive page that is not read yet, and has its name as key. @type {Set<Entry>} */
+    placeholders: Set<Entry>;
     /** @param {KeyValueStorage} storage @param {string} name begins each key */
     constructor(storage: KeyValueStorage, name: string);
     /** A table's records. @param {Table} table */
     of(table: Table): Entry[];
+    /** The oldest messages in whole pages, whose removal needs no free space. @param {Table} table @param {number} bytes at least */
+    oldest(table: Table, bytes: number): Entry[];
     /** The size of a table's records, in bytes. @param {Table} table */
     bytes(table: Table): number;
     /**
@@ -57,6 +64,8 @@ export declare class Pages {
         head?: Head;
         damage?: import('./types.js').Damage;
     }>;
+    /** Reads an archive page. A damaged one stays listed until it is deleted. @param {Entry} placeholder @returns {Promise<Entry[] | undefined>} */
+    read(placeholder: Entry): Promise<Entry[] | undefined>;
     /** All or nothing. A write that only empties pages needs no free space. @param {Head} head @param {Edits} edits */
     write(head: Head, edits: Edits): Promise<void>;
     /** Occupies at least so many bytes, which `release` frees when the storage is full. @param {number} bytes */
@@ -65,3 +74,9 @@ export declare class Pages {
     /** Removes every key. @param {Head} empty holds meanwhile, so that a kill brings no page back */
     clear(empty: Head): Promise<void>;
 }
+/** 32-bit FNV-1a over UTF-16 code units. @param {string} text */
+export declare function checksum(text: string): string;
+/** @param {unknown} value */
+export declare function sealed(value: unknown): string;
+/** @param {unknown} stored @returns {any} `undefined` if it is missing or damaged */
+export declare function unsealed(stored: unknown): any;

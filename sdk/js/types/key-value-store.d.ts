@@ -6,6 +6,12 @@ export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
 export type Outgoing = import('./types.js').Outgoing;
 export type Store = import('./types.js').Store;
+export type Folder = {
+    write: (name: string, content: import('./platform.js').Content) => Promise<unknown>;
+    open: (name: string) => Promise<import('./types.js').FileData>;
+    list: () => Promise<string[]>;
+    remove: (name: string) => Promise<unknown>;
+};
 /** @implements {Store} */
 export declare class KeyValueStore implements Store {
     #private;
@@ -17,11 +23,13 @@ export declare class KeyValueStore implements Store {
      * @param {() => Promise<string>} options.newDevice makes a device ID
      * @param {import('./platform.js').StoreEvents} options.events
      * @param {number} [options.limit] in bytes
+     * @param {Folder} [options.folder]
      */
-    constructor(storage: KeyValueStorage, name: string, { newDevice, events, limit }: {
+    constructor(storage: KeyValueStorage, name: string, { newDevice, events, limit, folder }: {
         newDevice: () => Promise<string>;
         events: import('./platform.js').StoreEvents;
         limit?: number;
+        folder?: Folder;
     });
     load(): Promise<{
         device: string;
@@ -31,10 +39,12 @@ export declare class KeyValueStore implements Store {
     }>;
     /** @param {string} conversation @param {number} before @param {number} limit */
     page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
+    /** @param {number} place @param {string} name */
+    file(place: number, name: string): Promise<import("./types.js").FileData | undefined>;
     /** @param {Changes} changes */
     commit(changes: Changes): Promise<void>;
-    /** @param {Omit<Outgoing, 'place'>} message */
-    enqueue(message: Omit<Outgoing, 'place'>): Promise<{
+    /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] */
+    enqueue(message: Omit<Outgoing, 'place'>, copies?: import('./types.js').Copies): Promise<{
         sender: import("./wire.js").components["schemas"]["Id"];
         at_ms: number;
         body?: string;
@@ -66,6 +76,14 @@ export declare class KeyValueStore implements Store {
         ttl_ms?: number;
         keep_unread?: boolean;
         restores?: number;
+        operation?: 'edit' | 'recall' | 'react' | 'leave';
+        fields?: Pick<import("./types.js").Message, 'body' | 'data'> & {
+            seq?: number;
+            reaction?: string;
+            on?: boolean;
+        };
+        uploaded?: import("./types.js").Attachment[];
+        reuploaded?: boolean;
         place: number;
     }>;
     /** Resolves when the operations that were begun have ended. */

@@ -25,10 +25,16 @@ export type Shown = Conversation & {
  */
 /** Conversations that are asked about at a time. */
 export declare const AT_A_TIME = 32;
-/** Newest first. @param {Connection} connection @param {string} user */
-export declare function list(connection: Connection, user: string): AsyncGenerator<import("./types.js").Conversation, void, unknown>;
-/** @param {Connection} connection @param {string} user */
-export declare function all(connection: Connection, user: string): Promise<import("./types.js").Conversation[]>;
+/** @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page */
+export declare function all(connection: Connection, user: string, each?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
+/** Those that a node gives; the list does without the others. @param {Connection} connection @param {string[]} wanted */
+export declare function profiles(connection: Connection, wanted: string[]): Promise<[string, {
+    name?: string;
+    picture?: string;
+    data?: {
+        [key: string]: string;
+    };
+}][]>;
 /**
  * Conversations that items name and the device lacks, and the server's list down to below them and
  * those that the user joined.
@@ -39,6 +45,8 @@ export declare function find(connection: Connection, items: Item[], state: impor
     found: import("./types.js").Conversation[];
     listed: import("./types.js").Conversation[];
 }>;
+/** The `seq` of the queue's newest item. @param {Connection} connection @param {boolean} [linearizable] @returns {Promise<number>} */
+export declare const queueTail: (connection: Connection, linearizable?: boolean) => Promise<number>;
 /** @param {Connection} connection @param {string} id @param {string} user */
 export declare function one(connection: Connection, id: string, user: string): Promise<import("./types.js").Conversation | undefined>;
 /** A page of `history` as the store takes it. @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page} */

@@ -8,9 +8,13 @@ export declare function encode(text: string): Uint8Array<ArrayBuffer>;
 /** An incomplete character becomes U+FFFD. @param {Uint8Array} bytes */
 export declare function decode(bytes: Uint8Array): string;
 /** @param {string} base64 */
-export declare function atob(base64: string): string;
+export declare function fromBase64(base64: string): Uint8Array<ArrayBuffer>;
+/** @param {Uint8Array} bytes */
+export declare function toBase64(bytes: Uint8Array): string;
+/** @param {string} base64 */
+export declare const atob: (base64: string) => string;
 /** @param {string} binary */
-export declare function btoa(binary: string): string;
+export declare const btoa: (binary: string) => string;
 /** @param {string} node `host:port` or a URL */
 export declare function base(node: string): string;
 /** The content of bytes in memory; `undefined` for anything else. @param {unknown} data @returns {import('./platform.js').Content | undefined} */
@@ -26,11 +30,13 @@ export declare function described(file: import('./types.js').LocalFile): {
  * @param {MobileOptions} options
  * @param {import('./key-value-pages.js').KeyValueStorage} storage
  * @param {Pick<Platform, 'getRandomValues'> & { ready?: Promise<unknown> }} random
+ * @param {(name: string) => import('./key-value-store.js').Folder} folderOf where a store keeps its outbox's files
  */
 export declare function mobile({ nodes, storageLimit: limit }: MobileOptions, storage: import('./key-value-pages.js').KeyValueStorage, random: Pick<Platform, 'getRandomValues'> & {
     ready?: Promise<unknown>;
-}): {
+}, folderOf: (name: string) => import('./key-value-store.js').Folder): {
     open: (name: string, events: import("./platform.js").StoreEvents) => Promise<import("./platform.js").Store | undefined>;
+    logouts: import("./key-value-pages.js").KeyValueStorage;
     getRandomValues: (bytes: Uint8Array<ArrayBuffer>) => unknown;
     encode: typeof encode;
     decode: typeof decode;

@@ -8,25 +8,42 @@ export type Answer = Partial<Outgoing> & {
     duplicate?: boolean;
 };
 /** Whether a restore may have changed what a message refers to. @param {Outgoing} entry @param {string[]} [reused] conversation IDs */
-export declare const isUnsafe: ({ reply_to, thread, conversation }: Outgoing, reused?: string[]) => boolean;
+export declare const isUnsafe: ({ reply_to, thread, conversation, fields }: Outgoing, reused?: string[]) => boolean;
 /** How such a message is refused. @type {Answer} */
 export declare const AFTER_RESTORE: Answer;
 export declare class Outbox {
     #private;
+    parts: Pick<{
+        nodes: string[];
+        tokens: import('./token.js').Tokens;
+        state: import('./state.js').State;
+        kind: string;
+        Socket: typeof WebSocket;
+        platform: import('./platform.js').Platform;
+        isInBackground: () => boolean;
+        limit: number;
+        maxBacklog: number;
+        logouts: import('./logouts.js').Logouts;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
+        page: import('./types.js').Store['page'];
+        commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;
+        tell: (notice: object) => void;
+        refused: (error: import("./sync.js").RoostError) => Promise<void>;
+    }, "commit" | "platform" | "state" | "upload">;
     state: import("./state.js").State;
-    commit: (change: () => Changes) => Promise<void>;
     /** Counts the `expired` items and recalls of own messages: each may have stood for one that is under way. */
     passed: number;
-    /** @param {import('./state.js').State} state @param {(change: () => Changes) => Promise<void>} commit */
-    constructor(state: import('./state.js').State, commit: (change: () => Changes) => Promise<void>);
+    /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'commit' | 'upload' | 'platform'>} parts */
+    constructor(parts: Pick<import('./sync.js').Sync['parts'], 'state' | 'commit' | 'upload' | 'platform'>);
     /** Sends here, once the queue has told all that was sent before. @param {Connection} [connection] */
     use(connection?: Connection): void;
-    /** Sends the next message of each conversation in which none is under way. */
+    /** Starts the next entry of each idle conversation, and cancels the uploads of discarded ones. */
     pump(): void;
     /**
-     * Which messages are among one's own already, where the queue no longer tells.
+     * The places of the entries that the cluster has already, where their items are skipped.
      * @param {Connection} connection
      * @param {Conversation[]} conversations
+     * @param {number} safe_ms a node still detects the repeat of an entry from after this time
      */
-    stored(connection: Connection, conversations: Conversation[]): Promise<number[]>;
+    stored(connection: Connection, conversations: Conversation[], safe_ms: number): Promise<number[]>;
 }

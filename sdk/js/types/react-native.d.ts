@@ -8,6 +8,10 @@ export type NativeOptions = {
      */
     storage: KeyValueStorage;
     /**
+     * keeps the files of unsent messages, in base64; `storage` by default
+     */
+    fileStorage?: KeyValueStorage;
+    /**
      *   from `react-native`
      */
     AppState: {

@@ -41,7 +41,7 @@ export type HistoryActions = {
     /**
      *   sends to this conversation, or to this thread
      */
-    send: (message: string | (Pick<Message, 'body' | 'body_base64'> & import('./roost.js').SendOptions)) => Promise<Message>;
+    send: (message: string | import('./roost.js').NewMessage) => Promise<Message>;
     /**
      * call it at each key
      */
@@ -60,11 +60,13 @@ export type HistoryActions = {
 export declare function RoostProvider({ client, children, ...options }: ProviderProps): import('react').ReactElement;
 /** The provider's client. One that the provider opens is `undefined` on a server, in the first render, and without a token. */
 export declare function useRoost(): Roost | undefined;
+/** The provider's client for `<Chat>`, which also works without a provider. @returns {Roost | undefined} */
+export declare function useOptionalRoost(): Roost | undefined;
 /** The state of the connection. @returns {import('./types.js').Status} */
 export declare function useStatus(): import('./types.js').Status;
 /** The user's conversations, by latest activity. @returns {Conversation[]} */
 export declare function useConversations(): Conversation[];
-/** The same, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
+/** The user's conversations, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
 export declare function useConversationList(): {
     conversations: Conversation[];
     loading: boolean;

@@ -23,6 +23,10 @@ export declare class Reviewer {
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
         isInBackground: () => boolean;
+        limit: number;
+        maxBacklog: number;
+        logouts: import('./logouts.js').Logouts;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
         commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;
         tell: (notice: object) => void;

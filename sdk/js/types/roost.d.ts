@@ -29,6 +29,12 @@ export type SendOptions = import('./types.js').Optional<Pick<Message, 'content_t
     keep_unread?: boolean;
     files?: (FileRef | string)[];
 }>;
+export type NewMessage = Pick<Message, 'body' | 'body_base64'> & Omit<SendOptions, 'files'> & {
+    files?: (FileRef | string | import('./types.js').NewFile)[] | undefined;
+};
+export type WriteOptions = {
+    onAccepted?: () => void;
+};
 export type NewConversation = {
     kind?: 'group' | 'channel';
     name?: string;
@@ -67,6 +73,14 @@ export type Options = {
      * where to keep things; by default IndexedDB, or memory where there is none
      */
     store?: Store;
+    /**
+     * the size of the cached messages, in bytes
+     */
+    storageLimit?: number;
+    /**
+     * a device that is more items behind shows the newest messages first; 1,000 by default
+     */
+    maxBacklog?: number;
     /**
      * tells clusters apart that are used from one web origin
      */
@@ -110,13 +124,13 @@ export type Events = {
         change: 'joined' | 'left' | 'removed';
     };
     /**
-     * one shows something else, or its members have other roles
+     * its details or roles have changed
      */
     conversation: {
         conversation: string;
     };
     /**
-     * another user is something else to this one
+     * the relation to another user has changed
      */
     relation: Relation;
     typing: {
@@ -129,7 +143,7 @@ export type Events = {
      */
     damaged: import('./types.js').Damage;
 };
-/** A user's connection to a Roost cluster, with all that this device keeps of it. */
+/** A user's connection to a Roost cluster, and this device's stored state. */
 export declare class Roost {
     #private;
     /** Who is online, of those that were given to `watch`. @type {Live<Record<string, boolean>>} */
@@ -140,6 +154,10 @@ export declare class Roost {
     conversations: Live<Conversation[]>;
     /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
     status: Live<Status>;
+    /** The writes that wait or have failed, in order. @type {Live<import('./types.js').Outgoing[]>} */
+    outbox: Live<import('./types.js').Outgoing[]>;
+    /** The uploaded part of the outbox's local files, from 0 to 1, by file ID. @type {Live<Record<string, number>>} */
+    uploads: Live<Record<string, number>>;
     /** @param {Options} options */
     constructor(options: Options);
     /** The user's name, once the first token or the option `user` tells it. */
@@ -149,11 +167,12 @@ export declare class Roost {
      * when there is a connection, also after a restart. `reply_to` is the `seq` of the message that it answers.
      * `thread` is the `seq` of the message in whose thread it is a reply. Earlier messages then stay unread, unless
      * `keep_unread` is false.
-     * `files` are uploaded ones, or those of other messages, which are forwarded.
-     * @param {Target & Pick<Message, 'body' | 'body_base64'> & SendOptions} message
-     * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it refuses
+     * `files` are local ones, which the outbox copies and uploads; uploaded ones; or those of other messages, to forward.
+     * @param {Target & NewMessage} message
+     * @param {WriteOptions} [options]
+     * @returns {Promise<Message>} resolves when the cluster has stored it, rejects if it or the outbox refuses
      */
-    send(message: Target & Pick<Message, 'body' | 'body_base64'> & SendOptions): Promise<Message>;
+    send(message: Target & NewMessage, options?: WriteOptions): Promise<Message>;
     /**
      * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
      * interrupted. If the message is recalled or stopped, `pieces` is closed.
@@ -163,7 +182,7 @@ export declare class Roost {
      * @returns {Promise<Message>} resolves when the cluster has stored the whole text; rejects in all other cases
      */
     stream(target: Target | string, pieces: import('./stream.js').Pieces, options?: SendOptions): Promise<Message>;
-    /** Takes a message out of the outbox that was refused, or could not be sent yet. @param {Message} message */
+    /** Removes a refused or waiting entry from the outbox, and cancels its uploads. @param {Message} message */
     discard({ place }: Message): Promise<void>;
     /** What `setDraft` has stored. @param {string} key */
     draft(key: string): Promise<unknown>;
@@ -222,7 +241,7 @@ export declare class Roost {
     edit(message: Place & Pick<Message, 'body' | 'data'>): Promise<void>;
     /** Ends a streaming message for good, with its text so far. @param {Place} message */
     stop({ conversation, seq }: Place): Promise<void>;
-    /** Takes a message back. @param {Place} message */
+    /** Recalls a message, through the outbox. @param {Place} message */
     recall({ conversation, seq }: Place): Promise<void>;
     /**
      * Reacts to a message with an emoji or the application's own word, or takes that back.
@@ -244,7 +263,7 @@ export declare class Roost {
      * @returns {Promise<import('./types.js').ReadersPage>}
      */
     readers({ conversation, seq }: Place, { unread, after, limit }?: import('./types.js').ReadersOptions): Promise<import('./types.js').ReadersPage>;
-    /** Pins a message for all members, or no longer. @param {Place} message @param {boolean} [on] */
+    /** Pins or unpins a message for all members. @param {Place} message @param {boolean} [on] */
     pin({ conversation, seq }: Place, on?: boolean): Promise<void>;
     /** The user has read up to this message. @param {Place} message */
     read({ conversation, seq }: Place): Promise<void>;
@@ -273,12 +292,12 @@ export declare class Roost {
     }): Promise<void>;
     /** Makes a group or channel. @param {NewConversation} wish @returns {Promise<string>} its id */
     createConversation({ kind, picture, ...wish }: NewConversation): Promise<string>;
-    /** The same as `createConversation`. @param {NewConversation} wish */
+    /** An alias of `createConversation`. @param {NewConversation} wish */
     create(wish: NewConversation): Promise<string>;
     /** Joins a group or channel whose `terms.join` is `anyone`. @param {string} conversation */
     join(conversation: string): Promise<void>;
     /**
-     * Changes what a group or channel shows, and its terms. What is not named stays, and an empty text takes away what was there.
+     * Changes a group's or channel's details and permissions. Omitted fields stay, and an empty string removes a value.
      * @param {string} conversation
      * @param {{ version?: number, name?: string, picture?: string | FileRef, data?: Record<string, string>, terms?: Terms }} change with
      *   `version`, only if it still has that one; `picture` may be an uploaded file
@@ -294,15 +313,15 @@ export declare class Roost {
         version: number;
         done: boolean;
     }>;
-    /** One conversation as it is now, and for who runs it whom it has banned. @param {string} id @returns {Promise<Conversation & { banned: string[] }>} */
+    /** A conversation's current state, with the banned users for its owner and admins. @param {string} id @returns {Promise<Conversation & { banned: string[] }>} */
     conversation(id: string): Promise<Conversation & {
         banned: string[];
     }>;
     /** How many messages the user has not read, in all conversations. @returns {Promise<number>} */
     unread(): Promise<number>;
     /**
-     * Where the user wants a conversation, on all devices: at the top of the list, out of it until the next message, or marked as
-     * unread. What was said up to the message `cleared_to` is gone for this user alone. What is not named stays.
+     * Pins a conversation, hides it until the next message, or marks it as unread, on all of the user's devices.
+     * `cleared_to` hides the messages up to that `seq` from this user. Omitted fields stay.
      * @param {string} conversation
      * @param {{ pinned?: boolean, hidden?: boolean, unread?: boolean, cleared_to?: number }} wish
      */
@@ -318,7 +337,7 @@ export declare class Roost {
     addMembers(conversation: string, members: string[]): Promise<void>;
     /** @param {string} conversation @param {string[]} members */
     removeMembers(conversation: string, members: string[]): Promise<void>;
-    /** @param {string} conversation */
+    /** Leaves a group or channel, after the writes that wait for it. @param {string} conversation */
     leave(conversation: string): Promise<void>;
     /** Changes how long a conversation keeps its messages, those that are there too. @param {string} conversation @param {Retention} retention */
     setRetention(conversation: string, retention: Retention): Promise<void>;
@@ -331,16 +350,16 @@ export declare class Roost {
     }): Promise<void>;
     /** Removes a user for good, or lets them be added again. @param {string} conversation @param {string} user @param {boolean} [on] */
     ban(conversation: string, user: string, on?: boolean): Promise<void>;
-    /** Replaces all that the user shows of itself; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
+    /** Replaces the user's profile; `picture` may be an uploaded file. @param {Omit<Profile, 'picture'> & { picture?: string | FileRef }} profile */
     setProfile(profile: Omit<Profile, 'picture'> & {
         picture?: string | FileRef;
     }): Promise<void>;
-    /** What users show of themselves; those who show nothing are left out. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
+    /** Fetches users' profiles, omitting those who have none. @param {string[]} users @returns {Promise<Record<string, Profile>>} */
     profiles(users: string[]): Promise<Record<string, Profile>>;
-    /** What a user shows of itself, live; empty until a node has answered. @param {string} user @returns {Live<Profile>} */
+    /** A user's profile, live. Until a node has answered, it has the stored name and picture, if any. @param {string} user @returns {Live<Profile>} */
     profile(user: string): Live<Profile>;
     /**
-     * Changes what another user is to this one. What is not named stays.
+     * Changes the relation to another user: contact, remark or block. Omitted fields stay.
      * @param {string} user
      * @param {{ contact?: boolean, text?: string, remark?: string, blocked?: boolean }} change `contact` asks to be contacts or says
      *   yes, or with `false` ends it; `text` goes with the question
@@ -351,13 +370,12 @@ export declare class Roost {
         remark?: string;
         blocked?: boolean;
     }): Promise<void>;
-    /** What all others are to this user. @returns {Promise<Relation[]>} */
+    /** The user's contacts, remarks and blocks. @returns {Promise<Relation[]>} */
     relations(): Promise<Relation[]>;
     /** Says that the user types. Call it at each key: it is passed on every few seconds. @param {string} conversation */
     typing(conversation: string): void;
     /**
-     * Says how this device is notified while it is away: what its push service calls the application here; `null` for not
-     * at all. `service` is your back end's own name for that service.
+     * Registers this device's push token, or removes it with `null`. `service` names the sender that delivers to it.
      * @param {string | null} token
      * @param {string} [service]
      */
@@ -380,16 +398,30 @@ export declare class Roost {
     setNotifications(conversation: string, on: boolean, { mentions }?: {
         mentions?: boolean;
     }): Promise<void>;
-    /** Has `online` tell of these users too. @param {string[]} users */
+    /** Watches these users' presence in `online`. @param {string[]} users */
     watch(users: string[]): Promise<void>;
     /**
      * Calls `listener` for each event from now on, until the function that it returns is called.
      * @template {keyof Events} Name
      * @param {Name} name
      * @param {(event: Events[Name]) => void} listener
+     * @param {{ onSkip?: () => void }} [options] with `onSkip`, a device that is far behind calls that instead of
+     *   downloading the items that it skipped
      * @returns {() => void}
      */
-    on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): () => void;
+    on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void, { onSkip }?: {
+        onSkip?: () => void;
+    }): () => void;
+    /**
+     * Catches up and sends the outbox, as a push handler or a background task needs. It fails with `timeout` at its
+     * time limit, and keeps its progress.
+     * @param {{ timeout_ms?: number }} [options]
+     */
+    sync({ timeout_ms }?: {
+        timeout_ms?: number;
+    }): Promise<void>;
+    /** Connects at once, or checks the connection. Call it when the network changes, where the platform does not report that. */
+    reconnect(): void;
     /**
      * Any operation of the protocol; its answer comes when a node gave one.
      * @param {string} operation
@@ -400,7 +432,8 @@ export declare class Roost {
     /** Ends this client. What waits in the outbox is sent by another tab, or next time. */
     close(): Promise<void>;
     /**
-     * Ends the client in all tabs, and removes everything that this device keeps of the user; its push token too, if a node answers.
+     * Ends the client in all tabs, and deletes the user's stored data. The cluster removes the device and its push token;
+     * without a network that happens later, also through another user's client.
      * @param {{ clear?: (store: import('./types.js').Store) => Promise<void> }} [options] `clear` replaces the store's own
      */
     logout(options?: {

@@ -29,6 +29,8 @@ export declare class State {
     merge({ reset, position, conversations, gone, outbox, settled }: Changes): void;
     /** All that are not hidden, by newest activity after those that are pinned; what is on its way is the newest of its own. */
     list(): import("./types.js").Conversation[];
+    /** The edits, recalls and reactions that wait for a conversation. @param {string} [id] */
+    amendments(id?: string): import("./types.js").Outgoing[];
     /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */
     find({ conversation, to }: Target): import("./types.js").Conversation | undefined;
     /** What is on its way to the same place keeps its order. @param {Target} target */

@@ -3,7 +3,7 @@ export type Changes = import('./types.js').Changes;
 export type Message = import('./types.js').Message;
 export type Outgoing = import('./types.js').Outgoing;
 export type Store = import('./types.js').Store;
-/** Memory: gone with the program. Back ends may keep the same things elsewhere. @implements {Store} */
+/** A store in memory, which ends with the program. @implements {Store} */
 export declare class MemoryStore implements Store {
     #private;
     load(): Promise<{
@@ -16,8 +16,8 @@ export declare class MemoryStore implements Store {
     page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
     /** @param {Changes} changes */
     commit({ reset, position, conversations, messages, recalled, gone, outbox, settled, }: Changes): Promise<void>;
-    /** @param {Omit<Outgoing, 'place'>} message */
-    enqueue(message: Omit<Outgoing, 'place'>): Promise<{
+    /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] */
+    enqueue(message: Omit<Outgoing, 'place'>, copies?: import('./types.js').Copies): Promise<{
         sender: import("./wire.js").components["schemas"]["Id"];
         at_ms: number;
         body?: string;
@@ -38,6 +38,7 @@ export declare class MemoryStore implements Store {
         last_reply?: number;
         interrupted?: boolean;
         notify?: boolean;
+        place: number;
         conversation: string;
         seq: number;
         client_id?: string;
@@ -49,8 +50,17 @@ export declare class MemoryStore implements Store {
         ttl_ms?: number;
         keep_unread?: boolean;
         restores?: number;
-        place: number;
+        operation?: 'edit' | 'recall' | 'react' | 'leave';
+        fields?: Pick<import("./types.js").Message, 'body' | 'data'> & {
+            seq?: number;
+            reaction?: string;
+            on?: boolean;
+        };
+        uploaded?: import("./types.js").Attachment[];
+        reuploaded?: boolean;
     }>;
+    /** @param {number} place @param {string} name */
+    file(place: number, name: string): Promise<ArrayBuffer | undefined>;
     close(): void;
     clear(): Promise<void>;
 }
@@ -76,8 +86,10 @@ export declare class IndexedStore implements Store {
     page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
     /** @param {Changes} changes @param {number} [term] */
     commit(changes: Changes, term?: number): Promise<void>;
-    /** @param {Omit<Outgoing, 'place'>} message @returns {Promise<Outgoing>} */
-    enqueue(message: Omit<Outgoing, 'place'>): Promise<Outgoing>;
+    /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] @returns {Promise<Outgoing>} */
+    enqueue(message: Omit<Outgoing, 'place'>, copies?: import('./types.js').Copies): Promise<Outgoing>;
+    /** @param {number} place @param {string} name @returns {Promise<ArrayBuffer | undefined>} */
+    file(place: number, name: string): Promise<ArrayBuffer | undefined>;
     /** @param {string} key @returns {Promise<unknown>} */
     draft(key: string): Promise<unknown>;
     /** @param {string} key @param {unknown} draft */

@@ -1,3 +1,4 @@
+import { Names } from './names.js';
 import { Outbox } from './outbox.js';
 import { Purger } from './purger.js';
 export type RoostError = import('./errors.js').RoostError;
@@ -18,6 +19,10 @@ export declare class Sync {
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
         isInBackground: () => boolean;
+        limit: number;
+        maxBacklog: number;
+        logouts: import('./logouts.js').Logouts;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
         tell: (notice: object) => void;
@@ -28,6 +33,9 @@ export declare class Sync {
     purger: Purger;
     /** @type {Status} */
     status: Status;
+    /** Whether a tab needs every item. */
+    hasListeners: boolean;
+    names: Names;
     /**
      * @param {object} parts
      * @param {string[]} parts.nodes as the application names them
@@ -37,6 +45,10 @@ export declare class Sync {
      * @param {typeof WebSocket} parts.Socket
      * @param {import('./platform.js').Platform} parts.platform
      * @param {() => boolean} parts.isInBackground
+     * @param {number} parts.limit of the cache, in bytes
+     * @param {number} parts.maxBacklog
+     * @param {import('./logouts.js').Logouts} parts.logouts
+     * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>} parts.upload
      * @param {import('./types.js').Store['page']} parts.page
      * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
      * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
@@ -51,6 +63,10 @@ export declare class Sync {
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
         isInBackground: () => boolean;
+        limit: number;
+        maxBacklog: number;
+        logouts: import('./logouts.js').Logouts;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
         tell: (notice: object) => void;
@@ -64,6 +80,10 @@ export declare class Sync {
     }): Promise<any>;
     /** Tells all tabs these users' profiles, and their changes while this connection lasts. @param {string[]} users */
     watch(users: string[]): Promise<void>;
+    /** Catches up and sends what waits now, also in the background. Resolves with whether it finished in time. @param {number} timeout_ms */
+    sync(timeout_ms: number): Promise<boolean>;
+    /** Reads the conversations again, since the store has lost messages. */
+    repair(): void;
     /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */
     older({ conversation: id, limit }: {
         conversation: string;
@@ -78,7 +98,7 @@ export declare class Sync {
     }): Promise<void>;
     /** A tab on screen calls this each second, since the timers of a hidden one are late. */
     tick(): void;
-    /** The network or the screen is back: does the node still answer? */
+    /** The network or the screen is back: connects at once, unless the connection still works. */
     wake(): Promise<void>;
     /** In the background, connects only while a message or a call waits. It needs no timer, since Android stops those there. */
     adjust(): void;

@@ -52,6 +52,14 @@ export type LocalAttachmentFields = {
      * of that message
      */
     seq?: number;
+    /**
+     * for the SDK: the idempotency key of a local file's upload
+     */
+    client_id?: string;
+    /**
+     * for the SDK: the media type of a local file's thumbnail
+     */
+    thumbnail_type?: string;
 };
 export type FileRef = {
     id: string;
@@ -71,6 +79,10 @@ export type LocalFile = {
     height?: number;
 };
 export type FileData = Blob | ArrayBuffer | ArrayBufferView | LocalFile;
+export type NewFile = FileData | ({
+    content: FileData;
+} & Omit<UploadOptions, 'signal' | 'onProgress'>);
+export type Copies = Map<string, import('./platform.js').Content>;
 export type UploadOptions = {
     /**
      * by default that of a `File`
@@ -202,6 +214,18 @@ export type LocalConversationFields = {
      */
     unconfirmed?: 'waiting' | 'overdue';
     /**
+     * for the SDK: at least the size of the stored messages that may be evicted
+     */
+    bytes?: number;
+    /**
+     * for the SDK: no stored message is to be deleted before this time
+     */
+    purge_ms?: number;
+    /**
+     * for the SDK: the last known names and pictures of the users whom it shows
+     */
+    profiles?: [string, Profile][];
+    /**
      * for the SDK: the newest message of the time when it kept them until delivered
      */
     kept_to?: number;
@@ -233,12 +257,36 @@ export type Damage = {
      */
     outbox: boolean;
 };
-export type Outgoing = Message & {
+export type Outgoing = Message & OutgoingFields;
+export type OutgoingFields = {
     place: number;
     to?: string;
     ttl_ms?: number;
     keep_unread?: boolean;
+    /**
+     * the position's when it was written
+     */
     restores?: number;
+    /**
+     * `seq` is then the queue position that shows its effect
+     */
+    operation?: 'edit' | 'recall' | 'react' | 'leave';
+    /**
+     * of the operation
+     */
+    fields?: Pick<Message, 'body' | 'data'> & {
+        seq?: number;
+        reaction?: string;
+        on?: boolean;
+    };
+    /**
+     * `files`, once the local ones are uploaded
+     */
+    uploaded?: Attachment[];
+    /**
+     * an upload expired, and was started again
+     */
+    reuploaded?: boolean;
 };
 export type Position = {
     after: number;
@@ -248,6 +296,8 @@ export type Position = {
     restores?: number;
     reused?: string[];
     emptied?: boolean;
+    replay?: number;
+    logout_key?: string;
 };
 export type Changes = {
     /**
@@ -278,9 +328,17 @@ export type Changes = {
      */
     settled?: number[];
     /**
-     * what brought this about
+     * the items that caused these changes
      */
     items?: Item[];
+    /**
+     * skipped items, for listeners
+     */
+    replayed?: Item[];
+    /**
+     * the messages in `recalled` only leave the cache
+     */
+    evicted?: boolean;
 };
 export type Item = With<Wire['Item'], {
     kind: string;
@@ -298,7 +356,14 @@ export type Store = {
      * another tab leads since
      */
     commit: (changes: Changes, term?: number) => Promise<void>;
-    enqueue: (message: Omit<Outgoing, 'place'>) => Promise<Outgoing>;
+    /**
+     * keeps the copies until the entry is settled
+     */
+    enqueue: (message: Omit<Outgoing, 'place'>, copies?: Copies) => Promise<Outgoing>;
+    /**
+     * one of those copies; a store without it takes none
+     */
+    file?: (place: number, name: string) => Promise<FileData | undefined>;
     draft?: (key: string) => Promise<unknown>;
     setDraft?: (key: string, draft: unknown) => Promise<void>;
     clearDrafts?: () => Promise<void>;
@@ -358,6 +423,8 @@ export type Stored = {
  * @property {string} name as the uploader gave it: text, and never safe to use as a path
  * @property {string} [conversation] of the message in which this user sees it
  * @property {number} [seq] of that message
+ * @property {string} [client_id] for the SDK: the idempotency key of a local file's upload
+ * @property {string} [thumbnail_type] for the SDK: the media type of a local file's thumbnail
  */
 /**
  * A file, and where this user sees it: in the message `seq` of a `conversation`, as the picture of a `conversation`, or
@@ -378,6 +445,11 @@ export type Stored = {
  * @property {number} [height]
  */
 /** @typedef {Blob | ArrayBuffer | ArrayBufferView | LocalFile} FileData */
+/**
+ * A file for `send` that is not uploaded yet: its content alone, or with options.
+ * @typedef {FileData | ({ content: FileData } & Omit<UploadOptions, 'signal' | 'onProgress'>)} NewFile
+ */
+/** @typedef {Map<string, import('./platform.js').Content>} Copies an outbox entry's local files, by name */
 /**
  * @typedef {object} UploadOptions
  * @property {string} [name] by default that of a `File`
@@ -432,6 +504,9 @@ export type Stored = {
  * @property {boolean} [ends_known] for the SDK: `ends` has the next of them
  * @property {number} [unsent] for the SDK: a read mark that the cluster has not answered
  * @property {'waiting' | 'overdue'} [unconfirmed] for the SDK: the queue has not brought this device's read mark; `overdue` after a reconnection
+ * @property {number} [bytes] for the SDK: at least the size of the stored messages that may be evicted
+ * @property {number} [purge_ms] for the SDK: no stored message is to be deleted before this time
+ * @property {[string, Profile][]} [profiles] for the SDK: the last known names and pictures of the users whom it shows
  * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
  */
 /** @typedef {Wire['Member']} Member */
@@ -444,7 +519,7 @@ export type Stored = {
  * @typedef {Wire['Terms']} Terms
  */
 /**
- * What a user shows of itself: `picture` is where that is, `data` the application's own.
+ * A user's profile: `picture` is a URL or an uploaded file, and `data` is the application's own.
  * @typedef {Wire['Profile']} Profile
  */
 /**
@@ -452,7 +527,7 @@ export type Stored = {
  * @typedef {Wire['SignalPush']} Signal
  */
 /**
- * What another user is to this one.
+ * The relation to another user: contact, remark and block.
  * @typedef {Wire['Relation']} Relation
  */
 /**
@@ -468,15 +543,27 @@ export type Stored = {
  * @property {boolean} outbox whether messages that were not sent yet may be lost
  */
 /**
- * A message on its way. `restores` is the position's when it was written.
- * @typedef {Message & { place: number, to?: string, ttl_ms?: number, keep_unread?: boolean, restores?: number }} Outgoing
+ * An outbox entry: a message, or with `operation` another write. Its `seq` is positive once the cluster has it.
+ * @typedef {Message & OutgoingFields} Outgoing
+ */
+/**
+ * @typedef {object} OutgoingFields
+ * @property {number} place
+ * @property {string} [to]
+ * @property {number} [ttl_ms]
+ * @property {boolean} [keep_unread]
+ * @property {number} [restores] the position's when it was written
+ * @property {'edit' | 'recall' | 'react' | 'leave'} [operation] `seq` is then the queue position that shows its effect
+ * @property {Pick<Message, 'body' | 'data'> & { seq?: number, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
+ * @property {boolean} [reuploaded] an upload expired, and was started again
  */
 /**
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean }} Position
- *   `emptied`: the conversations must be read again
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string }} Position
+ *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped
  */
 /**
  * What one transaction changes. The store writes it as a whole; then every tab hears of it.
@@ -490,21 +577,24 @@ export type Stored = {
  * @property {{ conversation: string, seq: number }[]} [recalled] messages to delete, also expired ones
  * @property {Outgoing[]} [outbox]
  * @property {number[]} [settled] places in the outbox that are free again
- * @property {Item[]} [items] what brought this about
+ * @property {Item[]} [items] the items that caused these changes
+ * @property {Item[]} [replayed] skipped items, for listeners
+ * @property {boolean} [evicted] the messages in `recalled` only leave the cache
  */
 /**
  * What the nodes push of a queue.
  * @typedef {With<Wire['Item'], { kind: string, message?: Omit<Message, 'conversation'> }>} Item
  */
 /**
- * Where a device keeps what it has. Each call of `commit` is all or nothing.
+ * A device's persistent state. Each `commit` is atomic.
  * @typedef {object} Store
  * @property {() => Promise<Stored>} load
  * @property {(conversation: string, before: number, limit: number) => Promise<Message[]>} page the
  *   newest messages below `before`, in ascending order
  * @property {(changes: Changes, term?: number) => Promise<void>} commit with `term`, fails if
  *   another tab leads since
- * @property {(message: Omit<Outgoing, 'place'>) => Promise<Outgoing>} enqueue
+ * @property {(message: Omit<Outgoing, 'place'>, copies?: Copies) => Promise<Outgoing>} enqueue keeps the copies until the entry is settled
+ * @property {(place: number, name: string) => Promise<FileData | undefined>} [file] one of those copies; a store without it takes none
  * @property {(key: string) => Promise<unknown>} [draft]
  * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
  * @property {() => Promise<void>} [clearDrafts]

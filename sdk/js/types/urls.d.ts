@@ -12,8 +12,9 @@ export type Watcher = {
 };
 export declare class Urls {
     #private;
-    /** @param {import('./http.js').Http} http */
-    constructor(http: import('./http.js').Http);
+    previews: import("./previews.js").Previews;
+    /** @param {import('./http.js').Http} http @param {import('./previews.js').Previews} previews */
+    constructor(http: import('./http.js').Http, previews: import('./previews.js').Previews);
     /** @param {Wanted} file @returns {Promise<string>} */
     get(file: Wanted): Promise<string>;
     /** @param {Wanted} file @param {Watcher['listener']} listener */

@@ -21,6 +21,8 @@ export declare const called: <T>(call: (callbacks: {
 export declare function content(data: any): Promise<Content>;
 /** Finds nothing where WeChat cannot decode the file. @param {Content} file @param {string} type @param {boolean} wantsThumbnail @returns {Promise<Findings>} */
 export declare function examine({ path, video }: Content, type: string, wantsThumbnail: boolean): Promise<Findings>;
+/** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./key-value-store.js').Folder} */
+export declare function folderOf(store: string): import('./key-value-store.js').Folder;
 export declare class WeChatFiles extends MobileFiles {
     /** Not available: mini programs have no `Blob`. @override @returns {Promise<never>} */
     blob(): Promise<never>;

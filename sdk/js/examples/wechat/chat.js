@@ -8,7 +8,7 @@ Page({
     this.roost = getApp().roost
     this.stop = this.roost.history({ to }).subscribe((messages) => {
       this.setData({ messages })
-      for (const { seq, files = [] } of messages) if (seq) for (const file of files) this.showFile(file)
+      for (const { files = [] } of messages) for (const file of files) this.showFile(file)
     })
   },
 
@@ -28,6 +28,6 @@ Page({
 
   async sendPicture() {
     const { tempFiles } = await wx.chooseMedia({ count: 1, mediaType: ['image'] })
-    await this.roost.send({ to: this.to, files: [await this.roost.files.upload(tempFiles[0])] })
+    await this.roost.send({ to: this.to, files: [tempFiles[0]] })
   },
 })

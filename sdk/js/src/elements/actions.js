@@ -57,7 +57,7 @@ export function actionsFor(context, pane, shown) {
     confirm(
       context,
       { title: say('recallTitle'), text: say('recallText', { body }), action: say('recall') },
-      () => client.recall(message),
+      async () => pane.attempt(client.recall(message)),
     )
   }
   /** Whether it is offered, its label, icon and part. @type {[unknown, import('./words.js').Key, Action['icon'], string, () => void][]} */

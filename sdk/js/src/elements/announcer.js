@@ -33,20 +33,22 @@ export function announcer(context, isWanted) {
       say('said', { name: nameOf(message.sender), body: textOf(context, message) }),
     )
 
+  /** @type {typeof client.on} */
+  const on = (name, listener) => client.on(name, listener, { onSkip: () => streaming.clear() })
   context.own(
     () => clearTimeout(timer),
-    client.on('message', (message) => {
+    on('message', (message) => {
       if (message.streaming) streaming.add(`${message.conversation} ${message.seq}`)
       else if (!message.silent) said(message)
     }),
-    client.on('edit', (message) => {
+    on('edit', (message) => {
       if (!message.streaming && streaming.delete(`${message.conversation} ${message.seq}`)) said(message)
     }),
-    client.on('reaction', ({ conversation, user, text, on }) => {
+    on('reaction', ({ conversation, user, text, on }) => {
       if (on && user !== client.user)
         announce(conversation, () => say('reacted', { name: nameOf(user), text }))
     }),
-    client.on('recall', ({ conversation, sender }) => {
+    on('recall', ({ conversation, sender }) => {
       element.replaceChildren()
       announce(conversation, () => say('tookBack', { name: nameOf(sender) }))
     }),

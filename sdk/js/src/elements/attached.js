@@ -1,7 +1,8 @@
 // The files in a message's row: pictures, players and links.
 
+import { isLocal } from '../local-files.js'
 import { el, icon } from './dom.js'
-import { fileName, kindOf, sizeOf } from './file-words.js'
+import { fileName, isVoice, kindOf, sizeOf } from './file-words.js'
 import { picture } from './picture.js'
 import { player } from './player.js'
 import { durationOf } from './time.js'
@@ -60,25 +61,46 @@ export class Attached {
     const pictures = []
     const others = []
     for (const file of files) {
+      const kind = kindOf(file)
+      const { files: source, uploads } = context.client
       /** @type {Watch} */
       const watch = (show, thumbnail) => {
-        // The URL of a file that is not sent yet would end as soon as it is.
-        const stop = isSent ? context.client.files.watchUrl(file, show, { thumbnail }) : () => {}
+        // The URL of an uploaded file that is not sent yet would end as soon as it is.
+        const stop =
+          isSent || (isLocal(file) && kind === 'audio')
+            ? source.watchUrl(file, show, { thumbnail })
+            : () => {}
         this.#stops.push(stop)
         return stop
       }
-      const kind = kindOf(file)
       if (kind === 'picture')
         pictures.push({
+          local: isSent ? undefined : isLocal(file) ? source.blob(file, file) : context.uploaded.get(file.id),
           file,
           watch,
           small: el('img', { alt: '', draggable: false }),
           link: (own) => link(context, file, own),
         })
-      else
-        others.push(
-          el('div', {}, kind !== 'file' && player(context, kind, file, watch), link(context, file, watch)),
-        )
+      else {
+        const [media, line] = [
+          kind !== 'file' && player(context, kind, file, watch),
+          link(context, file, watch),
+        ]
+        if (media && isVoice(context.say, file)) {
+          // The link remains for a recording that is gone, or that this browser cannot play.
+          line.hidden = true
+          watch((url) => (line.hidden &&= Boolean(url)))
+          for (const type of ['error', 'loadedmetadata'])
+            media.addEventListener(type, () => (line.hidden = !media.error))
+        }
+        others.push(el('div', {}, media, line))
+      }
+      if (!isLocal(file)) continue
+      const bar = el('progress', {
+        ariaLabel: context.say('uploading', { name: fileName(context.say, file) }),
+      })
+      this.#stops.push(uploads.subscribe((parts) => (bar.value = parts[file.id] ?? 0)))
+      others.push(bar)
     }
     const isGallery = pictures.length > 1
     const tiles = pictures.map((one, at) =>

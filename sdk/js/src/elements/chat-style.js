@@ -67,11 +67,10 @@ export const CHAT_STYLE = `
   margin-bottom: auto;
 }
 
-/* The title needs the room more than the picture does. */
-@container stage (width < 380px) {
-  .header:has([part="hide"]) > .portrait[data-url=""] {
-    display: none;
-  }
+.failure.refused {
+  flex: none;
+  max-height: 25%;
+  overflow: auto;
 }
 
 .pins {

@@ -11,6 +11,7 @@ import { claims, userOf } from '../token.js'
  * @typedef {{ nodes: string | null, cluster: string | null, token: Token | undefined, url: string | null }} Settings
  * @typedef {object} Problem
  * @property {'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed'} code
+ * @property {import('./words.js').Key} [label] shown in place of the code's
  * @property {string} [detail] in English, for developers
  * @typedef {{ client?: Roost, problem?: Problem, isSignedOut?: boolean }} Source an element's client, or why it has none or cannot use it
  */

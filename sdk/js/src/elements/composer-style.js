@@ -108,6 +108,15 @@ export const COMPOSER_STYLE = `
   color: var(--_ink-2);
 }
 
+.tray .local {
+  flex: none;
+  width: 56px;
+  height: 56px;
+  margin-block: 2px;
+  border-radius: 8px;
+  object-fit: cover;
+}
+
 .tray .file-name {
   flex: 1;
   color: var(--_ink);

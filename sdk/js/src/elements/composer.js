@@ -2,6 +2,7 @@
 //
 // Drawing never replaces what the user typed or moves the focus, since either would end an input method's composition.
 
+import { isLocal, localFiles } from '../local-files.js'
 import { button, iconButton } from './controls.js'
 import { el, icon, isComposing, isTouch } from './dom.js'
 import { joined } from './draft.js'
@@ -20,7 +21,7 @@ import { Tray } from './tray.js'
  * @typedef {import('./extensions.js').Outgoing} Outgoing
  * @typedef {object} Actions
  * @property {() => import('../types.js').Conversation | undefined} row
- * @property {(message: Outgoing, isOpen: boolean) => Promise<unknown>} send `isOpen` unless the user has left its conversation
+ * @property {(message: Outgoing, isOpen: boolean) => Promise<unknown>} send resolves once the outbox has it; `isOpen` unless the user has left its conversation
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
@@ -37,7 +38,7 @@ export class Composer {
   #mentions
   /** @type {Place | undefined} */
   #place
-  /** `attached` resolves once it is uploaded, with whether there is one. @type {{ recording: Recording, attached: Promise<boolean> } | undefined} */
+  /** `attached` resolves once it is in the tray, with whether there is one. @type {{ recording: Recording, attached: Promise<boolean> } | undefined} */
   #voice
   /** The text that the field was given, or had after the last input. */
   #text = ''
@@ -180,11 +181,15 @@ export class Composer {
   async restore(message) {
     const draft = this.#place?.draft
     await draft?.loaded
-    if (draft !== this.#place?.draft || !this.#isFree()) return false
+    const local = localFiles(message)
+    const contents = await Promise.all(local.map((file) => this.#context.client.files.blob(file)))
+    if (!draft || draft !== this.#place?.draft || !this.#isFree()) return false
+    for (const [at, { name, content_type: type, duration_ms }] of local.entries())
+      this.#tray.upload(draft, new File([contents[at]], name, { type }), duration_ms)
     const both = joined(this.#written, {
       body: message.body,
       answered: message.reply_to,
-      files: message.files,
+      files: message.files?.filter((file) => !isLocal(file)),
       mentions: message.mentions?.map((user) => [user, this.#context.nameOf(user)]),
     })
     this.#begin({ ...both, edit: undefined })
@@ -305,7 +310,10 @@ export class Composer {
     const attached = recording.result
       .finally(() => this.#voice?.recording === recording && this.stopRecording())
       .then(
-        (result) => (result ? this.#tray.upload(draft, result.file, result.duration_ms) : false),
+        (result) => {
+          if (result) this.#tray.upload(draft, result.file, result.duration_ms)
+          return Boolean(result)
+        },
         () => {
           draft.failure = say('noMicrophone')
           changed()
@@ -337,7 +345,7 @@ export class Composer {
     draft.failure = ''
     draft.isBusy = true
     try {
-      await (edit ? this.#save(edit) : this.#send(place))
+      await (edit ? this.#save(draft, edit) : this.#send(place))
     } catch (error) {
       draft.failure = this.#context.why(error)
     }
@@ -346,10 +354,16 @@ export class Composer {
     this.#context.changed()
   }
 
-  /** The text stays in the field until the cluster has it. @param {{ seq: number, body?: string }} edit */
-  async #save({ seq, body }) {
+  /** A refused text stays in the field, or returns to it. @param {Draft} draft @param {{ seq: number, body?: string }} edit */
+  async #save(draft, { seq, body }) {
     if (body === undefined || body.trim() === this.#actions.find(seq)?.body) return
-    await this.#context.client.edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim() })
+    const context = this.#context
+    const saved = context.client.edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim() })
+    await context.queued(saved, (error) => {
+      const isInUse = draft.value.edit || draft.value.body
+      this.#set(isInUse ? joined({ body }, draft.value) : { edit: { seq, body } }, draft)
+      draft.failure = context.why(error)
+    })
   }
 
   /** @param {Place} place */
@@ -360,28 +374,30 @@ export class Composer {
     const voice = this.#voice
     this.stopRecording()
     if (voice && !(voice.recording.elapsed && (await voice.attached))) return
-    if (!this.#tray.isReady(draft)) return
+    const files = this.#tray.count(draft) ? await this.#tray.files(draft) : []
     const names = splitMentions(
       body,
       mentions.map(([, name]) => name),
     ).filter((_, index) => index % 2)
     const users = [...new Set(mentions.filter(([, name]) => names.includes(name)).map(([user]) => user))]
     /** @type {Outgoing} */
-    const message = { ...address, body: body.trim(), reply_to, files: [...(draft.value.files ?? [])] }
+    const message = { ...address, body: body.trim(), reply_to, files: [...files] }
     if (users.length) message.mentions = users
     const beforeSend = this.#context.host.extension('beforeSend')
     const verdict = beforeSend && (await beforeSend(message))
     if (verdict === false || verdict === null || this.#context.isClosed) return
     const chosen = typeof verdict === 'object' ? verdict : message
-    const { files } = message
+
     // Without a target, it would be refused where nobody sees it.
     const addressed = chosen.to || chosen.conversation ? chosen : Object.assign({}, chosen, address)
-    this.#actions.send(addressed, draft === this.#place?.draft).catch((error) => {
-      // A full storage has not taken it into the outbox, so it has no row.
-      if (!(error instanceof DOMException)) return
+    const accepted = this.#actions.send(addressed, draft === this.#place?.draft)
+    // Unfinished uploads stay in the tray until the outbox has their files. A text leaves the field at once.
+    if (files.some(({ id }) => !id)) await accepted
+    accepted.catch((error) => {
       this.#set(joined({ body, answered, mentions, files }, draft.value), draft)
-      draft.failure = this.#context.why(error.message || error.name)
+      draft.failure = this.#context.why(error)
     })
+    this.#tray.release(draft)
     // The user may have typed on during the wait.
     const now = draft.value.body ?? ''
     const rest = now.startsWith(body) ? now.slice(body.length) : now

@@ -214,7 +214,13 @@ tr > .right {
   background: rgb(0 0 0 / 12%);
 }
 
-.picture img {
+.files progress {
+  width: 100%;
+  height: 8px;
+  accent-color: currentColor;
+}
+
+.picture > * {
   position: absolute;
   inset: 0;
   width: 100%;
@@ -254,31 +260,49 @@ tr > .right {
   font-size: 0.87em;
 }
 
-.viewer {
-  grid-template-columns: minmax(0, 1fr);
+dialog.sheet.full[open] {
+  display: flex;
+  flex-direction: column;
+  width: 100%;
+  max-width: none;
+  height: 100%;
+  max-height: none;
+  padding: 0 0 8px;
+  border-radius: 0;
 }
 
-.viewer canvas,
-.viewer img {
+dialog.sheet.full > header {
+  justify-content: flex-end;
+  margin: 8px;
+}
+
+/* The link below the picture shows its name. */
+.full h2 {
+  display: none;
+}
+
+dialog.sheet.full .viewer {
+  flex: 1;
+  grid-template-rows: minmax(0, 1fr);
+  gap: 8px;
+  min-height: 0;
+}
+
+.viewer .file {
   justify-self: center;
-  max-width: 100%;
-  max-height: calc(100dvh - 260px);
+  max-width: 94%;
 }
 
 .slide {
-  display: grid;
-  grid-template-columns: minmax(0, 1fr);
-  place-items: center;
+  position: relative;
   touch-action: pan-y pinch-zoom;
 }
 
-/* The buttons stay where they are from picture to picture. */
-.slide:has(+ .pager) {
-  height: min(100dvh - 260px, 100vw, 560px);
-}
-
-.slide:has(+ .pager) > * {
-  max-height: min(100dvh - 260px, 100vw, 560px);
+.slide > * {
+  position: absolute;
+  width: 100%;
+  height: 100%;
+  object-fit: contain;
 }
 
 .pager {

@@ -1,11 +1,13 @@
 // What the parts of one element share while it shows one client: words, names, pictures, and what to stop at the end.
 
 import { pictureFile } from '../attachments.js'
+import { within } from '../backoff.js'
 import { Avatars } from './avatars.js'
 import { openDialog } from './dialog.js'
 import { el, hasFocus } from './dom.js'
 import { Outlets } from './outlets.js'
 import { h, render } from './render.js'
+import { searchable } from './searchable.js'
 
 /** @typedef {import('../types.js').Conversation} Conversation */
 
@@ -14,6 +16,9 @@ const found = new WeakMap()
 
 /** The ID that takes a deleted user's place. */
 const DELETED = /^deleted-[\da-f]+$/
+
+/** How long a control waits for the refusal of a write that the outbox keeps, with and without a connection. */
+const [ANSWER_MS, OFFLINE_MS] = [2_000, 200]
 
 export class Context {
   /** @type {(() => void)[]} */
@@ -25,6 +30,8 @@ export class Context {
   #avatars
   #isStale = false
   isClosed = false
+  /** The content of the latest uploads, by file ID, to show until they are sent. @type {Map<string, Blob>} */
+  uploaded = new Map()
 
   /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
   constructor(host, client) {
@@ -35,6 +42,21 @@ export class Context {
     /** @type {Map<string, string>} */
     this.foundNames = found.get(client) ?? new Map()
     found.set(client, this.foundNames)
+    this.searchable = searchable(client)
+    this.own(this.searchable.subscribe(this.changed))
+  }
+
+  /** Waits briefly for an edit or a leave. @param {Promise<void>} write @param {(error: unknown) => void} [failedLater] */
+  async queued(write, failedLater = () => {}) {
+    const ended = () => true
+    if (
+      await within(
+        this.client.status.value.state === 'online' ? ANSWER_MS : OFFLINE_MS,
+        write.then(ended, ended),
+      )
+    )
+      return write
+    write.catch((error) => error.code === 'closed' || failedLater(error))
   }
 
   /** The locale, for dates and numbers. */

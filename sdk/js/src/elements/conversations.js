@@ -103,7 +103,7 @@ class ListView {
     this.element.ariaLabel = say('chatsOf', { name: nameOf(client.user) })
     this.#title.textContent = this.#list.ariaLabel = say('chats')
     this.#title.ariaLevel = String(this.context.headingLevel)
-    this.#search.hidden = !this.#chat
+    this.#search.hidden = !this.#chat || !this.context.searchable.value
     label(this.#search, say('searchAll'))
     label(this.#newChat, say('newChat'))
     label(this.#newGroup, say('newGroup'))

@@ -57,7 +57,7 @@ export function openDetails(context, { id, kind, with: other }, chat) {
         text: say('leaveText'),
         action: say('leave'),
       }
-      confirm(context, question, () => client.leave(id), left)
+      confirm(context, question, () => context.queued(client.leave(id)), left)
     }
     return [
       h(
@@ -103,7 +103,9 @@ export function openDetails(context, { id, kind, with: other }, chat) {
     ]
   }
   const stops = /** @type {const} */ (['member', 'conversation']).map((event) =>
-    client.on(event, ({ conversation }) => conversation === id && members?.refresh()),
+    client.on(event, ({ conversation }) => conversation === id && members?.refresh(), {
+      onSkip: () => members?.refresh(),
+    }),
   )
   const dialog = context.liveDialog(say('details'), draw, stops)
 }

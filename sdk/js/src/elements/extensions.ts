@@ -10,7 +10,7 @@ export interface Person {
   name?: string | undefined
 }
 
-/** A message that the user has written. */
+/** A message that the user has written. A file that is still being uploaded has an empty `id`. */
 export type Outgoing = Target & Omit<SendOptions, 'files'> & { body: string; files: Attachment[] }
 
 export interface MessageAction {

@@ -1,6 +1,8 @@
 // What a chat says of files: their kind, their name, a message's files in one line, and why an upload failed.
 
 import { size, visibleName } from './file.js'
+import { en } from './words-en.js'
+import { zh } from './words-zh.js'
 
 /**
  * @typedef {import('../types.js').Attachment} Attachment
@@ -14,11 +16,18 @@ const KINDS = /** @type {const} */ ([
   ['video', /^video\/(mp4|quicktime|ogg|webm)\s*(;|$)/i],
 ])
 
-/** @param {Attachment} file */
+/** @param {{ content_type: string }} file */
 export const kindOf = (file) => KINDS.find(([, types]) => types.test(file.content_type))?.[0] ?? 'file'
 
+/** Whether a file has the name that the composer gives a recording. @param {Say} say @param {{ name: string }} file */
+export const isVoice = (say, { name }) =>
+  [say('voiceMessage'), en.voiceMessage, zh.voiceMessage].includes(
+    /^(.+)\.(webm|m4a|ogg)$/.exec(name)?.[1] ?? '',
+  )
+
 /** @param {Say} say @param {{ name: string }} file */
-export const fileName = (say, file) => visibleName(file) || say('unnamed')
+export const fileName = (say, file) =>
+  isVoice(say, file) ? say('voiceMessage') : visibleName(file) || say('unnamed')
 
 /** @param {Say} say @param {number} bytes */
 export const sizeOf = (say, bytes) => say('fileSize', { size: size(bytes), bytes })
@@ -26,6 +35,7 @@ export const sizeOf = (say, bytes) => say('fileSize', { size: size(bytes), bytes
 /** @param {Say} say @param {Attachment[]} [files] */
 export function summaryOf(say, files = []) {
   if (files.length > 1) return say('files', { n: files.length })
+  if (files.length && isVoice(say, files[0])) return say('voiceMessage')
   return files.length ? say(`${kindOf(files[0])}Named`, { name: fileName(say, files[0]) }) : ''
 }
 

@@ -4,6 +4,7 @@ import { userOf } from '../token.js'
 import { Context } from './context.js'
 import { el, icon, isComposing } from './dom.js'
 import { sheetsFor } from './style.js'
+import { isSupported, UNSUPPORTED } from './support.js'
 import { languageOf, localeFor, translate } from './words.js'
 
 /**
@@ -56,7 +57,7 @@ export class Host {
     this.element = element
     this.#create = create
     const shadow = element.attachShadow({ mode: 'open' })
-    shadow.adoptedStyleSheets = sheetsFor(style)
+    if (isSupported()) shadow.adoptedStyleSheets = sheetsFor(style)
     shadow.append(this.#root)
     for (const type of /** @type {const} */ (['keydown', 'keypress', 'keyup']))
       this.#root.addEventListener(type, keepTyping)
@@ -79,6 +80,7 @@ export class Host {
 
   /** The `client` property as a source. @returns {Source | undefined} */
   get given() {
+    if (!isSupported()) return UNSUPPORTED
     const { client } = this.properties
     return client && (typeof client.history === 'function' ? { client } : { problem: { code: 'bad_client' } })
   }
@@ -221,7 +223,7 @@ export class Host {
       this.frame.append(this.view.element)
     }
     const problem = this.#problem()
-    const text = problem ? this.say(problem.code) : ''
+    const text = problem ? this.say(problem.label ?? problem.code) : ''
     // A chat tells of the connection for its list too.
     const isSecond = Boolean(this.partner) && this.element.localName === 'roost-conversations'
     this.#progress.hidden = Boolean(this.view || problem)

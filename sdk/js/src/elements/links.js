@@ -1,18 +1,19 @@
 // Finds the links and mentions in a text. A link always shows where it goes.
 
 import { h } from './render.js'
+import { lookbehind } from './support.js'
 
 /**
  * @typedef {import('./render.js').Content} Content
  * @typedef {{ name: string, isMe?: boolean }} Mention
  */
 
-const START = /(?<![\w@/])https?:\/\/|(?<![\w@./-])www\./u
+const START = String.raw`(?<![\w@/])https?://|(?<![\w@./-])www\.`
 /** A host in ASCII ends before another script or an emoji. Together they would be another domain. */
 const BARE_HOST = /(?:[\w-]+\.)+[a-z\d]+(?::\d+)?(?![\p{ASCII}\p{sc=Latin}\p{M}])/u
 /** Any other address ends at a space, an invisible character, or the punctuation of a script that has no spaces. */
 const REST = /[^\s\p{C}<>"`“”‘’«»…—،؛؟\u3000-\u303f\uff00-\uff65]+/u
-const ADDRESS = new RegExp(`(?:${START.source})(?:${BARE_HOST.source}|${REST.source})`, 'giu')
+const ADDRESS = lookbehind(`(?:${START})(?:${BARE_HOST.source}|${REST.source})`, 'giu')
 /** Chinese right after an ASCII letter or digit continues the sentence. */
 const SENTENCE = /([a-z\d])\p{sc=Han}.*/iu
 const OPENING = new Map([

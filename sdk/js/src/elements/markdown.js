@@ -3,6 +3,7 @@
 import { button, copy } from './controls.js'
 import { link, linked } from './links.js'
 import { h } from './render.js'
+import { lookbehind } from './support.js'
 
 /** @import MarkdownIt, { InlineState, Token } from '../vendor/markdown-it.js' */
 /** @import { Context } from './context.js' */
@@ -16,7 +17,16 @@ const [MOST_TOKENS, DEEPEST] = [20_000, 30]
 const [RETRY_MS, COPIED_MS] = [5_000, 2_000]
 const TAGS = new Set(['p', 'ul', 'li', 'blockquote', 'thead', 'tbody', 'tr', 'strong', 'em', 's'])
 /** Underscores before a word of a web address, as in `https://example.org/__init__.py`. */
-const IN_ADDRESS = /(?=_)(?<=(?:https?:\/\/|www\.)[\w./:?#&=%+~@-]{1,300})_{1,3}(?=[a-z\d])/iy
+const IN_ADDRESS = lookbehind(
+  String.raw`(?=_)(?<=(?:https?://|www\.)[\w./:?#&=%+~@-]{1,300})_{1,3}(?=[a-z\d])`,
+  'iy',
+)
+/** Code, a bullet and arithmetic open no emphasis. */
+const NO_EMPHASIS = lookbehind(
+  String.raw`\x60[^\x60]*\x60|\s\*+\s|^\* |(?<=\w)\*(?=\w)|(?<=\d)\*\*(?=\d)`,
+  'g',
+)
+const SINGLE_STAR = lookbehind(String.raw`(?<!\*)\*(?!\*)`)
 
 /** @type {MarkdownIt | undefined} */
 let parser
@@ -76,9 +86,8 @@ function completed(text, goesOn) {
     .trimEnd()
   if (isOdd(last, /`/)) last += '`'
   else last = last.replace(/!?\[([^[\]]*)\]\([^()]*$/, '$1')
-  // Code, a bullet and arithmetic open no emphasis.
-  const prose = last.replace(/`[^`]*`|\s\*+\s|^\* |(?<=\w)\*(?=\w)|(?<=\d)\*\*(?=\d)/g, '')
-  if (isOdd(prose, /(?<!\*)\*(?!\*)/)) last += '*'
+  const prose = last.replace(NO_EMPHASIS, '')
+  if (isOdd(prose, SINGLE_STAR)) last += '*'
   if (isOdd(prose, /\*\*/)) last += '**'
   if (isOdd(prose, /~~/)) last += '~~'
   return [...lines, last].join('\n')

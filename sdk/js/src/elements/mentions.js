@@ -4,12 +4,13 @@ import { hasFocus } from './dom.js'
 import { distinction, Finder } from './people.js'
 import { person } from './portrait.js'
 import { h } from './render.js'
+import { lookbehind } from './support.js'
 
 /** Members whose names are searched here. In a larger group, the page's `findPeople` finds the others. */
 const SEARCHED = 200
 const SUGGESTED = 6
 /** An `@` that is not part of an address, and the text from there to the caret. */
-const TYPED = /(?<![\w./])[@＠]((?:[^\s@＠][^\n@＠]{0,39})?)$/
+const TYPED = lookbehind('(?<![\\w./])[@＠]((?:[^\\s@＠][^\\n@＠]{0,39})?)$')
 
 let count = 0
 

@@ -133,6 +133,8 @@ export const MESSAGE_STYLE = `
 }
 
 .system .spot {
+  justify-content: flex-end;
+  width: 36px;
   position: absolute;
   inset-inline-end: 0;
 }
@@ -168,19 +170,19 @@ export const MESSAGE_STYLE = `
   opacity: 0.75;
 }
 
-/* What can be done with a message takes no room from the text. It stands beside the bubble, or reaches over its top. */
+/* The action bar stands beside its bubble, and covers no text. What does not fit is left to the menu. */
 .spot {
+  container: spot / inline-size;
+  z-index: 1;
   display: flex;
+  flex: 1;
   align-items: flex-start;
-  justify-content: flex-end;
   min-width: 0;
   height: 0;
 }
 
 .acts {
-  position: relative;
-  z-index: 1;
-  top: -24px;
+  margin-inline: 2px;
   display: flex;
   flex: none;
   visibility: hidden;
@@ -212,14 +214,40 @@ export const MESSAGE_STYLE = `
   user-select: none;
 }
 
-@container stage (width < 340px) {
-  .emoji:nth-child(n + 4) {
+@container spot (width < 324px) {
+  .acts .emoji:nth-child(n + 4) {
     display: none;
   }
 }
 
-.talk + .talk .emoji:nth-child(n + 4) {
-  display: none;
+@container spot (width < 260px) {
+  .acts .emoji:nth-child(n + 2) {
+    display: none;
+  }
+}
+
+@container spot (width < 196px) {
+  .mine .acts .emoji {
+    display: none;
+  }
+}
+
+@container spot (width < 164px) {
+  .acts :is([part="thread"], [part="report"]) {
+    display: none;
+  }
+}
+
+@container spot (width < 132px) {
+  .mine .acts [part="reply"] {
+    display: none;
+  }
+}
+
+@container spot (width < 100px) {
+  .acts .act:not(.more) {
+    display: none;
+  }
 }
 
 .act {

@@ -1,5 +1,6 @@
 // One message as a row: what stands above it (a day, what was taken back, who writes), its bubble, its ticks.
 
+import { localFiles } from '../local-files.js'
 import { actionsFor, pageActionsFor, reactionsFor } from './actions.js'
 import { Attached } from './attached.js'
 import { button, iconButton } from './controls.js'
@@ -156,6 +157,13 @@ export class MessageRow {
         'div',
         { class: 'below' },
         this.#reactions(),
+        !message.error &&
+          !Object(message).uploaded &&
+          localFiles(message).length &&
+          button(say('cancel'), () => pane.attempt(client.discard(message)), {
+            class: 'text-button',
+            part: 'discard',
+          }),
         thread &&
           button(thread, () => pane.thread(message.thread ?? message.seq), {
             class: 'text-button to-thread',

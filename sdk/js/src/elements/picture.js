@@ -31,7 +31,7 @@ export function reserve(node, { width = 0, height = 0 }) {
  * @param {boolean} isTile a gallery sizes it
  * @param {() => void} open
  */
-export function picture(context, { file, small: image, watch, link }, isTile, open) {
+export function picture(context, { file, small: image, watch, link, local }, isTile, open) {
   const name = fileName(context.say, file)
   const isGif = /^image\/gif/i.test(file.content_type)
   const moves = isGif && file.size <= ANIMATED_BYTES && !matchMedia('(prefers-reduced-motion)').matches
@@ -42,8 +42,9 @@ export function picture(context, { file, small: image, watch, link }, isTile, op
       'data-badge': isGif && context.say('gif'),
       type: 'button',
       ariaLabel: context.say('openPicture', { name }),
+      disabled: Boolean(local),
     },
-    image,
+    local ? localPicture(local) : image,
   )
   const element = el('div', {}, button)
   if (!isTile) reserve(button, file)
@@ -62,6 +63,20 @@ export function picture(context, { file, small: image, watch, link }, isTile, op
   )
   button.onclick = open
   return element
+}
+
+/** Draws a picture that is on this device. An object URL would need an exception in the page's Content-Security-Policy. @param {Blob | Promise<Blob>} content */
+export function localPicture(content) {
+  const canvas = el('canvas', { class: 'local', width: 0, height: 0 })
+  const draw = async () => {
+    const bitmap = await createImageBitmap(await content)
+    const scale = Math.min(1, (2 * LONGEST) / Math.max(bitmap.width, bitmap.height))
+    const [width, height] = [bitmap.width, bitmap.height].map((side) => Math.ceil(side * scale))
+    Object.assign(canvas, { width, height }).getContext('2d')?.drawImage(bitmap, 0, 0, width, height)
+    bitmap.close()
+  }
+  draw().catch(() => {})
+  return canvas
 }
 
 /**

@@ -26,6 +26,7 @@ export function openReactions(context, { conversation, seq }) {
     client.on(
       'reaction',
       (event) => event.conversation === conversation && event.seq === seq && list.refresh(),
+      { onSkip: list.refresh },
     ),
   ])
 }
@@ -44,7 +45,9 @@ export function openReaders(context, message) {
     const row = (/** @type {string} */ user) => h('li', { key: user }, ...person(context, key, user))
     return {
       draw: () => h('div', {}, h('h3', {}, say(key, { n })), list.draw(say(key, { n }), row)),
-      stop: client.on('read', ({ conversation }) => conversation === message.conversation && list.refresh()),
+      stop: client.on('read', ({ conversation }) => conversation === message.conversation && list.refresh(), {
+        onSkip: list.refresh,
+      }),
     }
   })
   context.liveDialog(

@@ -8,6 +8,15 @@ const LONGEST = 15 * 60_000
 /** Browsers offer a microphone only to pages on HTTPS or localhost. */
 export const canRecord = () => Boolean(navigator.mediaDevices && globalThis.MediaRecorder)
 
+/** Firefox writes a WebM header whose `Duration` element, a float of eight bytes, is zero. @param {Blob} data @param {number} ms */
+async function withDuration(data, ms) {
+  const head = await data.slice(0, 256).arrayBuffer()
+  const at = String.fromCharCode(...new Uint8Array(head)).indexOf(`\x44\x89\x88${'\0'.repeat(8)}`)
+  if (at < 0 || !data.type.includes('webm')) return data
+  new DataView(head).setFloat64(at + 3, ms)
+  return new Blob([head, data.slice(head.byteLength)])
+}
+
 export class Recording {
   /** @type {MediaRecorder | undefined} */
   #recorder
@@ -51,7 +60,11 @@ export class Recording {
       if (!this.#isWanted || !data.size) return undefined
       const [type] = data.type.split(';')
       const ending = type === 'audio/mp4' ? 'm4a' : type.split('/')[1]
-      return { file: new File([data], `${name}.${ending}`, { type }), duration_ms: Math.round(this.elapsed) }
+      const duration_ms = Math.round(this.elapsed)
+      return {
+        file: new File([await withDuration(data, duration_ms)], `${name}.${ending}`, { type }),
+        duration_ms,
+      }
     } finally {
       clearInterval(timer)
       for (const track of stream.getTracks()) track.stop()

@@ -48,12 +48,14 @@ export class Results {
     const doubt = (/** @type {{ conversation: string }} */ { conversation }) => {
       if (this.hits.some((hit) => hit.conversation === conversation)) this.#refreshSoon()
     }
+    /** @type {typeof client.on} */
+    const on = (name, listener) => client.on(name, listener, { onSkip: () => this.#refreshSoon() })
     this.#stops = [
-      client.on('edit', (message) => this.#replace(keyOf(message), message)),
-      client.on('recall', (message) => this.#replace(keyOf(message), null)),
+      on('edit', (message) => this.#replace(keyOf(message), message)),
+      on('recall', (message) => this.#replace(keyOf(message), null)),
       // A new retention and the deletion of a user remove messages without naming them.
-      client.on('conversation', doubt),
-      client.on('member', (event) => event.change === 'joined' || doubt(event)),
+      on('conversation', doubt),
+      on('member', (event) => event.change === 'joined' || doubt(event)),
       client.status.subscribe(({ state }) => {
         // A device that was away for long is not told of each change.
         if (state === 'online' && !wasOnline) this.refresh()

@@ -77,7 +77,9 @@ export class TalkHeader {
       title && !own && portrait(context, this.title, subject),
       h('div', { class: 'subject' }, this.title, own || this.#detail(row, other)),
       h('slot', { name: 'actions' }),
-      row && iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
+      row &&
+        context.searchable.value &&
+        iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
       row && iconButton('info', say('details'), () => actions.details(row), { part: 'details' }),
     )
   }

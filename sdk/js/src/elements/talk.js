@@ -1,6 +1,7 @@
 // One pane of a chat, for a conversation or for one of its threads: the messages, who types, and the place to write.
 
 import { Composer } from './composer.js'
+import { button } from './controls.js'
 import { openDetails } from './details.js'
 import { isolate } from './direction.js'
 import { el, hasFocus, icon, isTouch, watchFocus } from './dom.js'
@@ -152,6 +153,7 @@ export class Talk {
       client.conversations.subscribe(changed),
       client.online.subscribe(changed),
     )
+    if (client.outbox) this.#context.own(client.outbox.subscribe(changed))
   }
 
   /** @returns {import('./actions.js').Pane} */
@@ -164,7 +166,7 @@ export class Talk {
       resend: (message) =>
         this.#retry(message, async () => {
           const { conversation: _, seq, place, client_id, error, error_message, ...written } = message
-          this.#send(
+          await this.#send(
             /** @type {import('./extensions.js').Outgoing} */ ({
               files: [],
               ...written,
@@ -284,6 +286,7 @@ export class Talk {
       h('div', { class: 'scene' }, this.#transcript.element, this.#empty, this.#newest),
       this.#end,
       this.#failure,
+      !thread && this.#drawRefused(),
       readOnly && h('p', { class: 'read-only', part: 'read-only', role: 'status' }, readOnly),
       this.#composer.element,
     ])
@@ -300,6 +303,24 @@ export class Talk {
     if (muted >= 0) this.#mute = setTimeout(context.changed, Math.min(muted + 1, LONGEST_TIMEOUT))
     if (hasLostFocus()) this.focus({ preventScroll: true })
     this.#resume()
+  }
+
+  /** An edit, recall or reaction of an earlier page view that the cluster has refused. */
+  #drawRefused() {
+    const { client, say } = this.#context
+    const entry = client.outbox?.value.find(
+      ({ operation, error, conversation }) => operation && error && conversation === this.row?.id,
+    )
+    return (
+      entry &&
+      h(
+        'div',
+        { class: 'failure refused', role: 'alert' },
+        h('p', {}, this.#context.why(entry.error_message)),
+        h('p', { dir: 'auto' }, entry.fields?.body),
+        button(say('close'), () => this.#attempt(client.discard(entry)), { class: 'text-button' }),
+      )
+    )
   }
 
   /** @param {Target} target @param {{ title: string }} names */
@@ -397,14 +418,18 @@ export class Talk {
   /** @param {import('./extensions.js').Outgoing} message @param {boolean} isOpen */
   #send(message, isOpen) {
     const { client, host } = this.#context
-    const sent = client.send(message)
+    let onAccepted = () => {}
+    const accepted = new Promise((resolve) => (onAccepted = () => resolve(undefined)))
+    const sent = client.send(message, { onAccepted })
+    // The client of an older release does not report it.
+    if (!client.outbox) onAccepted()
     if (isOpen) {
       this.#reading.isHeld = false
       this.#reading.divider = undefined
       this.showNewest()
     }
     host.emit('roost-send', { message, sent })
-    return sent
+    return Promise.race([accepted, sent])
   }
 
   /** Where a refused message is edited. A thread takes no replies once its first message is gone. @param {Message} message @returns {Talk} */
@@ -417,7 +442,9 @@ export class Talk {
   async #retry(message, move) {
     if (this.#retried.has(message)) return
     this.#retried.add(message)
-    if (await move()) this.#attempt(this.#context.client.discard(message))
+    const moved = move()
+    this.#attempt(moved)
+    if (await moved.catch(() => false)) this.#attempt(this.#context.client.discard(message))
     else this.#retried.delete(message)
   }
 

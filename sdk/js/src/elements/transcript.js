@@ -82,7 +82,9 @@ export class Transcript {
       for (const node of path) if (node instanceof Node && node.isConnected) this.#rows.get(node)?.openMenu()
     })
     for (const event of /** @type {const} */ (['edit', 'recall', 'reaction']))
-      context.own(client.on(event, (message) => this.#quoted.renew(message)))
+      context.own(
+        client.on(event, (message) => this.#quoted.renew(message), { onSkip: () => this.#quoted.clear() }),
+      )
   }
 
   get list() {
@@ -91,12 +93,15 @@ export class Transcript {
 
   /** @param {Target | undefined} target @param {number} [thread] */
   open(target, thread) {
+    const left = this.#target && this.#context.client.history(this.#target)
     this.#target = target
     this.#thread = thread
     this.wish()
     this.#quoted.clear()
     this.#sentHere.clear()
     this.#show(target && this.#follow(target, { thread }))
+    // The client of an older release has no `trim`.
+    if (!left?.isObserved) left?.trim?.(PAGE)
   }
 
   /** Supersedes the jumps under way. The result tells whether nothing has superseded this one. @param {'jump' | 'unread'} [seeking] */

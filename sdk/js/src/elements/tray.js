@@ -1,9 +1,12 @@
-// The files of the messages that are being written: their uploads, and what went wrong.
+// The files of the messages that are being written. They are uploaded ahead, and the outbox continues what is unfinished at Send.
 
-import { button, iconButton } from './controls.js'
-import { icon } from './dom.js'
+import { randomId } from '../random.js'
+import { PAUSED } from '../upload.js'
+import { iconButton } from './controls.js'
+import { el, icon } from './dom.js'
 import { fileName, kindOf, sizeOf, whyNotUploaded } from './file-words.js'
 import { withoutLocation } from './location.js'
+import { load, localPicture } from './picture.js'
 import { player } from './player.js'
 import { h } from './render.js'
 
@@ -11,7 +14,15 @@ import { h } from './render.js'
  * @typedef {import('../types.js').Attachment} Attachment
  * @typedef {import('./draft.js').Draft} Draft
  * @typedef {import('./words.js').Say} Say
- * @typedef {{ file: File, turn: number, aborter: AbortController, progress?: number, waits?: boolean, retry?: () => void }} Upload
+ * @typedef {object} Upload
+ * @property {File} file
+ * @property {Promise<File>} content as it is sent
+ * @property {{ client_id: string, duration_ms?: number }} options
+ * @property {number} turn
+ * @property {AbortController} aborter
+ * @property {Promise<void>} [done]
+ * @property {number} [progress]
+ * @property {boolean} [waits]
  * @typedef {{ uploads: Set<Upload>, problems: ((say: Say) => string)[] }} Pending each problem is put into words when it is shown
  */
 
@@ -19,7 +30,6 @@ import { h } from './render.js'
 const MOST = 10
 
 const tooMany = (/** @type {Say} */ say) => say('tooMany', { n: MOST })
-const stillUploading = (/** @type {Say} */ say) => say('stillUploading')
 
 export class Tray {
   /** Uploads go on while another draft is shown. @type {Map<Draft, Pending>} */
@@ -27,8 +37,8 @@ export class Tray {
   /** Files keep the order in which they were chosen. @type {WeakMap<Attachment, number>} */
   #turns = new WeakMap()
   #turn = 0
-  /** For listening to a recording before it is sent. @type {Map<Attachment, { node: HTMLElement, stop: () => void }>} */
-  #players = new Map()
+  /** Thumbnails and players. @type {Map<Attachment | Upload, { node: HTMLElement, stop: () => void }>} */
+  #previews = new Map()
   #context
   #leave
 
@@ -46,7 +56,7 @@ export class Tray {
   /** Cancels the uploads of all conversations. */
   close() {
     for (const { uploads } of this.#pending.values()) for (const { aborter } of uploads) aborter.abort()
-    this.#keepPlayers([])
+    this.#keepPreviews([])
   }
 
   /** Whether so many more files fit. If not, it says so. @param {Draft} draft @param {number} more */
@@ -65,56 +75,70 @@ export class Tray {
     for (const file of fitting) this.upload(draft, file)
   }
 
-  /** Whether all files are uploaded. If not, it says so. @param {Draft} draft */
-  isReady(draft) {
-    const pending = this.#of(draft)
-    if (!pending.uploads.size) pending.problems = []
-    else if (!pending.problems.includes(stillUploading)) pending.problems.push(stillUploading)
-    return !pending.uploads.size
+  /** The draft's files in their order, as `send` takes them. @param {Draft} draft @returns {Promise<Attachment[]>} */
+  async files(draft) {
+    const { uploads } = this.#of(draft)
+    // A page may give the elements a client of an older release, whose outbox takes no files.
+    if (!this.#context.client.outbox) await Promise.all([...uploads].map(({ done }) => done))
+    const all = [
+      ...(draft.value.files ?? []).map((file) => ({ turn: this.#turnOf(file), file })),
+      ...(await Promise.all(
+        [...uploads].map(async ({ turn, file: { name, size, type }, content, options }) => ({
+          turn,
+          file: { id: '', name, size, content_type: type, ...options, content: await content },
+        })),
+      )),
+    ]
+    return all.sort((one, other) => one.turn - other.turn).map(({ file }) => file)
   }
 
-  /** Resolves with whether the file is in the draft. @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
-  async upload(draft, file, duration_ms) {
-    const { client, host, changed } = this.#context
-    const pending = this.#of(draft)
+  /** Leaves the unfinished uploads to the outbox. @param {Draft} draft */
+  release(draft) {
+    for (const { aborter } of this.#of(draft).uploads) aborter.abort(PAUSED)
+    this.#pending.delete(draft)
+  }
+
+  /** @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
+  upload(draft, file, duration_ms) {
+    const content =
+      this.#context.host.attribute('photo-location') === 'keep'
+        ? Promise.resolve(file)
+        : withoutLocation(file)
+    const options = { client_id: randomId(), ...(duration_ms && { duration_ms }) }
     /** @type {Upload} */
-    const upload = { file, turn: ++this.#turn, aborter: new AbortController() }
-    const { signal } = upload.aborter
+    const upload = { file, content, options, turn: ++this.#turn, aborter: new AbortController() }
+    upload.done = this.#run(draft, upload)
+  }
+
+  /** @param {Draft} draft @param {Upload} upload */
+  async #run(draft, upload) {
+    const { client, changed, uploaded: latest } = this.#context
+    const [pending, { file, options }, { signal }] = [this.#of(draft), upload, upload.aborter]
     pending.uploads.add(upload)
     changed()
     try {
-      const content = host.attribute('photo-location') === 'keep' ? file : await withoutLocation(file)
       const onProgress = (/** @type {import('../types.js').Progress} */ { sent, total, error }) => {
         Object.assign(upload, { progress: total ? sent / total : 1, waits: Boolean(error) })
         changed()
       }
-      const uploaded = await client.files.upload(content, {
-        signal,
-        onProgress,
-        ...(duration_ms && { duration_ms }),
-      })
+      const uploaded = await client.files.upload(await upload.content, { ...options, signal, onProgress })
       signal.throwIfAborted()
+      pending.uploads.delete(upload)
+      latest.set(uploaded.id, file)
+      for (const id of [...latest.keys()].slice(0, -MOST)) latest.delete(id)
       this.#turns.set(uploaded, upload.turn)
       draft.set({
         files: [...(draft.value.files ?? []), uploaded].sort(
           (one, other) => this.#turnOf(one) - this.#turnOf(other),
         ),
       })
-      return true
     } catch (error) {
-      if (signal.aborted) return false
+      if (signal.aborted) return
       pending.problems.push((say) => whyNotUploaded(say, file, /** @type {Error} */ (error)))
-      // There is no other copy of a voice message.
-      if (duration_ms)
-        upload.retry = () => {
-          this.#remove(draft, () => pending.uploads.delete(upload))
-          this.upload(draft, file, duration_ms)
-        }
-      return false
+      // There is no other copy of a voice message, and Send tries again.
+      if (options.duration_ms) upload.progress = 0
+      else pending.uploads.delete(upload)
     } finally {
-      if (!upload.retry) pending.uploads.delete(upload)
-      if (!pending.uploads.size)
-        pending.problems = pending.problems.filter((problem) => problem !== stillUploading)
       changed()
     }
   }
@@ -123,7 +147,7 @@ export class Tray {
   draw(draft) {
     const { say } = this.#context
     const [{ uploads, problems }, { files = [] }] = [this.#of(draft), draft.value]
-    this.#keepPlayers(files)
+    this.#keepPreviews([...files, ...uploads])
     const rows = [
       ...files.map((file) => ({ turn: this.#turnOf(file), row: this.#drawFile(draft, file) })),
       ...[...uploads].map((upload) => ({ turn: upload.turn, row: this.#drawUpload(draft, upload) })),
@@ -147,6 +171,7 @@ export class Tray {
     }
     return line(
       this.#turnOf(file) || file.id,
+      kindOf(file) === 'picture' && this.#thumbnail(file),
       name,
       sizeOf(say, file.size),
       kindOf(file) === 'audio' && this.#player(file),
@@ -159,7 +184,7 @@ export class Tray {
   /** @param {Draft} draft @param {Upload} upload */
   #drawUpload(draft, upload) {
     const { say } = this.#context
-    const { file, turn, aborter, waits, progress, retry } = upload
+    const { file, turn, aborter, waits, progress } = upload
     const name = fileName(say, file)
     const cancel = () => {
       aborter.abort()
@@ -167,12 +192,13 @@ export class Tray {
     }
     return line(
       turn,
+      kindOf({ content_type: file.type }) === 'picture' && this.#preview(upload, () => localPicture(file)),
       name,
       waits ? say('uploadWaits') : sizeOf(say, file.size),
-      retry
-        ? button(say('retry'), retry, { class: 'text-button' })
-        : h('progress', { value: progress, 'aria-label': say('uploading', { name }) }),
-      iconButton('close', say('cancelUpload', { name }), () => this.#remove(draft, cancel)),
+      h('progress', { value: progress, 'aria-label': say('uploading', { name }) }),
+      iconButton('close', say('cancelUpload', { name }), () => this.#remove(draft, cancel), {
+        disabled: draft.isBusy,
+      }),
     )
   }
 
@@ -186,25 +212,43 @@ export class Tray {
 
   /** @param {Attachment} file */
   #player(file) {
-    if (!this.#players.has(file)) {
-      let stop = () => {}
-      const node = player(
-        this.#context,
-        'audio',
-        file,
-        (show) => (stop = this.#context.client.files.watchUrl(file, show)),
-      )
-      this.#players.set(file, { node, stop })
-    }
-    return this.#players.get(file)?.node
+    return this.#preview(file, (watch) => player(this.#context, 'audio', file, watch))
   }
 
-  /** @param {Attachment[]} files */
-  #keepPlayers(files) {
-    for (const [file, { stop }] of this.#players) {
+  /** @param {Attachment} file */
+  #thumbnail(file) {
+    return this.#preview(file, (watch) => {
+      const content = this.#context.uploaded.get(file.id)
+      if (content) return localPicture(content)
+      const image = el('img', { class: 'local', alt: '' })
+      load(
+        image,
+        (show) => watch(show, file.thumbnail),
+        () => {},
+      )
+      return image
+    })
+  }
+
+  /** @param {Attachment | Upload} file @param {(watch: import('./attached.js').Watch) => HTMLElement} create */
+  #preview(file, create) {
+    if (!this.#previews.has(file)) {
+      const { files } = this.#context.client
+      let stop = () => {}
+      const node = create(
+        (show, thumbnail) => (stop = files.watchUrl(/** @type {Attachment} */ (file), show, { thumbnail })),
+      )
+      this.#previews.set(file, { node, stop })
+    }
+    return this.#previews.get(file)?.node
+  }
+
+  /** @param {(Attachment | Upload)[]} files */
+  #keepPreviews(files) {
+    for (const [file, { stop }] of this.#previews) {
       if (files.includes(file)) continue
       stop()
-      this.#players.delete(file)
+      this.#previews.delete(file)
     }
   }
 
@@ -221,12 +265,12 @@ export class Tray {
   }
 }
 
-/** @param {string | number} key @param {string} name @param {string} state @param {import('./render.js').Content[]} controls */
-const line = (key, name, state, ...controls) =>
+/** @param {string | number} key @param {import('./render.js').Content} thumbnail @param {string} name @param {string} state @param {import('./render.js').Content[]} controls */
+const line = (key, thumbnail, name, state, ...controls) =>
   h(
     'li',
     { key: String(key) },
-    icon('file', 18),
+    thumbnail || icon('file', 18),
     h('span', { class: 'file-name', dir: 'auto' }, name),
     h('span', { class: 'file-size' }, state),
     ...controls,

@@ -8,7 +8,7 @@ import { h, render } from './render.js'
 
 /**
  * @typedef {import('./attached.js').Watch} Watch
- * @typedef {{ file: import('../types.js').Attachment, small: HTMLImageElement, watch: Watch, link: (watch: Watch) => HTMLElement }} Picture
+ * @typedef {{ file: import('../types.js').Attachment, small: HTMLImageElement, local?: Blob | Promise<Blob>, watch: Watch, link: (watch: Watch) => HTMLElement }} Picture
  */
 
 /** A finger that moves this far turns to the next picture, in pixels. */
@@ -18,7 +18,8 @@ const SWIPE = 50
 export function openViewer(context, pictures, first) {
   const { say } = context
   const content = el('div', { class: 'stack viewer' })
-  const dialog = context.dialog('', content, { wide: true })
+  const dialog = context.dialog('', content)
+  dialog.classList.add('full')
   /** @type {(() => void)[]} */
   const stops = []
   const release = () => {

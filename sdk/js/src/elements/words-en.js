@@ -152,6 +152,7 @@ export const en = {
   loading: 'Loading…',
   no_connection: 'No connection. Messages will be sent when it is back.',
   missing_token: 'This chat needs a “token” or “token-url” attribute, or a “client” property.',
+  unsupported: 'This browser is too old for the chat. Please update it.',
   bad_token: 'Could not sign in: the token is not a JWT.',
   bad_nodes: 'The “nodes” attribute is not a list of addresses.',
   bad_client: 'The “client” property is not a Roost client.',

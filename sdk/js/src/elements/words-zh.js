@@ -152,6 +152,7 @@ export const zh = {
   loading: '正在加载…',
   no_connection: '连接已断开。恢复后会自动发送消息。',
   missing_token: '此聊天组件需要“token”或“token-url”属性，或者“client”对象。',
+  unsupported: '此浏览器版本过旧，无法使用聊天。请更新浏览器。',
   bad_token: '无法登录：令牌不是 JWT。',
   bad_nodes: '“nodes”属性不是有效的地址列表。',
   bad_client: '“client”不是 Roost 客户端。',

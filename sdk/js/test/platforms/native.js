@@ -13,6 +13,8 @@ import { NodeWebSocket } from '../../src/node-websocket.js'
 export class Disk {
   /** @type {Map<string, string>} */
   items = new Map()
+  /** The file system, by path. @type {Map<string, Buffer>} */
+  files = new Map()
   /** In bytes. */
   capacity = 10 * 2 ** 20
   /** How often a value was stored or removed. */
@@ -63,8 +65,7 @@ export class Disk {
 export class Native {
   isAlive = true
   isInBackground = false
-  /** By path. @type {Map<string, Buffer>} */
-  files = new Map()
+
   /** Those that are open or opening. @type {Set<NodeWebSocket>} */
   sockets = new Set()
   /** Stands between the application and the nodes. @type {(sent: Sent, pass: () => Promise<Received>) => Promise<Received>} */
@@ -74,10 +75,13 @@ export class Native {
   /** @type {Map<number, NodeJS.Timeout>} */
   #timers = new Map()
   #lastTimer = 0
+  /** @type {Set<import('node:http').ClientRequest>} */
+  #requests = new Set()
 
   /** @param {Disk} disk @param {typeof NodeWebSocket} Socket */
   constructor(disk, Socket) {
     this.disk = disk
+    this.files = disk.files
     this.Socket = Socket
   }
 
@@ -154,9 +158,10 @@ export class Native {
     return this.via(sent, async () => {
       const { url, method, headers, body } = sent
       /** @type {import('node:http').IncomingMessage} */
-      const response = await new Promise((resolve, reject) =>
-        request(url, { method, headers, signal, agent: false }, resolve).on('error', reject).end(body),
-      )
+      const response = await new Promise((resolve, reject) => {
+        const asked = request(url, { method, headers, signal, agent: false }, resolve).on('error', reject)
+        this.#requests.add(asked.on('close', () => this.#requests.delete(asked)).end(body))
+      })
       // Platforms differ in the case of names.
       const named = Object.entries(response.headers).map(([name, value]) => [
         name.toUpperCase(),
@@ -187,6 +192,7 @@ export class Native {
   /** Ends the application at once: nothing of it runs any more. */
   kill() {
     this.isAlive = false
+    for (const asked of this.#requests) asked.destroy()
     for (const timer of this.#timers.values()) clearTimeout(timer)
     for (const socket of this.sockets) socket.close()
   }

@@ -53,8 +53,13 @@ export function wxOn(native) {
     files.set(path, content)
   }
 
-  /** @type {Pick<WechatMiniprogram.FileSystemManager, 'getFileInfo' | 'readFile' | 'writeFile' | 'appendFile' | 'unlink' | 'rename'>} */
+  /** @type {Pick<WechatMiniprogram.FileSystemManager, 'getFileInfo' | 'readFile' | 'writeFile' | 'appendFile' | 'unlink' | 'rename' | 'copyFile' | 'readdir'>} */
   const fileSystem = {
+    copyFile: (options) => act(options, () => write(options.destPath, native.file(options.srcPath))),
+    readdir: (options) =>
+      answer(options, () => ({
+        files: [...files.keys()].flatMap((path) => path.split(`${options.dirPath}/`).slice(1)),
+      })),
     getFileInfo: (options) =>
       answer(options, () => {
         const content = native.file(options.filePath)

@@ -9,6 +9,10 @@ export type Settings = {
 export type Problem = {
     code: 'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed';
     /**
+     * shown in place of the code's
+     */
+    label?: import('./words.js').Key;
+    /**
      * in English, for developers
      */
     detail?: string;

@@ -4,7 +4,7 @@ export type Outgoing = import('./extensions.js').Outgoing;
 export type Actions = {
     row: () => import('../types.js').Conversation | undefined;
     /**
-     * `isOpen` unless the user has left its conversation
+     * resolves once the outbox has it; `isOpen` unless the user has left its conversation
      */
     send: (message: Outgoing, isOpen: boolean) => Promise<unknown>;
     /**
@@ -32,7 +32,7 @@ export type Place = {
  * @typedef {import('./extensions.js').Outgoing} Outgoing
  * @typedef {object} Actions
  * @property {() => import('../types.js').Conversation | undefined} row
- * @property {(message: Outgoing, isOpen: boolean) => Promise<unknown>} send `isOpen` unless the user has left its conversation
+ * @property {(message: Outgoing, isOpen: boolean) => Promise<unknown>} send resolves once the outbox has it; `isOpen` unless the user has left its conversation
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read

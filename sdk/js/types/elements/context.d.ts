@@ -7,9 +7,14 @@ export declare class Context {
     outlets: Outlets;
     /** @type {Map<string, string>} */
     foundNames: Map<string, string>;
+    searchable: import("../live.js").Live<boolean>;
     isClosed: boolean;
+    /** The content of the latest uploads, by file ID, to show until they are sent. @type {Map<string, Blob>} */
+    uploaded: Map<string, Blob>;
     /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
     constructor(host: import('./host.js').Host, client: import('../roost.js').Roost);
+    /** Waits briefly for an edit or a leave. @param {Promise<void>} write @param {(error: unknown) => void} [failedLater] */
+    queued(write: Promise<void>, failedLater?: (error: unknown) => void): Promise<void>;
     /** The locale, for dates and numbers. */
     get tag(): string;
     get headingLevel(): number;

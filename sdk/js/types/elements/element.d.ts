@@ -158,6 +158,7 @@ export declare class RoostElement extends Base {
         loading: string;
         no_connection: string;
         missing_token: string;
+        unsupported: string;
         bad_token: string;
         bad_nodes: string;
         bad_client: string;

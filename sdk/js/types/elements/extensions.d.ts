@@ -6,7 +6,7 @@ export interface Person {
     /** Shown if the user's profile has no name. */
     name?: string | undefined;
 }
-/** A message that the user has written. */
+/** A message that the user has written. A file that is still being uploaded has an empty `id`. */
 export type Outgoing = Target & Omit<SendOptions, 'files'> & {
     body: string;
     files: Attachment[];

@@ -1,7 +1,13 @@
 export type Attachment = import('../types.js').Attachment;
 export type Say = import('./words.js').Say;
-/** @param {Attachment} file */
-export declare const kindOf: (file: Attachment) => "audio" | "file" | "picture" | "video";
+/** @param {{ content_type: string }} file */
+export declare const kindOf: (file: {
+    content_type: string;
+}) => "audio" | "file" | "picture" | "video";
+/** Whether a file has the name that the composer gives a recording. @param {Say} say @param {{ name: string }} file */
+export declare const isVoice: (say: Say, { name }: {
+    name: string;
+}) => boolean;
 /** @param {Say} say @param {{ name: string }} file */
 export declare const fileName: (say: Say, file: {
     name: string;

@@ -9,7 +9,9 @@ export declare function reserve(node: HTMLElement, { width, height }: Attachment
  * @param {boolean} isTile a gallery sizes it
  * @param {() => void} open
  */
-export declare function picture(context: Context, { file, small: image, watch, link }: import('./viewer.js').Picture, isTile: boolean, open: () => void): HTMLDivElement;
+export declare function picture(context: Context, { file, small: image, watch, link, local }: import('./viewer.js').Picture, isTile: boolean, open: () => void): HTMLDivElement;
+/** Draws a picture that is on this device. An object URL would need an exception in the page's Content-Security-Policy. @param {Blob | Promise<Blob>} content */
+export declare function localPicture(content: Blob | Promise<Blob>): HTMLCanvasElement;
 /**
  * Gives an image the newest URL until one has loaded.
  * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled

@@ -3,11 +3,19 @@ export type Draft = import('./draft.js').Draft;
 export type Say = import('./words.js').Say;
 export type Upload = {
     file: File;
+    /**
+     * as it is sent
+     */
+    content: Promise<File>;
+    options: {
+        client_id: string;
+        duration_ms?: number;
+    };
     turn: number;
     aborter: AbortController;
+    done?: Promise<void>;
     progress?: number;
     waits?: boolean;
-    retry?: () => void;
 };
 export type Pending = {
     uploads: Set<Upload>;
@@ -25,10 +33,12 @@ export declare class Tray {
     hasRoom(draft: Draft, more: number): boolean;
     /** @param {Draft} draft @param {File[]} files */
     add(draft: Draft, files: File[]): void;
-    /** Whether all files are uploaded. If not, it says so. @param {Draft} draft */
-    isReady(draft: Draft): boolean;
-    /** Resolves with whether the file is in the draft. @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
-    upload(draft: Draft, file: File, duration_ms?: number): Promise<boolean>;
+    /** The draft's files in their order, as `send` takes them. @param {Draft} draft @returns {Promise<Attachment[]>} */
+    files(draft: Draft): Promise<Attachment[]>;
+    /** Leaves the unfinished uploads to the outbox. @param {Draft} draft */
+    release(draft: Draft): void;
+    /** @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
+    upload(draft: Draft, file: File, duration_ms?: number): void;
     /** @param {Draft} draft */
     draw(draft: Draft): import("./render.js").Description;
 }

@@ -2,6 +2,7 @@ export type Watch = import('./attached.js').Watch;
 export type Picture = {
     file: import('../types.js').Attachment;
     small: HTMLImageElement;
+    local?: Blob | Promise<Blob>;
     watch: Watch;
     link: (watch: Watch) => HTMLElement;
 };

@@ -142,6 +142,7 @@ export declare const en: {
     loading: string;
     no_connection: string;
     missing_token: string;
+    unsupported: string;
     bad_token: string;
     bad_nodes: string;
     bad_client: string;

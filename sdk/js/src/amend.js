@@ -1,0 +1,28 @@
+// Shows the effect of the edits, recalls and reactions that wait in the outbox.
+
+import { handedOut } from './attachments.js'
+import { react } from './items.js'
+
+/** @typedef {import('./types.js').Message} Message */
+
+/**
+ * @param {Message} message a stored one
+ * @param {import('./types.js').Outgoing[]} amendments those of its conversation, in order
+ * @returns {Message | undefined} `undefined` if it is being recalled
+ */
+export function amended(message, amendments) {
+  for (const { operation, fields, sender: user, at_ms } of amendments) {
+    if (fields?.seq !== message.seq) continue
+    if (operation === 'recall') return
+    const { body, data, reaction: text = '', on = true } = fields
+    if (body !== undefined) message = { ...message, body, body_base64: undefined, edited_at_ms: at_ms }
+    if (data) {
+      handedOut.add(Object(data))
+      message = { ...message, data }
+    }
+    const { count = 0, mine = false } = message.reactions?.find((one) => one.text === text) ?? {}
+    if (operation === 'react' && mine !== on)
+      message = react(message, { seq: message.seq, user, text, on, count: count + (on ? 1 : -1) }, user)
+  }
+  return message
+}

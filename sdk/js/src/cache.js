@@ -1,0 +1,112 @@
+// Bounds the stored messages of any store, through its `page` and `commit`.
+//
+// Each row records the size and the earliest expiry of its messages, so that a start reads none of them.
+
+import { keptTo, rank } from './items.js'
+import { isPurged } from './review.js'
+
+/**
+ * @typedef {import('./types.js').Changes} Changes
+ * @typedef {import('./types.js').Conversation} Conversation
+ * @typedef {import('./types.js').Message} Message
+ */
+
+export const DEFAULT_LIMIT = 8 * 2 ** 20
+/** A `purge_ms` that never comes. JSON has no infinity. */
+export const NEVER = Number.MAX_SAFE_INTEGER
+/** So many of each conversation's newest messages are evicted last. */
+const SCREEN = 50
+
+/** The size of those messages that can be fetched again. @param {Message[]} messages @param {Conversation} row */
+export const sizeOf = (messages, row) =>
+  messages.reduce((sum, message) => sum + (message.seq > keptTo(row) ? JSON.stringify(message).length : 0), 0)
+
+/** @param {Message} message @param {Conversation} row */
+const purgeAt = (message, row) => (isPurged(message, row, NEVER) && message.expires_at_ms) || NEVER
+
+/**
+ * Adds a transaction's messages to their rows. A replaced or recalled message counts until the next eviction.
+ * @param {Changes} changes @param {Map<string, Conversation>} known @returns {Changes}
+ */
+export function accounted(changes, known) {
+  /** @type {Map<string, Conversation>} */
+  const rows = new Map()
+  for (const row of changes.conversations ?? []) {
+    const { bytes, purge_ms } = (!changes.reset && known.get(row.id)) || { bytes: 0, purge_ms: NEVER }
+    rows.set(row.id, { bytes, purge_ms, ...row })
+  }
+  for (const message of changes.messages ?? []) {
+    const old = known.get(message.conversation)
+    const row = rows.get(message.conversation) ?? (old && { ...old })
+    if (row?.bytes === undefined) continue
+    row.bytes += sizeOf([message], row)
+    row.purge_ms = Math.min(row.purge_ms ?? 0, purgeAt(message, row))
+    rows.set(row.id, row)
+  }
+  return rows.size ? { ...changes, conversations: [...rows.values()] } : changes
+}
+
+export class Evictor {
+  /** The size at which to try again, after an eviction that could not get below the limit. */
+  #threshold = 0
+
+  /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit' | 'limit'>} parts */
+  constructor(parts) {
+    this.parts = parts
+  }
+
+  get #rows() {
+    return [...this.parts.state.conversations.values()]
+  }
+
+  get #total() {
+    return this.#rows.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+  }
+
+  /** Past the limit, evicts down to three quarters of it. Call it only when caught up: an item may change a retention. */
+  async run() {
+    const { limit, state, commit } = this.parts
+    // Versions up to 0.1.3 recorded no sizes.
+    const unmeasured = this.#rows.filter(({ bytes }) => bytes === undefined).slice(0, 200)
+    if (unmeasured.length) await commit(() => this.#sweep(unmeasured, Infinity, -Infinity))
+    if (this.#total <= Math.max(limit, this.#threshold) || state.position?.review) return
+    const target = (limit * 3) / 4
+    const above = (/** @type {number} */ keep) => this.#rows.filter(({ bytes, tail }) => bytes && tail > keep)
+    const largest = above(SCREEN).sort((a, b) => Number(b.bytes) - Number(a.bytes))
+    await commit(() => this.#sweep(largest, SCREEN, target))
+    const quietest = above(1).sort((a, b) => rank(a) - rank(b))
+    if (this.#total > target) await commit(() => this.#sweep(quietest, 1, target))
+    this.#threshold = this.#total + limit / 4
+  }
+
+  /**
+   * Measures rows, and evicts their oldest messages, until the total is at the target.
+   * @param {Conversation[]} candidates @param {number} keep messages of each @param {number} target
+   * @returns {Promise<Changes>}
+   */
+  async #sweep(candidates, keep, target) {
+    const [conversations, recalled] = [
+      /** @type {Conversation[]} */ ([]),
+      /** @type {import('./roost.js').Place[]} */ ([]),
+    ]
+    let excess = this.#total - target
+    for (const { id } of candidates) {
+      const known = this.parts.state.conversations.get(id)
+      if (!known || excess <= 0) continue
+      const messages = await this.parts.page(id, Infinity, Infinity)
+      const row = { ...known, bytes: sizeOf(messages, known), purge_ms: NEVER }
+      excess += row.bytes - (known.bytes ?? 0)
+      for (const [at, message] of messages.entries()) {
+        if (excess > 0 && at < messages.length - keep && message.seq > keptTo(row)) {
+          const size = sizeOf([message], row)
+          excess -= size
+          row.bytes -= size
+          row.from = Math.max(row.from, message.seq + 1)
+          recalled.push({ conversation: id, seq: message.seq })
+        } else row.purge_ms = Math.min(row.purge_ms, purgeAt(message, row))
+      }
+      conversations.push(row)
+    }
+    return { conversations, recalled, evicted: true }
+  }
+}

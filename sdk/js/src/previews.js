@@ -1,0 +1,63 @@
+// The content and URLs of the outbox's local files, for showing a message before it is sent.
+
+import { ANY_TYPE } from './attachments.js'
+import { openCopy } from './local-files.js'
+
+/** Media types whose object URL cannot run a script. */
+const SAFE_TYPE = /^(image|audio|video)\/[\w-]+(?=;|$)/i
+
+/** @param {string} type */
+const safe = (type) => SAFE_TYPE.exec(type)?.[0] ?? ANY_TYPE
+
+export class Previews {
+  /** @type {Map<string, { id: string, url: Promise<string> }>} */
+  #urls = new Map()
+  #device
+
+  /** @param {import('./device.js').Device} device */
+  constructor(device) {
+    this.#device = device
+  }
+
+  /** @param {{ id: string }} file @param {boolean} [thumbnail] */
+  async read(file, thumbnail) {
+    const { data, type } = await openCopy(this.#device, file, thumbnail)
+    const content = await this.#device.platform.content(data)
+    const buffer = content.size ? await content.slice(0, content.size).arrayBuffer() : new ArrayBuffer(0)
+    return { bytes: new Uint8Array(buffer), type: safe(type) }
+  }
+
+  /** @param {{ id: string }} file @param {boolean} [thumbnail] */
+  async blob(file, thumbnail) {
+    const { bytes, type } = await this.read(file, thumbnail)
+    return new Blob([bytes], { type })
+  }
+
+  /** Valid while the file is in the outbox. @param {{ id: string }} file @param {boolean} [thumbnail] */
+  url(file, thumbnail) {
+    const { localUrl } = this.#device.platform
+    const key = `${file.id} ${thumbnail}`
+    const url =
+      this.#urls.get(key)?.url ??
+      (localUrl
+        ? openCopy(this.#device, file, thumbnail).then(({ data, type }) => localUrl(data, safe(type)))
+        : this.blob(file, thumbnail).then((blob) => URL.createObjectURL(blob)))
+    this.#urls.set(key, { id: file.id, url })
+    return url
+  }
+
+  /** Frees the URLs of files that have left the outbox, or all. */
+  release(all = false) {
+    const { state, platform } = this.#device
+    for (const [key, { id, url }] of this.#urls) {
+      if (!all && [...state.outbox.values()].some(({ files }) => files?.some((file) => file.id === id)))
+        continue
+      this.#urls.delete(key)
+      if (!platform.localUrl)
+        url.then(
+          (url) => URL.revokeObjectURL(url),
+          () => {},
+        )
+    }
+  }
+}
