@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { ALL, begin, nightly, overhang, visit } from './support.js'
+import { ALL, begin, choose, nightly, overhang, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 
