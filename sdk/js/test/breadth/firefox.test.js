@@ -1,8 +1,9 @@
 // The main flows of the elements in Debian's Firefox ESR, which Playwright drives through WebDriver BiDi.
+// `playwright-bidi` is an older Playwright: 1.66 needs `emulation.setMediaFeaturesOverride`, which Firefox 153 lacks.
 
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
-import { firefox } from 'playwright-core'
+import { firefox } from 'playwright-bidi'
 import { drawScenery } from '../../../../web/chat/scenery.js'
 import { until } from '../cluster.js'
 import { bob, watch } from '../embedding.js'
@@ -15,8 +16,9 @@ const browser = await firefox.launch({
   firefoxUserPrefs: { 'media.navigator.streams.fake': true, 'media.navigator.permission.disabled': true },
 })
 after(() => browser.close())
-// Firefox ESR cannot emulate media features.
-const page = await watch(await browser.newPage({ colorScheme: null, viewport: { width: 1200, height: 760 } }))
+const page = await watch(
+  /** @type {any} */ (await browser.newPage({ viewport: { width: 1200, height: 760 } })),
+)
 
 async function visitor() {
   const { user, conversation } = await Visitor.create('desktop')
