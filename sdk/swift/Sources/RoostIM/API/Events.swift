@@ -1,0 +1,12 @@
+/// The events since this sequence was created, for one consumer. It ends when the client is closed.
+public struct Events: AsyncSequence, Sendable {
+    public struct AsyncIterator: AsyncIteratorProtocol {
+        fileprivate let listener: Listener
+
+        public mutating func next() async -> Event? { await listener.next() }
+    }
+
+    let listener: Listener
+
+    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(listener: listener) }
+}

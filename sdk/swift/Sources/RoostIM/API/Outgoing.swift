@@ -1,0 +1,41 @@
+import Foundation
+
+/// An entry of the outbox.
+public struct Outgoing: Identifiable, Equatable, Sendable {
+    public enum Operation: String, Sendable {
+        case send, edit, recall, react, leave
+    }
+
+    /// The `clientId` that a sent message will have.
+    public let id: String
+    public let operation: Operation
+    public let chat: Chat
+    /// The request, in the protocol's field names.
+    public let fields: JSON
+    /// The outbox's copies, which exist as long as this entry.
+    public let localFiles: [LocalFile]
+    /// Why it failed. It then stays until `retry` or `discard`.
+    public internal(set) var error: RoostError?
+
+    public var body: String? { fields.get("body") }
+    /// The message that it changes.
+    public var seq: Int? { fields.get("seq") }
+    public var date: Date { Date(ms: atMs) }
+
+    let key: Int
+    let atMs: Int
+    let fileBytes: Int
+    var triedMs: Int?
+    /// The IDs of `localFiles`, once all are uploaded.
+    var fileIDs: [String] = []
+}
+
+/// A message that the outbox has accepted. It is sent even if nobody waits.
+public struct Receipt: Sendable {
+    /// The ID of its outbox entry.
+    public let id: String
+    let response: Promise<JSON>
+
+    /// Waits until the server has stored the message, or throws its refusal.
+    @discardableResult public func sent() async throws -> Sent { try await response.value().decoded() }
+}

@@ -1,0 +1,48 @@
+/// The writes that work offline, keep their order and outlast a restart.
+///
+/// `send` returns once the message is on disk. The others show their effect at once, and return when the server has confirmed it.
+/// Cancelling their task ends only the wait.
+extension Roost {
+    /// Puts a text into the outbox.
+    @discardableResult public func send(_ body: String, to chat: Chat) async throws -> Receipt { try await send(Draft(body), to: chat) }
+
+    /// Puts a message and copies of its local files into the outbox.
+    @discardableResult public func send(_ draft: Draft, to chat: Chat) async throws -> Receipt {
+        try await engine.outbox.accept(.send, in: chat, draft.fields, files: draft.localFiles)
+    }
+
+    /// Replaces a message's body, its data or both.
+    public func edit(_ seq: Int, in conversation: String, body: String? = nil, data: [String: String]? = nil) async throws {
+        try await change(.edit, in: conversation, ["seq": seq, "body": body, "data": data])
+    }
+
+    /// Deletes a message for everyone.
+    public func recall(_ seq: Int, in conversation: String) async throws { try await change(.recall, in: conversation, ["seq": seq]) }
+
+    /// Adds or removes a reaction.
+    public func react(to seq: Int, in conversation: String, with reaction: String, on: Bool = true) async throws {
+        try await change(.react, in: conversation, ["seq": seq, "reaction": reaction, "on": on])
+    }
+
+    /// Stops a streamed reply, and keeps its text so far.
+    public func stop(_ seq: Int, in conversation: String) async throws {
+        try await change(.edit, in: conversation, ["seq": seq, "interrupted": true, "final": true])
+    }
+
+    /// Leaves a group or channel, after its waiting messages.
+    public func leave(_ conversation: String) async throws { try await change(.leave, in: conversation, [:]) }
+
+    /// Queues a failed entry of `outbox` or `pendingChanges` again, and waits for its outcome.
+    public func retry(_ id: String) async throws {
+        _ = try await engine.access.withStore { try engine.outbox.retry(id) }.response.value()
+    }
+
+    /// Removes such an entry. Returns false if it is gone, or if the server may have it already.
+    @discardableResult public func discard(_ id: String) async throws -> Bool {
+        try await engine.access.withStore { try engine.outbox.discard(id) }
+    }
+
+    private func change(_ operation: Outgoing.Operation, in conversation: String, _ fields: JSON) async throws {
+        _ = try await engine.outbox.accept(operation, in: .conversation(conversation), fields).response.value()
+    }
+}

@@ -1,0 +1,72 @@
+import Foundation
+
+/// A failure in the server or in the client.
+public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
+    /// One of the server's error codes, or of those in the README. It can be compared with a string literal.
+    public struct Code: Hashable, Sendable, ExpressibleByStringLiteral {
+        public let rawValue: String
+
+        public init(stringLiteral value: String) { rawValue = value }
+
+        public static let badFrame: Code = "bad_frame"
+        public static let badRequest: Code = "bad_request"
+        public static let blocked: Code = "blocked"
+        public static let closed: Code = "closed"
+        public static let connectionLost: Code = "connection_lost"
+        public static let discarded: Code = "discarded"
+        public static let forbidden: Code = "forbidden"
+        public static let handedOver: Code = "handed_over"
+        public static let notAMember: Code = "not_a_member"
+        public static let notFound: Code = "not_found"
+        public static let outboxFull: Code = "outbox_full"
+        public static let replaced: Code = "replaced"
+        public static let restored: Code = "restored"
+        public static let storage: Code = "storage"
+        public static let storeCorrupt: Code = "store_corrupt"
+        public static let storeLocked: Code = "store_locked"
+        public static let storeTooNew: Code = "store_too_new"
+        public static let storeWrongUser: Code = "store_wrong_user"
+        public static let timeout: Code = "timeout"
+        public static let tokenFailed: Code = "token_failed"
+        public static let tooLarge: Code = "too_large"
+        public static let unauthorized: Code = "unauthorized"
+        public static let unconfirmed: Code = "unconfirmed"
+        public static let unknownDevice: Code = "unknown_device"
+    }
+
+    public let code: Code
+    public let message: String
+    let isRetryable: Bool
+    private(set) var retryAfterMs = 0
+
+    public var description: String { "\(code.rawValue): \(message)" }
+    public var errorDescription: String? { description }
+
+    /// Whether the user cannot see what the request named.
+    var isGone: Bool { code == .notAMember || code == .notFound }
+
+    init(_ code: Code, _ message: String) {
+        self.code = code
+        self.message = message
+        isRetryable = code == .connectionLost || code == .tokenFailed
+    }
+
+    init(_ error: any Error, otherwise code: Code) {
+        self = error as? RoostError ?? RoostError(code, "\(error)")
+    }
+
+    static let closed = RoostError(.closed, "the client is closed")
+    static let restored = RoostError(.restored, "the cluster was restored from a backup, so this may name another message or group")
+}
+
+extension RoostError: JSONConvertible {
+    public init?(json: JSON) {
+        guard let name: String = json.get("code") else { return nil }
+        code = Code(stringLiteral: name)
+        message = json.get("message") ?? ""
+        isRetryable = json.flag("retry")
+        retryAfterMs = json.get("retry_after_ms") ?? 0
+    }
+
+    public var json: JSON { ["code": code.rawValue, "message": message] }
+}

@@ -1,0 +1,172 @@
+import Foundation
+
+/// One socket: matches responses to requests, collects items, and detects a dead node.
+@RoostActor final class Connection {
+    let node: URL
+    /// Pushes of items that the loop has not applied yet.
+    var inbox: [JSON] = []
+    var onPush: (@RoostActor (JSON) -> Void)?
+    /// The extra time for a slow link.
+    var allowanceMs = 0
+    private(set) var ended: RoostError?
+    /// The time that the node last reported.
+    private(set) var nodeTime = 0
+    private(set) var ageMs = 0
+    private(set) var hasSent = false
+    private(set) var hasReceived = false
+    private(set) var hasTimedOut = false
+
+    private let socket: any WebSocket
+    private let store: Store
+    private let outgoing = AsyncStream.makeStream(of: String.self)
+    private var pending: [Int: (promise: Promise<JSON>, bytes: Int, isPing: Bool)] = [:]
+    private var lastID = 0
+    private var silenceMs = 0
+    private var pingAtMs = 10_000
+    private var probeUntilMs: Int?
+    private var allowanceUntilMs = 2_000
+    private var unavailable = 0
+
+    init(node: URL, socket: any WebSocket, store: Store) {
+        self.node = node
+        self.socket = socket
+        self.store = store
+        Task { await write() }
+        Task { await read() }
+    }
+
+    var mayDropAllowance: Bool { pending.isEmpty && ageMs >= allowanceUntilMs }
+
+    /// Sends a request without waiting.
+    @discardableResult func start(_ operation: String, _ fields: JSON = [:]) -> Promise<JSON> {
+        let promise = Promise<JSON>()
+        guard ended == nil else {
+            promise.fail(lost)
+            return promise
+        }
+        lastID += 1
+        let text = (["id": lastID, operation: fields] as JSON).text
+        if pending.isEmpty { silenceMs = 0 }
+        if operation == "ping" { pingAtMs = ageMs + 10_000 }
+        pending[lastID] = (promise, text.utf8.count, operation == "ping")
+        outgoing.continuation.yield(text)
+        return promise
+    }
+
+    /// Yields a response or a refusal only while the connection is open, and so the store is.
+    func finish(_ request: Promise<JSON>) async throws -> JSON {
+        _ = try? await request.value()
+        try check()
+        return try await request.value()
+    }
+
+    func request(_ operation: String, _ fields: JSON = [:]) async throws -> JSON { try await finish(start(operation, fields)) }
+
+    /// For a read that the client can do without, and that a policy or an older node may refuse.
+    func finishUnlessRefused(_ request: Promise<JSON>) async throws -> JSON? {
+        do { return try await finish(request) } catch let error as RoostError where !error.isRetryable { return nil }
+    }
+
+    /// Repeats a request after retryable errors, as long as this connection lasts and `mayRepeat` agrees.
+    func retrying(_ operation: String, _ fields: JSON = [:], mayRepeat: @RoostActor () -> Bool = { true }) async throws -> JSON {
+        var failures = 0
+        while true {
+            do {
+                return try await request(operation, fields)
+            } catch let error as RoostError where error.isRetryable && ended == nil {
+                let delay = max(error.retryAfterMs, backoffMs(failures, limit: 5_000))
+                try? await withTimeout(ms: delay) { try await self.store.monitor.wait { self.ended != nil } }
+                try check()
+                guard mayRepeat() else { throw error }
+                failures += 1
+            }
+        }
+    }
+
+    /// The position of the queue's newest item.
+    func tail(linearizable: Bool = false) async throws -> Int {
+        try await retrying("pull", ["after": store.after, "limit": 1, "linearizable": linearizable]).require("tail")
+    }
+
+    func check() throws {
+        try Task.checkCancellation()
+        if ended != nil { throw lost }
+    }
+
+    func end(_ reason: any Error) {
+        guard ended == nil else { return }
+        ended = RoostError(reason, otherwise: .connectionLost)
+        socket.cancel()
+        outgoing.continuation.finish()
+        for request in pending.values { request.promise.fail(lost) }
+        pending = [:]
+        store.monitor.signal()
+    }
+
+    /// Ends the connection unless something arrives within two seconds.
+    func probe() {
+        probeUntilMs = probeUntilMs ?? ageMs + 2_000
+        start("ping")
+    }
+
+    func tick() {
+        guard ended == nil, hasReceived else { return }
+        ageMs += tickMs
+        if !pending.isEmpty { silenceMs += tickMs }
+        if silenceMs == 1_000 || ageMs >= pingAtMs { start("ping") }
+        let limit = 3_000 + pending.values.reduce(0) { $0 + $1.bytes } / 3
+        if silenceMs > limit { allowanceUntilMs = ageMs + 60_000 }
+        hasTimedOut = probeUntilMs == nil && silenceMs > limit + allowanceMs
+        if hasTimedOut || ageMs > probeUntilMs ?? .max { end(RoostError(.connectionLost, "the node does not respond")) }
+    }
+
+    private var lost: RoostError { RoostError(.connectionLost, "the connection has ended") }
+
+    private func write() async {
+        do {
+            for await text in outgoing.stream where ended == nil {
+                try await socket.send(text)
+                hasSent = true
+            }
+        } catch {
+            // The reader may still get the node's reason.
+            try? await sleep(ms: tickMs)
+            end(error)
+        }
+    }
+
+    private func read() async {
+        do {
+            while ended == nil {
+                let text = try await socket.receive()
+                if ended == nil { try handle(JSON(parsing: text)) }
+            }
+        } catch {
+            end(error)
+        }
+    }
+
+    private func handle(_ frame: JSON) throws {
+        (silenceMs, probeUntilMs, hasReceived) = (0, nil, true)
+        if let id: Int = frame.get("id") { return try handleResponse(frame, id: id) }
+        if let reason: RoostError = frame.get("closing") { throw reason }
+        if frame.has("items") { inbox.append(frame["items"]) } else { onPush?(frame) }
+        store.monitor.signal()
+    }
+
+    private func handleResponse(_ frame: JSON, id: Int) throws {
+        guard let request = pending[id] else { return }
+        if let error: RoostError = frame.get("error") {
+            unavailable = error.code == "not_available" || error.code == "deadline_exceeded" ? unavailable + 1 : 0
+            let isConnect = id == 1
+            if isConnect || request.isPing || error.code == .unauthorized || unavailable >= 3 { throw error }
+            request.promise.fail(error)
+        } else {
+            let ok: JSON = try frame.require("ok")
+            if !request.isPing { unavailable = 0 }
+            if let time: Int = ok.get("server_time_ms") { (nodeTime, store.header.clockOffset) = (time, time - wallClockMs()) }
+            request.promise.succeed(ok)
+        }
+        pending[id] = nil
+    }
+}

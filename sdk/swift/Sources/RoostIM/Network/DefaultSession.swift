@@ -1,0 +1,31 @@
+import Foundation
+
+#if canImport(FoundationNetworking)
+import FoundationNetworking
+#endif
+
+/// Keeps nothing on disk, so that a logout leaves no file behind.
+let defaultSession: URLSession = {
+    let configuration = URLSessionConfiguration.ephemeral
+    configuration.urlCache = nil
+    #if canImport(FoundationNetworking)
+    // On Linux, `flush` keeps the connections of an earlier network.
+    configuration.httpAdditionalHeaders = ["Connection": "close"]
+    return URLSession(configuration: configuration, delegate: Forwarder(), delegateQueue: nil)
+    #else
+    return URLSession(configuration: configuration)
+    #endif
+}()
+
+#if canImport(FoundationNetworking)
+/// On Linux, a session does not call a task's own delegate.
+private final class Forwarder: NSObject, URLSessionDataDelegate {
+    func urlSession(_ session: URLSession, dataTask: URLSessionDataTask, didReceive data: Data) {
+        (dataTask.delegate as? any URLSessionDataDelegate)?.urlSession(session, dataTask: dataTask, didReceive: data)
+    }
+
+    func urlSession(_ session: URLSession, task: URLSessionTask, didCompleteWithError error: (any Error)?) {
+        task.delegate?.urlSession(session, task: task, didCompleteWithError: error)
+    }
+}
+#endif

@@ -1,0 +1,166 @@
+import Foundation
+
+#if canImport(FoundationNetworking)
+import FoundationNetworking
+#endif
+
+@RoostActor protocol LinkDelegate: AnyObject, Sendable {
+    func willConnect() async
+    /// Works with a connection and the response to its `connect`. Returning asks for a new connection at once.
+    func serve(_ connection: Connection, hello: JSON) async throws
+}
+
+/// Keeps one connection to any node.
+@RoostActor final class Link {
+    static let maxBacklog = 1_000
+
+    weak var delegate: (any LinkDelegate)?
+    var lastError: RoostError?
+    /// Whether the store has caught up, and its list has been current, on this connection.
+    var isCurrent = false
+    private(set) var isReplaced = false
+
+    private let nodes: [URL]
+    private let tokens: Tokens
+    private let store: Store
+    private let options: Roost.Options
+    private var task: Task<Void, Never>?
+    private var connection: Connection?
+    private var isReady = false
+    private var index: Int
+    private var failures = 0
+    /// How many `connect`s of this device may still arrive late, and replace the connection.
+    private var abandoned = 0
+    /// The age of the pending attempt, and whether it began on an earlier network.
+    private var attemptMs: Int?
+    private var isAttemptOutdated = false
+    private var allowanceMs = 0
+
+    init(nodes: [URL], tokens: Tokens, store: Store, options: Roost.Options) {
+        self.nodes = nodes
+        self.tokens = tokens
+        self.store = store
+        self.options = options
+        index = .random(in: nodes.indices)
+    }
+
+    /// The connection, once the store is known to match its cluster.
+    var online: Connection? { isReady && connection?.ended == nil ? connection : nil }
+
+    func start() {
+        if task == nil, !isReplaced { task = Task { await run() } }
+    }
+
+    func stop() {
+        task?.cancel()
+        (task, attemptMs) = (nil, nil)
+        connection?.end(RoostError(.connectionLost, "the client disconnected"))
+    }
+
+    func setReady() {
+        (isReady, lastError) = (true, nil)
+        store.monitor.signal()
+    }
+
+    func fail(_ error: RoostError) {
+        lastError = error
+        connection?.end(error)
+    }
+
+    /// The network may have changed.
+    func wake() {
+        (failures, allowanceMs, isReplaced) = (0, 0, false)
+        isAttemptOutdated = true
+        guard attemptMs == nil else { return }
+        if let connection, connection.ended == nil { connection.probe() } else { stop() }
+    }
+
+    func expectLateConnect() { abandoned = min(abandoned + 1, 16) }
+
+    func tick(hasBacklog: Bool) {
+        attemptMs? += tickMs
+        // A young attempt gets a second, since a network monitor also reports at its start.
+        if isAttemptOutdated, attemptMs ?? 0 > 1_000 {
+            stop()
+            tokens.abandonPending()
+        }
+        if !hasBacklog, online?.mayDropAllowance == true { allowanceMs = 0 }
+        connection?.allowanceMs = allowanceMs
+        connection?.tick()
+    }
+
+    /// Runs an operation on each new connection, until one lasts long enough.
+    func withConnection<Value: Sendable>(_ operation: @RoostActor (Connection) async throws -> Value) async throws -> Value {
+        while true {
+            try await store.monitor.wait { self.online != nil || self.isReplaced }
+            guard let online else { throw RoostError(.replaced, "the same device connected elsewhere") }
+            do { return try await operation(online) } catch let error as RoostError where error.code == .connectionLost {}
+        }
+    }
+
+    private func run() async {
+        var repeats = 0
+        while !Task.isCancelled {
+            do {
+                try await attempt()
+                repeats = isReady ? 0 : repeats + 1
+                if repeats > 2 { try await sleep(ms: backoffMs(repeats)) }
+            } catch {
+                guard !Task.isCancelled else { return }
+                let error = RoostError(error, otherwise: .connectionLost)
+                (lastError, attemptMs) = (error, nil)
+                store.monitor.signal()
+                if error.code == .replaced {
+                    isReplaced = abandoned == 0
+                    if isReplaced { return stop() }
+                    abandoned -= 1
+                }
+                index = (index + 1) % nodes.count
+                failures += 1
+                try? await sleep(ms: max(error.retryAfterMs, failures % nodes.count == 0 ? backoffMs(failures / nodes.count) : 0))
+            }
+        }
+    }
+
+    private func attempt() async throws {
+        (attemptMs, isAttemptOutdated) = (0, false)
+        await delegate?.willConnect()
+        let token = try await tokens.get()
+        try Task.checkCancellation()
+        let connection = Connection(node: nodes[index], socket: try openSocket(nodes[index]), store: store)
+        (self.connection, isReady, isCurrent) = (connection, false, false)
+        let request = connection.start("connect", connectFields(token: token))
+        do {
+            let timeout = 3_000 << min(failures / nodes.count, 3)
+            let hello = try await withTimeout(ms: timeout, code: .connectionLost) { try await request.value() }
+            try connection.check()
+            attemptMs = nil
+            guard store.user.isSame(as: hello.get("user")) else {
+                throw RoostError(.unauthorized, "the token is not that of \(store.user)")
+            }
+            try await delegate?.serve(connection, hello: hello)
+            connection.end(RoostError(.connectionLost, "the client reconnects"))
+        } catch {
+            connection.end(error)
+            if connection.hasSent, !connection.hasReceived { expectLateConnect() }
+            if connection.hasTimedOut { allowanceMs = [6_000, 40_000].first { $0 > allowanceMs } ?? 400_000 }
+            if connection.ageMs >= 5_000 { failures = 0 }
+            if connection.ended?.code == .unauthorized { tokens.reject(token) }
+            throw connection.ended ?? error
+        }
+    }
+
+    private func connectFields(token: String) -> JSON {
+        let header = store.header
+        var fields: JSON = ["token": token, "device": ["id": header.device, "kind": "app"], "logout_key": true, "window": 0]
+        if let after = header.after {
+            fields.merge(["after": after, "mark": header.mark, "applied": header.applied, "window": 1_024, "max_backlog": Self.maxBacklog])
+        }
+        return fields
+    }
+
+    private func openSocket(_ node: URL) throws -> any WebSocket {
+        let url = try parseURL("ws\(node.absoluteString.dropFirst("http".count))/v1/ws")
+        return options.socket?(url) ?? URLSessionWebSocket(options.session.webSocketTask(with: url, protocols: ["roost.v1.json"]))
+    }
+}

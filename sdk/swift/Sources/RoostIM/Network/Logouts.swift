@@ -1,0 +1,92 @@
+import Foundation
+
+/// The logouts on this phone that no node has confirmed yet, one file for each.
+@RoostActor final class Logouts {
+    private let http: HTTP
+    private let store: Store
+    private let folder: URL
+    private let turns = Lanes()
+    private var retries: Task<Void, Never>?
+
+    init(http: HTTP, store: Store) {
+        self.http = http
+        self.store = store
+        folder = store.file.deletingLastPathComponent().appendingPathComponent("roost-logouts")
+    }
+
+    func record(_ key: String) throws {
+        guard !pending.contains(where: { $0.key == key }) else { return }
+        let record: JSON = ["version": 1, "key": key, "device": store.header.device, "nodes": http.nodes.map(\.absoluteString)]
+        let file = folder.appendingPathComponent("\(wallClockMs())-\(randomID()).json")
+        try Disk.createFolder(folder)
+        try Disk.attempt { try Data(record.encoded).write(to: file, options: .atomic) }
+        try Disk.sync(file)
+        try Disk.sync(folder)
+        for old in Disk.list(folder).filter({ $0.path != file.path }).dropLast(31) { try? Disk.remove(old) }
+    }
+
+    /// Sends the keys of other devices, with backoff.
+    func start() {
+        stop()
+        retries = Task {
+            var failures = 3
+            while !Task.isCancelled, !(await flush()) {
+                await http.pause(ms: backoffMs(failures, limit: 3_600_000))
+                failures += 1
+            }
+        }
+    }
+
+    func stop() { retries?.cancel() }
+
+    /// Tries each of those keys once, and returns whether none is left.
+    @discardableResult func flush() async -> Bool {
+        let result = try? await turns.run("") {
+            var isComplete = true
+            for one in pending.reversed() where one.key != store.header.logoutKey {
+                if !(await send(one.key, recordedNodes: one.nodes)) { isComplete = false }
+            }
+            return isComplete
+        }
+        return result ?? false
+    }
+
+    /// Returns whether the device is gone.
+    func send(_ key: String, recordedNodes: [String] = []) async -> Bool {
+        let own = http.nodes.map(\.absoluteString).shuffled()
+        for node in own + recordedNodes.filter({ !own.contains($0) }) where !Task.isCancelled {
+            let response = try? await withTimeout(ms: 4_000) { try await self.http.post("\(node)/v1/logout", token: nil, ["key": key]) }
+            // A captive portal also responds with 200, but not with JSON.
+            guard let response, response.status == 200, response.json != .null else { continue }
+            forget(key)
+            return true
+        }
+        return false
+    }
+
+    /// Sent after a new login with the same device ID, a key would end that login.
+    func endPredecessor() async {
+        guard store.header.logoutKey == nil, pending.contains(where: { $0.device == store.header.device }) else { return }
+        _ = try? await withTimeout(ms: 5_000) { await self.flush() }
+    }
+
+    /// Cancels a logout of this device that is still pending.
+    func reclaim(on connection: Connection) async throws {
+        guard let key = store.header.logoutKey, pending.contains(where: { $0.key == key }) else { return }
+        _ = try await connection.retrying("set_push")
+        forget(key)
+    }
+
+    private func forget(_ key: String) {
+        for one in pending where one.key == key { try? Disk.remove(one.file) }
+    }
+
+    private var pending: [(file: URL, key: String, device: String?, nodes: [String])] {
+        Disk.list(folder).compactMap { file in
+            guard let json = try? JSON(parsing: String(contentsOf: file, encoding: .utf8)), let key: String = json.get("key") else {
+                return nil
+            }
+            return (file, key, json.get("device"), json.get("nodes") ?? [])
+        }
+    }
+}

@@ -1,0 +1,152 @@
+import Foundation
+
+/// Resumable uploads and downloads.
+@RoostActor final class Transfers {
+    private let http: HTTP
+    /// Two downloads to one target would share a partial file.
+    private static let targets = Lanes()
+
+    init(_ http: HTTP) { self.http = http }
+
+    /// Uploads a file after its thumbnail, and reports the file's bytes so far.
+    func upload(_ file: LocalFile, clientID: String, progress: @RoostActor (Int, Int) -> Void) async throws -> Attachment {
+        let size = try Disk.size(of: file.url)
+        let source = try Disk.open(file.url)
+        var metadata = file.metadata
+        metadata["client_id"] = clientID.json
+        if let thumbnail = file.thumbnail {
+            let id = "\(String(decoding: clientID.utf8.prefix(48), as: UTF8.self))-\(crc32(clientID.utf8))"
+            metadata["thumbnail"] = try await upload(thumbnail, clientID: id) { _, _ in }.id.json
+        }
+        var (id, offset, isResumed, chunk) = ("", 0, false, ChunkSize())
+        repeat {
+            try await http.retrying { node, token in
+                if !isResumed { (id, offset) = try await create(metadata, size: size, at: node, token: token) }
+                guard offset < size else { return }
+                isResumed = false
+                let body = try source.bytes(at: offset, count: min(chunk.begin(), size - offset))
+                let headers = ["Tus-Resumable": "1.0.0", "Upload-Offset": "\(offset)", "Content-Type": "application/offset+octet-stream"]
+                let response = try await http.send("PATCH", "\(node)/v1/uploads/\(id)", token: token, headers: headers, body: body)
+                if response.status == 409 || response.status == 413 && chunk.limit(below: body.count) {
+                    throw RoostError(.connectionLost, response.error.message)
+                }
+                offset = try response.checked().uploadOffset()
+                isResumed = true
+                chunk.succeed()
+            }
+            progress(offset, size)
+        } while offset < size
+        metadata.merge(["id": id, "size": size, "thumbnail": file.thumbnail != nil, "client_id": JSON.null])
+        return Attachment(unchecked: metadata)
+    }
+
+    func download(_ file: RemoteFile, thumbnail: Bool, to target: URL, progress: @escaping @RoostActor (Int, Int) -> Void) async throws {
+        try checkID(file.id)
+        let query = file.fields.fields.filter { $0.key != "id" }.map { "&\($0.key)=\($0.value.plainText.percentEncoded)" }
+        let path = "/v1/files/\(file.id.percentEncoded)?thumbnail=\(thumbnail)\(query.joined())"
+        let name = "\(file.id.percentEncoded)-\(crc32(target.lastPathComponent.utf8))\(thumbnail ? "-thumbnail" : "").part"
+        let partial = target.deletingLastPathComponent().appendingPathComponent(name)
+        try await Self.targets.run(target.path) {
+            do {
+                try await fetch(path, into: Disk.open(partial, O_WRONLY | O_CREAT | O_APPEND), progress: progress)
+                try Disk.move(partial, to: target)
+            } catch let error as RoostError where error.code != .closed {
+                try? Disk.remove(partial)
+                throw error
+            }
+        }
+    }
+
+    func url(of file: RemoteFile, thumbnail: Bool) async throws -> URL {
+        var fields = file.fields
+        fields["thumbnail"] = thumbnail.json
+        return try await http.retrying { node, token in
+            let response = try await http.post("\(node)/v1/file-urls", token: token, ["files": [fields]]).checked()
+            guard let path = response.json.get("urls", as: [String].self)?.first else { throw RoostError(.notFound, "file not found") }
+            return try parseURL("\(node)\(path)")
+        }
+    }
+
+    private func create(_ metadata: JSON, size: Int, at node: URL, token: String) async throws -> (String, Int) {
+        let pairs = metadata.fields.map { "\($0.key) \(Data($0.value.plainText.utf8).base64EncodedString())" }
+        let headers = ["Tus-Resumable": "1.0.0", "Upload-Length": "\(size)", "Upload-Metadata": pairs.sorted().joined(separator: ",")]
+        let response = try await http.send("POST", "\(node)/v1/uploads", token: token, headers: headers).checked()
+        guard let id = response.header("Location")?.split(separator: "/").last else { throw RoostError(.connectionLost, "no Location") }
+        return (String(id), try response.uploadOffset())
+    }
+
+    private func fetch(_ path: String, into file: FileHandle, progress: @escaping @RoostActor (Int, Int) -> Void) async throws {
+        var offset = Int(try Disk.attempt { try file.seekToEnd() })
+        try await http.retrying { node, token in
+            var isFirstPiece = true
+            let headers = ["Range": "bytes=\(offset)-", "Accept-Encoding": "identity"]
+            let response = try await http.send("GET", "\(node)\(path)", token: token, headers: headers) { piece in
+                // A proxy may ignore the range.
+                if isFirstPiece, piece.status == 200 { offset = 0 }
+                if isFirstPiece { try Disk.attempt { try file.truncate(atOffset: UInt64(offset)) } }
+                try Disk.attempt { try file.write(contentsOf: piece.body) }
+                (offset, isFirstPiece) = (offset + piece.body.count, false)
+                progress(offset, piece.fileSize ?? offset)
+            }
+            if response.status != 416 { try response.checked() }
+            guard let size = response.fileSize, size != offset else { return }
+            if offset > size { offset = 0 }
+            throw RoostError(.connectionLost, "the download is incomplete")
+        }
+    }
+}
+
+/// Adapts a chunk to take about a second, and halves it after a failure.
+private struct ChunkSize {
+    private static let smallest = 16 << 10
+    private var largest = 4 << 20
+    private var bytes = 64 << 10
+    private var beganMs: Int?
+
+    mutating func begin() -> Int {
+        bytes = max(Self.smallest, min(beganMs == nil ? bytes : bytes / 2, largest))
+        beganMs = monotonicMs()
+        return bytes
+    }
+
+    mutating func succeed() {
+        let elapsed = monotonicMs() - (beganMs ?? 0)
+        if elapsed < 700 { bytes *= 2 } else if elapsed > 4_000 { bytes /= 2 }
+        beganMs = nil
+    }
+
+    /// Returns whether a smaller chunk is possible.
+    mutating func limit(below refused: Int) -> Bool {
+        largest = refused / 2
+        return refused > Self.smallest
+    }
+}
+
+extension HTTP.Response {
+    fileprivate var fileSize: Int? {
+        header(status == 200 ? "Content-Length" : "Content-Range")?.split(separator: "/").last.flatMap { Int($0) }
+    }
+
+    fileprivate func uploadOffset() throws -> Int {
+        guard let offset = Int(header("Upload-Offset") ?? ""), offset >= 0 else { throw RoostError(.connectionLost, "no Upload-Offset") }
+        return offset
+    }
+}
+
+extension FileHandle {
+    fileprivate func bytes(at offset: Int, count: Int) throws -> Data {
+        try Disk.attempt {
+            try seek(toOffset: UInt64(offset))
+            guard let data = try read(upToCount: count)?.nonEmpty else { throw RoostError(.storage, "the file shrank during its upload") }
+            return data
+        }
+    }
+}
+
+extension JSON {
+    fileprivate var plainText: String { String(json: self) ?? text }
+}
+
+extension String {
+    fileprivate var percentEncoded: String { addingPercentEncoding(withAllowedCharacters: .alphanumerics.union(["-"])) ?? "" }
+}

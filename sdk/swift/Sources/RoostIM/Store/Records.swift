@@ -1,0 +1,157 @@
+import Foundation
+
+// The store's format. docs/clients.md explains the fields.
+
+enum Space {
+    static let header = 0
+    static let outbox = 1
+    static let rows = 2
+}
+
+struct Header {
+    static let version = 1
+
+    let user: String
+    var device: String
+    var logoutKey: String?
+    var limits = Limits(unchecked: [:])
+    var clockOffset = 0
+    var isListStale = true
+    /// Whether items were skipped, and a conversation may still be unknown.
+    var hasSkipped = false
+    var replayAfter: Int?
+    var after: Int?
+    var mark: String?
+    var applied = 0
+    /// Differs after each commit, so that a client notices another's.
+    var commit = -1
+    /// The number of outbox entries and rows, since no checksum covers a missing record.
+    var records = 0
+
+    var json: JSON {
+        [
+            "version": Self.version, "user": user, "device": device, "logout_key": logoutKey, "limits": limits, "clock_offset": clockOffset,
+            "list_stale": isListStale, "replay_after": replayAfter, "after": after, "mark": mark, "applied": applied, "commit": commit,
+            "records": records, "skipped": hasSkipped,
+        ]
+    }
+
+    /// Takes the resume token of a push, or of the response to `connect`.
+    mutating func takeMark(from frame: JSON) {
+        mark = frame.get("mark")
+        applied = frame.get("applied") ?? applied
+    }
+}
+
+extension Header {
+    init(_ json: JSON) throws {
+        let version: Int = try json.require("version")
+        guard version <= Self.version else {
+            throw RoostError(.storeTooNew, "the store has version \(version), and this SDK reads up to \(Self.version)")
+        }
+        try self.init(
+            user: json.require("user"), device: json.require("device"), logoutKey: json.get("logout_key"), limits: json.require("limits"),
+            clockOffset: json.require("clock_offset"), isListStale: json.flag("list_stale"), hasSkipped: json.flag("skipped"),
+            replayAfter: json.get("replay_after"),
+            after: json.get("after"), mark: json.get("mark"), applied: json.require("applied"), commit: json.require("commit"),
+            records: json.require("records"))
+    }
+}
+
+/// One conversation. Its key is the space of its messages.
+struct Row {
+    static let maxMembersWithReads = 20
+
+    let key: Int
+    let id: String
+    var summary: Conversation?
+    var peer: String?
+    var profiles: [String: Profile] = [:]
+    var reads: [String: Int] = [:]
+    var hasGap = false
+    var bytes = 0
+    var openedAt = 0
+    var isStale = true
+    var applied = 0
+    var from = Int.unbounded
+    var keptTo = 0
+    var rank = 0
+    var unsentRead = 0
+    var reviewAt = Int.unbounded
+    var purgeAt = Int.unbounded
+    var lacksProfiles = false
+    /// Not stored: how often the summary was read.
+    var refreshes = 0
+    /// Not stored: the state in which eviction found nothing more to delete.
+    var evictedAt: [Int?] = []
+
+    var tail: Int { summary?.tail ?? 0 }
+    var clearedTo: Int { summary?.clearedTo ?? 0 }
+    var ttlMs: Int? { summary?.json["retention"].get("ttl_ms") }
+    var hasReads: Bool { summary?.memberCount ?? 0 <= Self.maxMembersWithReads }
+    /// Whether an acknowledgement could release messages that are not stored yet.
+    var lacksKeptMessages: Bool { keptTo == .unbounded && from > 1 }
+
+    func expiry(of message: Message) -> Int {
+        var own = message.expiresAtMs ?? .unbounded
+        if keptTo > 0, message.seq <= keptTo, own == message.atMs + 30 * dayMs { own = .unbounded }
+        return min(own, ttlMs.map { message.atMs + $0 } ?? .unbounded)
+    }
+
+    var json: JSON {
+        [
+            "id": id, "summary": summary, "peer": peer, "profiles": profiles, "reads": reads, "gap": hasGap, "bytes": bytes,
+            "opened_at": openedAt, "stale": isStale, "applied": applied, "from": from, "kept_to": keptTo, "rank": rank,
+            "unsent_read": unsentRead, "review_at": reviewAt, "purge_at": purgeAt, "lacks_profiles": lacksProfiles,
+        ]
+    }
+}
+
+extension Row {
+    init(key: Int, _ json: JSON) throws {
+        try self.init(
+            key: key, id: json.require("id"), summary: json.get("summary"), peer: json.get("peer"), profiles: json.require("profiles"),
+            reads: json.require("reads"), hasGap: json.flag("gap"), bytes: json.require("bytes"), openedAt: json.require("opened_at"),
+            isStale: json.flag("stale"), applied: json.require("applied"), from: json.require("from"), keptTo: json.require("kept_to"),
+            rank: json.require("rank"), unsentRead: json.require("unsent_read"), reviewAt: json.require("review_at"),
+            purgeAt: json.require("purge_at"), lacksProfiles: json.flag("lacks_profiles"))
+    }
+}
+
+extension Outgoing {
+    init(key: Int, _ json: JSON, folder: URL) throws {
+        guard let operation = Operation(rawValue: try json.require("operation")) else { throw RoostError(.badFrame, "unknown operation") }
+        let fields = json["fields"]
+        try self.init(
+            id: fields.require("client_id"), operation: operation,
+            chat: fields.get("to").map(Chat.user) ?? .conversation(fields.require("conversation")), fields: fields,
+            localFiles: json.require("local_files", as: [JSON].self).map { try LocalFile(record: $0, folder: folder) },
+            error: json.get("error"), key: key, atMs: json.require("at_ms"), fileBytes: json.require("file_bytes"),
+            triedMs: json.get("tried_ms"), fileIDs: json.require("file_ids"))
+    }
+
+    var json: JSON {
+        [
+            "operation": operation.rawValue, "fields": fields, "local_files": localFiles.map(\.record), "error": error, "at_ms": atMs,
+            "file_bytes": fileBytes, "tried_ms": triedMs, "file_ids": fileIDs,
+        ]
+    }
+}
+
+// A record has no absolute path, since iOS moves an app's container.
+extension LocalFile {
+    fileprivate init(record: JSON, folder: URL) throws {
+        let url = folder.appendingPathComponent(try record.require("copy"))
+        try self.init(url, contentType: record.require("content_type"), name: record.get("name"))
+        width = record.get("width")
+        height = record.get("height")
+        duration = record.get("duration_ms", as: Int.self).map { .milliseconds($0) }
+        thumbnail = try record.get("thumbnail").map { try LocalFile(record: $0, folder: folder) }
+    }
+
+    fileprivate var record: JSON {
+        var record = metadata
+        record.merge(["copy": url.lastPathComponent, "thumbnail": thumbnail?.record])
+        return record
+    }
+}

@@ -1,0 +1,79 @@
+/// The effects of summaries and profiles.
+extension Store {
+    /// `ceiling` keeps the order of a list from a node that reports no activity times.
+    func take(_ summary: Conversation, applied: Int, ceiling: Int = .unbounded) throws {
+        try update(summary.id) { row in
+            if row.summary?.retention != summary.retention, row.bytes > 0 { row.purgeAt = 0 }
+            let news = row.summary == nil ? summary.last?.atMs ?? now : summary.tail > row.tail ? summary.last?.atMs ?? 0 : 0
+            row.rank = summary.json.get("active_at_ms") ?? min(max(row.rank, news), ceiling - 1)
+            (row.summary, row.peer, row.applied, row.isStale) = (summary, summary.peer, applied, false)
+            row.refreshes += 1
+            row.keptTo = summary.retention == .untilDelivered ? .unbounded : min(row.keptTo, summary.tail)
+            row.reviewAt = reviewTime(of: summary, in: row)
+            if !row.hasReads { row.reads = [:] }
+            try alignMessages(in: &row, with: summary)
+            if row.keptTo > 0 { try countKept(in: &row, beyond: summary) }
+            takeProfiles(in: &row)
+        }
+    }
+
+    /// Stores `freshProfiles` in the rows that need them.
+    func saveProfiles() throws {
+        let outdated = rows.values.filter { row in
+            (row.summary?.people ?? []).contains { user in freshProfiles[user].map { $0 != row.profiles[user] } ?? false }
+                || row.lacksProfiles
+        }
+        guard !outdated.isEmpty else { return }
+        try transaction {
+            for row in outdated { update(row.id) { takeProfiles(in: &$0) } }
+        }
+    }
+
+    func takeProfiles(in row: inout Row) {
+        let (people, old) = (row.summary?.people ?? [], row.profiles)
+        row.profiles = [:]
+        for user in people { row.profiles[user] = freshProfiles[user] ?? old[user] }
+        row.lacksProfiles = people.contains { row.profiles[$0] == nil }
+    }
+
+    private func reviewTime(of summary: Conversation, in row: Row) -> Int {
+        if summary.json.has("active_at_ms") { return summary.json.get("stale_at_ms") ?? .unbounded }
+        // The node predates `times`.
+        let poll = summary.unread > 0 && row.ttlMs != nil ? now + 60_000 : .unbounded
+        return min(poll, summary.last.map(row.expiry) ?? .unbounded, summary.mutedUntilMs ?? .unbounded)
+    }
+
+    private func alignMessages(in row: inout Row, with summary: Conversation) throws {
+        try deleteMessages(in: &row, from: 1, to: summary.clearedTo)
+        if row.hasGap { try deleteMessages(in: &row, from: row.keptTo + 1, to: row.from - 1) }
+        row.hasGap = false
+        // The server shows nothing after `last`, and no page will cover that range.
+        let end = min(summary.tail, max(summary.last?.seq ?? 0, row.keptTo))
+        if try messages(in: row, from: end + 1, limit: .max).contains(where: { $0.thread != nil }) { outdate(&row) }
+        try deleteMessages(in: &row, from: end + 1, to: .unbounded)
+        if let last = summary.last { try put(last, in: &row) }
+        row.from = min(row.from, summary.last?.seq ?? 0)
+    }
+
+    /// The server no longer counts the messages that it has released.
+    private func countKept(in row: inout Row, beyond summary: Conversation) throws {
+        let now = now
+        let visible = try messages(in: row, limit: 1_000).filter { row.expiry(of: $0) > now }
+        let unread = visible.filter { $0.seq > summary.read && !$0.silent && ($0.system ? $0.notify : !user.isSame(as: $0.sender)) }
+        let mentions = unread.filter { $0.mentions.contains(where: user.isSame) }.count
+        row.summary?.json.merge([
+            "unread": max(summary.unread, unread.count), "mentions": max(summary.mentions, mentions), "last": visible.last,
+        ])
+        for message in unread + visible.suffix(1) { row.reviewAt = min(row.reviewAt, row.expiry(of: message)) }
+    }
+}
+
+extension Conversation {
+    /// The users whom its line in the list names.
+    var people: [String] { [peer, last?.sender].compactMap { $0?.nonEmpty } }
+
+    mutating func markRead(to seq: Int) {
+        json.merge(["read": max(read, min(seq, tail)), "marked_unread": false])
+        if seq >= tail { json.merge(["unread": 0, "mentions": 0]) }
+    }
+}

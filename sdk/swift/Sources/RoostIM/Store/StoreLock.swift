@@ -1,0 +1,61 @@
+import Foundation
+
+/// Lets clients take turns at a store. `flock` also excludes other clients in the same process, and ends with its process.
+@RoostActor final class StoreLock {
+    private let lockFile: URL
+    /// Locked while the holder is in the foreground.
+    private let foregroundFile: URL
+    /// Exists while another client waits. It is no lock, since that client may be suspended.
+    private let requestFile: URL
+    private var held: FileHandle?
+    private var foreground: FileHandle?
+
+    init(store: URL) {
+        lockFile = store.suffixed(".lock")
+        foregroundFile = store.suffixed(".foreground")
+        requestFile = store.suffixed(".wanted")
+    }
+
+    var isRequested: Bool { !Disk.isMissing(requestFile) }
+
+    /// Takes the lock, or asks its holder for it and returns false.
+    func take() throws -> Bool {
+        held = try lock(lockFile, LOCK_EX)
+        if held != nil {
+            try? Disk.remove(requestFile)
+            return true
+        }
+        guard let probe = try lock(foregroundFile, LOCK_SH) else {
+            try? Disk.remove(requestFile)
+            throw RoostError(.storeLocked, "another client uses the store in the foreground")
+        }
+        try? probe.close()
+        try? Disk.open(requestFile, O_WRONLY | O_CREAT).close()
+        return false
+    }
+
+    /// Call it repeatedly, since another client's probe can make it fail.
+    func setForeground(_ isOn: Bool) {
+        guard isOn != (foreground != nil) else { return }
+        try? foreground?.close()
+        foreground = isOn ? try? lock(foregroundFile, LOCK_EX) : nil
+    }
+
+    func release() {
+        setForeground(false)
+        try? held?.close()
+        held = nil
+    }
+
+    func removeFiles() {
+        for file in [requestFile, foregroundFile, lockFile] { try? Disk.remove(file) }
+    }
+
+    private func lock(_ file: URL, _ kind: Int32) throws -> FileHandle? {
+        let handle = try Disk.open(file, O_RDWR | O_CREAT)
+        if flock(handle.fileDescriptor, kind | LOCK_NB) == 0 { return handle }
+        defer { try? handle.close() }
+        guard errno == EWOULDBLOCK else { throw Disk.lastError(file) }
+        return nil
+    }
+}

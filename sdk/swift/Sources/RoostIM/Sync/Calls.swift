@@ -1,0 +1,61 @@
+/// The requests that wait in memory for their callers.
+@RoostActor final class Calls {
+    private static let idempotent: Set = ["send", "edit", "recall", "create_conversation"]
+    private static let queries: Set = [
+        "conversation", "conversations", "history", "members", "partial", "ping", "presence", "profiles", "pull", "reactions", "readers",
+        "relations", "search", "unread",
+    ]
+
+    private let store: Store
+    private let link: Link
+    private let access: StoreAccess
+    private let lanes = Lanes()
+    private var waiting: [String: (fields: JSON, earlierEntries: Set<String>, isVoid: Bool)] = [:]
+
+    init(store: Store, link: Link, access: StoreAccess) {
+        self.store = store
+        self.link = link
+        self.access = access
+    }
+
+    var count: Int { waiting.count }
+
+    func call(_ operation: String, _ request: JSON, prepare: @RoostActor () async -> Void = {}) async throws -> JSON {
+        guard !["connect", "ack", "id"].contains(operation) else {
+            throw RoostError(.badRequest, "`\(operation)` is reserved for the client")
+        }
+        let id = randomID()
+        var fields = request
+        if Self.idempotent.contains(operation), !fields.has("client_id") { fields["client_id"] = id.json }
+        try store.header.limits.checkFrame(operation, fields)
+        try store.monitor.check()
+        // An earlier call of the same lane may wait for a store that was released.
+        _ = try access.tryAcquire()
+        store.monitor.signal()
+        waiting[id] = (fields, Set(store.entries.map(\.id)), false)
+        defer {
+            waiting[id] = nil
+            store.monitor.signal()
+        }
+        return try await lanes.run(Self.queries.contains(operation) ? id : fields.get("conversation") ?? operation) {
+            try await access.acquire()
+            return try await link.withConnection { connection in
+                await prepare()
+                if waiting[id]?.isVoid == true { throw RoostError.restored }
+                return try await connection.retrying(operation, fields)
+            }
+        }
+    }
+
+    /// Whether a change must wait for an earlier call, as a `leave` for a `set_role`.
+    func precede(_ entry: Outgoing) -> Bool {
+        entry.operation != .send
+            && waiting.values.contains {
+                $0.fields["conversation"] == entry.fields["conversation"] && !$0.earlierEntries.contains(entry.id)
+            }
+    }
+
+    func failAfterRestore(where isAffected: (JSON) -> Bool) {
+        for (id, call) in waiting where isAffected(call.fields) { waiting[id]?.isVoid = true }
+    }
+}

@@ -1,0 +1,92 @@
+/// The operations with a time limit.
+extension Engine {
+    func sync(timeoutMs: Int) async throws {
+        try await job(timeoutMs: timeoutMs) { [self] in
+            let entries = Set(store.entries.map(\.id))
+            let positions = store.rows.values.filter { $0.unsentRead > 0 }
+            try await link.withConnection { connection in
+                try await wait(on: connection) { [store] in
+                    !store.entries.contains { $0.error == nil && entries.contains($0.id) }
+                        && positions.allSatisfy { old in
+                            store.rows[old.id].map { $0.unsentRead == 0 || $0.summary?.read ?? 0 > old.unsentRead } ?? true
+                        }
+                }
+                try await catchUp(on: connection)
+            }
+        }
+    }
+
+    func close() async {
+        if session?.owesAcknowledgement == true {
+            // Otherwise the user is notified of messages that were on screen.
+            setBackground(true)
+            try? await withTimeout(ms: 500) { try await self.store.monitor.wait { self.session?.owesAcknowledgement != true } }
+        }
+        shutDown {}
+    }
+
+    func logout() async throws -> Bool {
+        try await access.withStore {
+            isLoggingOut = true
+            defer { isLoggingOut = false }
+            if let key = store.header.logoutKey { try? logouts.record(key) }
+            // An older node has no key, and a proxy may not forward its route.
+            var isTokenCleared = false
+            if store.header.logoutKey == nil || link.online != nil {
+                let timeout = store.header.logoutKey == nil ? 5_000 : 1_000
+                isTokenCleared = (try? await job(timeoutMs: timeout) { _ = try await self.calls.call("set_push", [:]) }) != nil
+                try await access.acquire()
+            }
+            guard let key = store.header.logoutKey else {
+                try shutDown { try access.erase() }
+                return isTokenCleared
+            }
+            try? logouts.record(key)
+            try shutDown { try access.erase() }
+            // A full disk has space now.
+            try? logouts.record(key)
+            let sent: Void? = try? await withTimeout(ms: 5_000) {
+                while !(await self.logouts.send(key)) { try await sleep(ms: 500) }
+            }
+            return sent != nil
+        }
+    }
+
+    /// Keeps the client connected for an operation, and fails if the store is released meanwhile.
+    private func job(timeoutMs: Int, _ operation: @escaping @RoostActor () async throws -> Void) async throws {
+        let (id, outcome) = (randomID(), Promise<Void>())
+        jobs[id] = outcome
+        let work = Task {
+            do {
+                try await access.acquire()
+                outcome.succeed(try await operation())
+            } catch {
+                outcome.fail(error)
+            }
+        }
+        defer {
+            work.cancel()
+            jobs[id] = nil
+            store.monitor.signal()
+        }
+        try await withTimeout(ms: timeoutMs) { try await outcome.value() }
+    }
+
+    private func catchUp(on connection: Connection) async throws {
+        let tail = try await connection.tail(linearizable: true)
+        try await wait(on: connection) { [store, link] in link.isCurrent && store.header.replayAfter ?? store.after >= tail }
+        guard let reader = session?.rows else { return }
+        let (invalidations, now) = (reader.invalidations, store.now)
+        let due = store.rows.values.filter { $0.isStale || $0.reviewAt <= now }
+        try await wait(on: connection) { [store, views] in
+            reader.covered >= invalidations && views.windows.allSatisfy { $0.lacking == nil }
+                && !store.rows.values.contains { $0.lacksKeptMessages || $0.lacksProfiles }
+                && due.allSatisfy { old in store.rows[old.id].map { $0.key != old.key || $0.refreshes != old.refreshes } ?? true }
+        }
+    }
+
+    private func wait(on connection: Connection, until isMet: @escaping @RoostActor () -> Bool) async throws {
+        try await store.monitor.wait { connection.ended != nil || isMet() }
+        try connection.check()
+    }
+}

@@ -1,0 +1,185 @@
+import Foundation
+
+/// Owns a client's parts, and decides when it is connected and holds the store.
+@RoostActor final class Engine: LinkDelegate, StoreAccessDelegate {
+    let options: Roost.Options
+    let store: Store
+    let access: StoreAccess
+    let link: Link
+    let http: HTTP
+    let transfers: Transfers
+    let logouts: Logouts
+    let outbox: Outbox
+    let sender: Sender
+    let calls: Calls
+    let views: Views
+    let people: People
+    let listeners: Listeners
+    let status = Live(Status.connecting(nil))
+    let isCatchingUp = Live(true)
+    /// The queue position that was reached in the foreground. Acknowledging more would cancel notifications.
+    var shownTo = 0
+    /// The running jobs that have their own time limit.
+    var jobs: [String: Promise<Void>] = [:]
+    var isLoggingOut = false
+    private(set) var session: Session?
+    private var progress: [Double] = []
+
+    init(nodes: [URL], store: Store, tokens: Tokens, options: Roost.Options) {
+        self.options = options
+        self.store = store
+        access = StoreAccess(store: store, options: options)
+        link = Link(nodes: nodes, tokens: tokens, store: store, options: options)
+        http = HTTP(nodes: nodes, tokens: tokens, session: options.session, monitor: store.monitor)
+        transfers = Transfers(http)
+        logouts = Logouts(http: http, store: store)
+        outbox = Outbox(store: store, access: access)
+        calls = Calls(store: store, link: link, access: access)
+        sender = Sender(store: store, link: link, outbox: outbox, calls: calls, transfers: transfers)
+        views = Views(store)
+        people = People(store)
+        listeners = Listeners(store.monitor)
+    }
+
+    func start() async throws {
+        store.onCommit = { [weak self] in self?.committed($0) }
+        access.delegate = self
+        link.delegate = self
+        try Disk.createFolder(store.file.deletingLastPathComponent())
+        try await access.acquire()
+        store.monitor.onChange = { [weak self] in self?.update() }
+        logouts.start()
+        update()
+        Task {
+            while !store.monitor.isClosed {
+                tick()
+                try await sleep(ms: tickMs)
+            }
+        }
+    }
+
+    func setBackground(_ isOn: Bool) {
+        (access.isInBackground, access.stalledMs) = (isOn, 0)
+        if !isOn { return reconnect() }
+        update()
+        store.monitor.signal()
+    }
+
+    func reconnect() {
+        guard !store.monitor.isClosed else { return }
+        link.wake()
+        http.wake()
+        access.stalledMs = 0
+        if needsConnection { reacquire() }
+        update()
+        store.monitor.signal()
+    }
+
+    /// `finish` runs after all work has stopped, and still under the lock.
+    func shutDown(finish: () throws -> Void) rethrows {
+        guard !store.monitor.isClosed else { return }
+        store.monitor.close()
+        stopWork(.closed)
+        logouts.stop()
+        http.cancelAll()
+        outbox.close()
+        defer {
+            access.release(.closed)
+            if store.isInMemory { try? Disk.remove(store.filesFolder) }
+            people.advance(on: nil)
+            status.set(.closed)
+            for window in views.windows { views.close(window) }
+            let ends = [
+                status.finish, isCatchingUp.finish, store.loss.finish, views.conversations.finish, views.outbox.finish,
+                views.pendingChanges.finish, sender.uploadProgress.finish, people.presence.finish, people.profiles.finish,
+                people.typing.finish,
+            ]
+            for end in ends { end() }
+        }
+        try finish()
+    }
+
+    func didTakeOver() { link.expectLateConnect() }
+
+    func willConnect() async { await logouts.endPredecessor() }
+
+    func serve(_ connection: Connection, hello: JSON) async throws {
+        store.freshProfiles = [:]
+        guard try await Resumption(engine: self, connection: connection, hello: hello).resume() else { return }
+        if !isLoggingOut { try await logouts.reclaim(on: connection) }
+        logouts.start()
+        let session = try Session(engine: self, connection: connection, hello: hello)
+        self.session = session
+        defer { if self.session === session { self.session = nil } }
+        connection.onPush = { [weak self] in self?.handle($0) }
+        link.setReady()
+        try await session.run()
+    }
+
+    private func handle(_ push: JSON) {
+        people.handle(push)
+        views.replies.handle(push["piece"])
+        if let signal: Signal = push.get("signal"), !listeners.isCongested { listeners.emit([.signal(signal)]) }
+    }
+
+    private func committed(_ commit: Commit) {
+        if commit.isReload { shownTo = 0 }
+        people.committed(commit)
+        views.committed(commit)
+        outbox.committed(commit)
+    }
+
+    func stopWork(_ reason: RoostError) {
+        link.stop()
+        sender.stop()
+        for job in jobs.values { job.fail(reason) }
+        // Another client has logged out, and may have logged in as someone else.
+        if reason.code == .closed || reason.code == .storeWrongUser { shutDown { store.forget() } }
+    }
+
+    private func reacquire() {
+        do { _ = try access.tryAcquire() } catch { link.lastError = RoostError(error, otherwise: .storage) }
+    }
+
+    private func tick() {
+        link.tick(hasBacklog: session?.hasBacklog ?? true)
+        access.tick()
+        if !access.isInBackground { reacquire() }
+        let current = [Double(store.entries.count), Double(calls.count), sender.uploadProgress.value.values.reduce(0, +)]
+        access.stalledMs = current == progress ? access.stalledMs + tickMs : 0
+        progress = current
+        store.monitor.signal()
+    }
+
+    private var needsConnection: Bool {
+        if !access.isInBackground || !jobs.isEmpty { return true }
+        guard access.stalledMs < 25_000, !link.isReplaced else { return false }
+        return calls.count > 0 || session?.owesAcknowledgement == true || store.entries.contains { $0.error == nil }
+            || store.rows.values.contains { $0.unsentRead > 0 }
+    }
+
+    private func update() {
+        guard !store.monitor.isClosed else { return }
+        handleFault()
+        if store.isOpen, needsConnection {
+            link.start()
+            do { try sender.advance() } catch { handleFault() }
+        } else if store.isOpen, access.users == 0 {
+            access.release(RoostError(.storeLocked, "the client is idle"))
+        }
+        views.publish()
+        views.replies.advance(onScreen: views.streaming, on: link.online)
+        people.advance(on: link.online)
+        isCatchingUp.set(!link.isCurrent)
+        let offline: Status = access.isInBackground && !store.isOpen ? .suspended : .connecting(link.lastError)
+        status.set(link.isReplaced ? .replaced : link.online.map { .online(node: $0.node) } ?? offline)
+    }
+
+    private func handleFault() {
+        guard let fault = store.fault else { return }
+        store.fault = nil
+        link.fail(fault)
+        guard fault.code == .storeCorrupt, store.isOpen else { return }
+        do { try store.replace(after: fault) } catch { access.release(RoostError(error, otherwise: .storage)) }
+    }
+}

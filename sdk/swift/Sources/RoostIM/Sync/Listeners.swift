@@ -1,0 +1,57 @@
+import Foundation
+
+/// Passes events to the application's sequences.
+@RoostActor final class Listeners {
+    /// Only its sequence keeps a listener alive.
+    private struct Slot {
+        weak var listener: Listener?
+    }
+
+    private let monitor: Monitor
+    private var slots: [Slot] = []
+
+    init(_ monitor: Monitor) { self.monitor = monitor }
+
+    var isEmpty: Bool { slots.allSatisfy { $0.listener == nil } }
+    /// Further items are then left in the server's queue, and replayed later.
+    var isCongested: Bool { slots.contains { $0.listener?.waiting.count ?? 0 >= 2_048 } }
+
+    func add() -> Listener {
+        let listener = Listener(monitor)
+        slots = slots.filter { $0.listener != nil } + [Slot(listener: listener)]
+        return listener
+    }
+
+    func emit(_ events: [Event]) {
+        for slot in slots { slot.listener?.waiting += events }
+        monitor.signal()
+    }
+}
+
+/// One consumer's queue. It takes events from the actor in batches, since switching threads costs more than an event.
+final class Listener: @unchecked Sendable {
+    @RoostActor fileprivate var waiting: [Event] = []
+    private let monitor: Monitor
+    // Guards `batch`.
+    private let lock = NSLock()
+    private var batch: ArraySlice<Event> = []
+
+    fileprivate init(_ monitor: Monitor) { self.monitor = monitor }
+
+    func next() async -> Event? {
+        while !Task.isCancelled {
+            if let event = lock.withLock({ batch.popFirst() }) { return event }
+            guard await refill() else { break }
+        }
+        return nil
+    }
+
+    @RoostActor private func refill() async -> Bool {
+        try? await monitor.wait { !self.waiting.isEmpty }
+        let new = waiting
+        waiting = []
+        lock.withLock { batch = ArraySlice(Array(batch) + new) }
+        monitor.signal()
+        return !new.isEmpty
+    }
+}

@@ -1,0 +1,139 @@
+import Foundation
+
+/// Accepts writes durably, and tells their callers the outcome. `Sender` transmits them.
+@RoostActor final class Outbox {
+    static let maxEntries = 1_000
+    static let maxFileBytes = 256 << 20
+
+    private let store: Store
+    private let access: StoreAccess
+    private let order = Lanes()
+    private var outcomes: [String: (entry: Outgoing, promise: Promise<JSON>)] = [:]
+    /// The files of the entry that is being accepted.
+    private var copying: [LocalFile] = []
+    private var hadFiles = true
+
+    init(store: Store, access: StoreAccess) {
+        self.store = store
+        self.access = access
+    }
+
+    func accept(_ operation: Outgoing.Operation, in chat: Chat, _ request: JSON, files: [LocalFile] = []) async throws -> Receipt {
+        let id = randomID()
+        var fields = request
+        fields.merge(chat.fields)
+        fields["client_id"] = id.json
+        try store.header.limits.checkEntry(operation, fields, files: files)
+        let size = try files.flatMap(\.withThumbnails).reduce(0) { try $0 + Disk.size(of: $1.url) }
+        return try await order.run("") {
+            try await access.withStore {
+                guard store.entries.count < Self.maxEntries, store.entries.reduce(size, { $0 + $1.fileBytes }) <= Self.maxFileBytes else {
+                    throw RoostError(.outboxFull, "the outbox holds at most \(Self.maxEntries) entries and \(Self.maxFileBytes >> 20) MiB")
+                }
+                let copies = files.map(planCopy)
+                copying = copies.flatMap(\.withThumbnails)
+                defer { copying = [] }
+                do {
+                    try await copy(files.flatMap(\.withThumbnails))
+                    let key = (store.entries.last?.key ?? 0) + 1
+                    let entry = Outgoing(
+                        id: id, operation: operation, chat: chat, fields: fields, localFiles: copies, key: key, atMs: store.now,
+                        fileBytes: size)
+                    try store.transaction { try store.save(entry) }
+                    return receipt(for: entry)
+                } catch {
+                    for file in copying { try? Disk.remove(file.url) }
+                    throw error
+                }
+            }
+        }
+    }
+
+    func retry(_ id: String) throws -> Receipt {
+        guard var entry = store.entry(id) else { throw RoostError(.notFound, "the outbox has no such entry") }
+        if let error = entry.error {
+            if error.code == .restored { throw error }
+            (entry.error, entry.triedMs, entry.fileIDs) = (nil, nil, [])
+            try store.transaction { try store.save(entry) }
+        }
+        return receipt(for: entry)
+    }
+
+    func discard(_ id: String) throws -> Bool {
+        guard let entry = store.entry(id), entry.triedMs == nil || entry.error != nil else { return false }
+        try remove(id, with: RoostError(.discarded, "the entry was discarded"))
+        return true
+    }
+
+    func confirm(_ id: String, _ response: JSON) { outcomes.removeValue(forKey: id)?.promise.succeed(response) }
+
+    /// The error stays in the entry, unless that is a change whose caller waits.
+    func fail(_ id: String, _ error: RoostError) throws {
+        if isAwaitedChange(id) { return try remove(id, with: error) }
+        try store.transaction { try store.updateEntry(id) { $0.error = error } }
+    }
+
+    func isAwaitedChange(_ id: String) -> Bool { outcomes[id].map { $0.entry.operation != .send && $0.promise.isAwaited } ?? false }
+
+    func reject(_ id: String, _ error: RoostError) { outcomes.removeValue(forKey: id)?.promise.fail(error) }
+
+    func committed(_ commit: Commit) {
+        guard commit.changesOutbox || commit.isReload, store.isOpen else { return }
+        for (id, response) in commit.confirmed { confirm(id, response) }
+        for entry in store.entries {
+            if let error = entry.error { reject(entry.id, error) }
+        }
+        if commit.isReload {
+            for (id, outcome) in outcomes where store.entry(id) == nil { settleHandedOver(outcome.entry) }
+        }
+        if hadFiles || commit.isReload { deleteUnusedFiles() }
+        hadFiles = store.entries.contains { !$0.localFiles.isEmpty }
+    }
+
+    func close() {
+        for id in outcomes.keys { reject(id, .closed) }
+    }
+
+    private func receipt(for entry: Outgoing) -> Receipt {
+        let promise = outcomes[entry.id]?.promise ?? Promise()
+        outcomes[entry.id] = (entry, promise)
+        return Receipt(id: entry.id, response: promise)
+    }
+
+    private func remove(_ id: String, with error: RoostError) throws {
+        try store.transaction { try store.removeEntry(id) }
+        reject(id, error)
+    }
+
+    /// Another client finished this entry during its turn at the store.
+    private func settleHandedOver(_ entry: Outgoing) {
+        guard entry.operation == .send else { return confirm(entry.id, [:]) }
+        guard let row = store.conversation(of: entry.chat).flatMap({ store.rows[$0] }),
+            let message = try? store.messages(in: row, limit: Self.maxEntries).last(where: { $0.clientId == entry.id })
+        else { return reject(entry.id, RoostError(.handedOver, "another client of this store has sent or discarded the message")) }
+        confirm(entry.id, message.confirmation(in: row.id))
+    }
+
+    private func planCopy(_ file: LocalFile) -> LocalFile {
+        var copy = file
+        // Media players need the extension.
+        let suffix = (1...16).contains(file.url.pathExtension.utf8.count) ? ".\(file.url.pathExtension)" : ""
+        copy.url = store.filesFolder.appendingPathComponent(randomID() + suffix)
+        copy.thumbnail = file.thumbnail.map(planCopy)
+        return copy
+    }
+
+    /// Another client may get a turn meanwhile, and delete the copies that no entry names yet.
+    private func copy(_ originals: [LocalFile]) async throws {
+        while let (original, copy) = zip(originals, copying).first(where: { Disk.isMissing($1.url) }) {
+            try await Disk.copy(original.url, to: copy.url)
+            try await access.acquire()
+        }
+        for copy in copying { _ = try Disk.size(of: copy.url) }
+    }
+
+    private func deleteUnusedFiles() {
+        let used = Set((store.entries.flatMap(\.localFiles).flatMap(\.withThumbnails) + copying).map(\.url.lastPathComponent))
+        for file in Disk.list(store.filesFolder) where !used.contains(file.lastPathComponent) { try? Disk.remove(file) }
+    }
+}

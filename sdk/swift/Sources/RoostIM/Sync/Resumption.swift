@@ -1,0 +1,115 @@
+/// Moves the store's position when the queue cannot or should not be resumed there.
+@RoostActor struct Resumption {
+    let engine: Engine
+    let connection: Connection
+    /// The response to `connect`.
+    let hello: JSON
+
+    private var store: Store { engine.store }
+    private var cursor: Int { hello.get("cursor") ?? 0 }
+    private var isRestored: Bool { hello.flag("restored") }
+
+    /// Returns whether this connection continues at the stored position.
+    func resume() async throws -> Bool {
+        let hasPosition = store.header.after != nil
+        if hasPosition, !hello.flag("resumed"), cursor == 0 || isRestored || store.keepsMessages {
+            try await startOver()
+            return false
+        }
+        // An older node ignores `max_backlog`.
+        let isBehind = try hello["limits"].get("window") == 0 || hello.require("tail") - store.after > Link.maxBacklog
+        let isResumed = hasPosition && hello.flag("resumed") && !isBehind
+        try store.transaction {
+            if !isResumed { try skipAhead() }
+            for row in store.rows.values where row.applied > store.header.applied { store.update(row.id) { $0.isStale = true } }
+            takeHeader()
+        }
+        return isResumed
+    }
+
+    private func takeHeader() {
+        store.header.takeMark(from: hello)
+        store.header.logoutKey = hello.get("logout_key") ?? store.header.logoutKey
+        store.header.limits = hello.get("limits") ?? store.header.limits
+    }
+
+    private func skipAhead() throws {
+        store.header.replayAfter = store.header.replayAfter ?? store.header.after ?? (cursor > 0 ? cursor : nil)
+        store.header.after = try hello.require("tail", as: Int.self)
+        (store.header.isListStale, store.header.hasSkipped) = (true, true)
+        for id in store.rows.keys {
+            store.update(id) { row in
+                (row.isStale, row.hasGap) = (true, true)
+                store.outdate(&row)
+            }
+        }
+    }
+
+    private func startOver() async throws {
+        let (listed, applied) = try await readList()
+        let kept = try await findKept(in: listed)
+        let (head, tail): (Int, Int) = try (hello.require("head"), hello.require("tail"))
+        let before = store.rows
+        let isLost = { (id: String) in Self.isLost(before[id]?.summary, listed[id]) }
+        let isVoid = { (fields: JSON) in fields.namesMessage || fields.get("conversation").map(isLost) == true }
+        let hasNewOwner = cursor == 0 && !isRestored && !before.keys.contains { listed[$0]?.kind == .direct }
+        let error = isRestored ? .restored : RoostError(.unknownDevice, "this device was removed, so its user's name may have a new owner")
+        let failed = store.entries.filter { isRestored ? isVoid($0.fields) : hasNewOwner && $0.error == nil }.map(\.id)
+        try store.transaction {
+            for id in failed {
+                if engine.outbox.isAwaitedChange(id) { try store.removeEntry(id) } else { try store.updateEntry(id) { $0.error = error } }
+            }
+            for id in before.keys where listed[id] == nil || isRestored && isLost(id) { try store.deleteRow(id) }
+            for summary in listed.values {
+                try store.update(summary.id) { row in
+                    try store.deleteMessages(in: &row, from: (kept[row.id] ?? 0) + 1, to: .unbounded)
+                    store.outdate(&row)
+                    if isRestored || hasNewOwner { (row.unsentRead, row.reads, row.rank) = (0, [:], 0) }
+                }
+                try store.take(summary, applied: applied)
+            }
+            takeHeader()
+            store.header.after = cursor > 0 && cursor >= head - 1 ? cursor : tail
+            (store.header.replayAfter, store.header.isListStale, store.header.hasSkipped) = (nil, true, false)
+        }
+        for id in failed { engine.outbox.reject(id, error) }
+        if isRestored { engine.calls.failAfterRestore(where: isVoid) }
+        engine.shownTo = 0
+    }
+
+    /// By ID, since a row can be on no page of the list by activity.
+    private func readList() async throws -> ([String: Conversation], applied: Int) {
+        var (listed, page) = ([String: Conversation](), JSON.null)
+        repeat {
+            page = try await connection.retrying("conversations", ["after": page["next"], "limit": 200, "times": true])
+            for summary in try page.require("conversations", as: [Conversation].self) { listed[summary.id] = summary }
+        } while page.flag("more")
+        return (listed, page.get("applied") ?? 0)
+    }
+
+    /// For each row, the `seq` up to which only this device may have the messages.
+    private func findKept(in listed: [String: Conversation]) async throws -> [String: Int] {
+        var kept: [String: Int] = [:]
+        for row in store.rows.values {
+            guard let summary = listed[row.id], summary.retention == .untilDelivered || row.keptTo > 0 else { continue }
+            let page: HistoryPage = try await connection.retrying("history", ["conversation": row.id, "after": 0, "limit": 1]).decoded()
+            let released = page.messages.first.map { $0.seq - 1 } ?? summary.tail
+            kept[row.id] = summary.retention == .untilDelivered ? released : min(released, row.keptTo)
+        }
+        return kept
+    }
+
+    /// Whether a restore removed a group, whose ID another may have now.
+    private nonisolated static func isLost(_ old: Conversation?, _ new: Conversation?) -> Bool {
+        guard let new else { return old?.kind != .direct }
+        guard let old else { return false }
+        return old.kind != new.kind || old.name != new.name && old.version == nil && new.version == nil
+    }
+}
+
+extension JSON {
+    fileprivate var namesMessage: Bool {
+        ["seq", "reply_to", "thread", "cleared_to", "before"].contains(where: has)
+            || (get("files", as: [JSON].self) ?? []).contains { $0.has("seq") }
+    }
+}

@@ -1,0 +1,116 @@
+/// Reads summaries and their profiles for the loop, singly or as pages of the list.
+@RoostActor final class RowReader {
+    private struct Scan {
+        let invalidations: Int
+        /// The stored rows that no page has had.
+        var unseen: Set<String>
+        var next = JSON.null
+        var rank = Int.unbounded
+        var hasMore = true
+    }
+
+    private static let batch = 32
+
+    /// Whether the list has been current on this connection.
+    private(set) var hasListed: Bool
+    /// How often an item made the list stale, and how many of those a complete scan has covered.
+    private(set) var invalidations = 0
+    private(set) var covered = 0
+
+    private let store: Store
+    private let connection: Connection
+    private var scan: Scan?
+    private var hasRefreshedProfiles = false
+    private var scanAtMs = Int.min
+    /// When each row that was read in the last second may be read again.
+    private var throttled: [String: Int] = [:]
+
+    init(store: Store, connection: Connection) {
+        self.store = store
+        self.connection = connection
+        hasListed = !store.header.isListStale
+    }
+
+    func invalidateList() {
+        store.header.isListStale = true
+        invalidations += 1
+    }
+
+    /// Reads the rows that are due, or one page of the list.
+    func read() async throws {
+        let (now, clock) = (store.now, monotonicMs())
+        throttled = throttled.filter { $0.value > clock }
+        let due = store.rows.values.filter { ($0.isStale || $0.reviewAt <= now) && throttled[$0.id] == nil }.map(\.id)
+        let needsList = store.header.isListStale || due.count > Self.batch
+        if scan == nil, needsList, clock >= scanAtMs {
+            (scan, scanAtMs) = (Scan(invalidations: invalidations, unseen: Set(store.rows.keys)), clock + 1_000)
+        }
+        if let scan { return try await advance(scan) }
+        if !needsList { try await read(due) }
+        try await refreshProfiles()
+    }
+
+    /// No item reports a changed profile, so each connection reads those of the list's first page.
+    private func refreshProfiles() async throws {
+        let front = hasRefreshedProfiles ? [] : store.rows.values.sorted { $0.rank > $1.rank }.prefix(50)
+        if let summaries = (front + store.rows.values.filter(\.lacksProfiles).prefix(200)).compactMap(\.summary).nonEmpty {
+            try await readProfiles(for: summaries)
+            try store.saveProfiles()
+        }
+        hasRefreshedProfiles = true
+    }
+
+    func read(_ ids: [String]) async throws {
+        guard !ids.isEmpty else { return }
+        var (summaries, gone, applied) = ([Conversation](), [String](), 0)
+        for (id, request) in ids.map({ ($0, connection.start("conversation", ["conversation": $0, "times": true])) }) {
+            throttled[id] = monotonicMs() + 1_000
+            do {
+                let response = try await connection.finish(request)
+                summaries.append(try response.require("conversation"))
+                applied = max(applied, response.get("applied") ?? 0)
+            } catch let error as RoostError where error.isGone {
+                gone.append(id)
+            }
+        }
+        try await readProfiles(for: summaries)
+        try store.transaction {
+            for summary in summaries { try store.take(summary, applied: applied) }
+            for id in gone { try store.deleteRow(id) }
+        }
+    }
+
+    private func advance(_ current: Scan) async throws {
+        var next = current
+        if current.hasMore {
+            let fields: JSON = ["order": "activity", "after": current.next, "limit": current.next == .null ? 50 : 200, "times": true]
+            let page = try await connection.request("conversations", fields)
+            let summaries: [Conversation] = try page.require("conversations")
+            try await readProfiles(for: summaries)
+            try store.transaction {
+                for summary in summaries {
+                    try store.take(summary, applied: page.get("applied") ?? 0, ceiling: next.rank)
+                    next.rank = store.rows[summary.id]?.rank ?? next.rank
+                }
+            }
+            next.unseen.subtract(summaries.map(\.id))
+            (next.next, next.hasMore) = (page["next"], page.flag("more"))
+        } else {
+            let ids = Array(current.unseen.prefix(Self.batch))
+            try await read(ids)
+            next.unseen.subtract(ids)
+        }
+        scan = next
+        guard !next.hasMore, next.unseen.isEmpty else { return }
+        try store.transaction { store.header.isListStale = invalidations != current.invalidations }
+        (scan, hasListed, covered) = (nil, true, current.invalidations)
+    }
+
+    private func readProfiles(for summaries: [Conversation]) async throws {
+        let users = Array(Set(summaries.flatMap(\.people))).filter { store.freshProfiles[$0] == nil }
+        for (users, request) in users.chunks(of: Self.batch).map({ ($0, connection.start("profiles", ["users": $0])) }) {
+            let found = try await connection.finishUnlessRefused(request)
+            for user in users where store.freshProfiles[user] == nil { store.freshProfiles[user] = found?.get(user) ?? .empty }
+        }
+    }
+}

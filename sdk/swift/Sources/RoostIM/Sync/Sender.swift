@@ -1,0 +1,170 @@
+/// Transmits the outbox: one entry of each conversation at a time, after its uploads.
+@RoostActor final class Sender {
+    let uploadProgress = Live<[String: Double]>([:])
+
+    private let store: Store
+    private let link: Link
+    private let outbox: Outbox
+    private let calls: Calls
+    private let transfers: Transfers
+    private var uploads: [String: Task<Void, Never>] = [:]
+    // The following belong to one connection.
+    private var connection: Connection?
+    private var uploadedAgain: Set<String> = []
+    private var inFlight: Set<String> = []
+    /// For a send, `seq` is that of its message. For a change, it is the queue position that shows its effect.
+    private var responses: [String: (conversation: String?, seq: Int)] = [:]
+
+    init(store: Store, link: Link, outbox: Outbox, calls: Calls, transfers: Transfers) {
+        self.calls = calls
+        self.store = store
+        self.link = link
+        self.outbox = outbox
+        self.transfers = transfers
+    }
+
+    func advance() throws {
+        for id in uploads.keys where store.entry(id).map({ $0.error != nil }) ?? true { endUpload(id) }
+        if connection !== link.online { change(to: link.online) }
+        guard let connection else { return }
+        try removeShown()
+        let ready = nextEntries()
+        if ready.contains(where: { $0.triedMs == nil }) {
+            try store.transaction {
+                for entry in ready where entry.triedMs == nil { try store.updateEntry(entry.id) { $0.triedMs = store.now } }
+            }
+        }
+        for entry in ready {
+            inFlight.insert(entry.id)
+            Task {
+                do { try await transmit(entry, on: connection) } catch { connection.end(error) }
+                if connection === self.connection { inFlight.remove(entry.id) }
+                store.monitor.signal()
+            }
+        }
+    }
+
+    func stop() {
+        for id in uploads.keys { endUpload(id) }
+        change(to: nil)
+    }
+
+    /// A confirmed change is not repeated, since a second `leave` would undo a later `join`.
+    private func change(to new: Connection?) {
+        try? remove(responses.filter { $0.value.conversation == nil }.map(\.key))
+        (connection, inFlight, responses, uploadedAgain) = (new, [], [:], [])
+    }
+
+    /// Also starts the uploads whose turn has come.
+    private func nextEntries() -> [Outgoing] {
+        var (lanes, ready) = (Set<Chat>(), [Outgoing]())
+        for entry in store.entries where entry.error == nil && responses[entry.id] == nil {
+            guard inFlight.count + ready.count < 32 else { break }
+            let lane = store.conversation(of: entry.chat).map(Chat.conversation) ?? entry.chat
+            guard lanes.insert(lane).inserted, !inFlight.contains(entry.id), !calls.precede(entry) else { continue }
+            if entry.fileIDs.count < entry.localFiles.count {
+                if uploads[entry.id] == nil, uploads.count < 2 { uploads[entry.id] = Task { await upload(entry) } }
+            } else if link.isCurrent || !mayBeStoredTwice(entry) {
+                ready.append(entry)
+            }
+        }
+        return ready
+    }
+
+    private func removeShown() throws {
+        let shown = responses.filter { _, response in
+            guard let id = response.conversation else { return store.after >= response.seq }
+            return store.rows[id].map { !$0.isStale && $0.tail >= response.seq } ?? true
+        }
+        try remove(Array(shown.keys))
+        for id in shown.keys { responses[id] = nil }
+    }
+
+    private func remove(_ ids: [String]) throws {
+        guard ids.contains(where: { store.entry($0) != nil }) else { return }
+        try store.transaction {
+            for id in ids { try store.removeEntry(id, confirmedBy: [:]) }
+        }
+    }
+
+    private func mayBeStoredTwice(_ entry: Outgoing) -> Bool {
+        entry.operation == .send && store.now - (entry.triedMs ?? .unbounded) > store.header.limits.dedupWindowMs / 100 * 95
+    }
+
+    private func transmit(_ entry: Outgoing, on connection: Connection) async throws {
+        var (fields, response, isRepeat) = (entry.fields, JSON.null, entry.triedMs != nil)
+        if !entry.fileIDs.isEmpty { fields["files"] = .array((fields.get("files") ?? []) + entry.fileIDs.map(\.json)) }
+        do {
+            if mayBeStoredTwice(entry) {
+                response = try await find(entry, on: connection)
+            } else {
+                response = try await connection.retrying(entry.operation.rawValue, fields) {
+                    isRepeat = true
+                    return store.entry(entry.id).map { !mayBeStoredTwice($0) } ?? false
+                }
+            }
+        } catch let error as RoostError where error.code != .badFrame {
+            if error.isRetryable { return }
+            // An upload may have expired. Repeating one that has not costs a single request.
+            if error.code == .notFound, !entry.fileIDs.isEmpty, uploadedAgain.insert(entry.id).inserted {
+                return try store.transaction { try store.updateEntry(entry.id) { ($0.fileIDs, $0.triedMs) = ([], nil) } }
+            }
+            let isDone = entry.operation == .recall && error.code == .notFound || entry.operation == .leave && error.code == .notAMember
+            guard isDone, isRepeat else { return try outbox.fail(entry.id, error) }
+        }
+        if entry.operation == .send { return try confirm(entry, response.decoded()) }
+        // A reaction or a leave names no item, and may cause none.
+        responses[entry.id] = (nil, response.get("seq") ?? .unbounded)
+        guard !response.has("seq") else { return }
+        let tail = try await connection.tail()
+        responses[entry.id] = (nil, tail)
+    }
+
+    private func confirm(_ entry: Outgoing, _ sent: Sent) throws {
+        outbox.confirm(entry.id, sent.json)
+        guard store.entry(entry.id) != nil else { return }
+        responses[entry.id] = (sent.conversation, sent.seq)
+        guard store.rows[sent.conversation] == nil || store.conversation(of: entry.chat) == nil else { return }
+        try store.transaction { store.update(sent.conversation) { $0.peer = entry.fields.get("to") ?? $0.peer } }
+    }
+
+    /// Looks for a message whose `client_id` the server may have forgotten.
+    private func find(_ entry: Outgoing, on connection: Connection) async throws -> JSON {
+        var before: Int?
+        while let id = store.conversation(of: entry.chat) {
+            let page: HistoryPage = try await connection.retrying("history", ["conversation": id, "before": before, "limit": 200]).decoded()
+            if let found = page.messages.first(where: { $0.clientId == entry.id && store.user.isSame(as: $0.sender) }) {
+                return found.confirmation(in: id)
+            }
+            guard page.more, let oldest = page.messages.first, oldest.atMs >= (entry.triedMs ?? 0) - 3_600_000 else { break }
+            before = oldest.seq
+        }
+        throw RoostError(.unconfirmed, "the message got no response in time, and is not in the history")
+    }
+
+    private func upload(_ entry: Outgoing) async {
+        do {
+            var (ids, done) = ([String](), 0)
+            for (index, file) in entry.localFiles.enumerated() {
+                let uploaded = try await transfers.upload(file, clientID: "\(entry.id)-\(index)") { sent, _ in
+                    if !Task.isCancelled { uploadProgress.update { $0[entry.id] = Double(done + sent) / Double(max(1, entry.fileBytes)) } }
+                }
+                ids.append(uploaded.id)
+                done += uploaded.size
+            }
+            try Task.checkCancellation()
+            // The store reports a failed commit, and the next connection repeats this step.
+            try? store.transaction { try store.updateEntry(entry.id) { $0.fileIDs = ids } }
+        } catch {
+            if Task.isCancelled { return }
+            try? outbox.fail(entry.id, RoostError(error, otherwise: .storage))
+        }
+        endUpload(entry.id)
+        store.monitor.signal()
+    }
+
+    private func endUpload(_ id: String) {
+        uploads.removeValue(forKey: id)?.cancel()
+        uploadProgress.update { $0[id] = nil }
+    }
+}

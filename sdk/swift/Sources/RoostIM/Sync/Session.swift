@@ -1,0 +1,179 @@
+/// "The loop" of docs/clients.md, for one connection. Since it awaits each read, no item is applied while one is in flight.
+@RoostActor final class Session {
+    let connection: Connection
+    let rows: RowReader
+
+    private let engine: Engine
+    private let store: Store
+    private let pages: PageReader
+    private let start: Int
+    private let window: Int
+    private let firstTail: Int
+    private var tail: Int
+    private var acknowledged = 0
+    private var acknowledgeAtMs = Int.min
+    private var isAcknowledging = false
+    /// The queue's tail when the list was complete after skipping ahead.
+    private var listedTail: Int?
+    private var replayLimit = 16
+    private var readAtMs = Int.min
+    private var markAtMs = Int.min
+
+    init(engine: Engine, connection: Connection, hello: JSON) throws {
+        self.engine = engine
+        self.connection = connection
+        store = engine.store
+        rows = RowReader(store: store, connection: connection)
+        pages = PageReader(store: store, connection: connection, rows: rows)
+        start = store.after
+        window = store.header.limits.window
+        firstTail = try hello.require("tail")
+        tail = firstTail
+    }
+
+    var hasBacklog: Bool { store.after < tail || !connection.inbox.isEmpty }
+    var owesAcknowledgement: Bool { connection.ended == nil && acknowledgeable > acknowledged }
+
+    /// Returns when the window is full of items that must not be acknowledged.
+    func run() async throws {
+        while true {
+            try connection.check()
+            let signals = store.monitor.signals
+            try applyItems()
+            acknowledge()
+            do {
+                if monotonicMs() >= readAtMs { try await read() }
+            } catch let error as RoostError where error.isRetryable {
+                readAtMs = monotonicMs() + max(1_000, error.retryAfterMs)
+            }
+            if store.after >= max(start, acknowledgeable) + window, isHeldBack { return }
+            try await store.monitor.wait { self.store.monitor.signals != signals }
+        }
+    }
+
+    /// Whether acknowledgements may wait for long. While the list is being read, a new connection would only restart that.
+    private var isHeldBack: Bool {
+        store.header.hasSkipped ? store.after < listedTail ?? 0 : engine.access.isInBackground || store.header.replayAfter != nil
+    }
+
+    private func applyItems() throws {
+        guard let last = connection.inbox.last else { return }
+        let items = try connection.inbox.flatMap { try $0.require("items", as: [JSON].self) }
+        connection.inbox = []
+        var events: [Event] = []
+        try store.transaction {
+            if engine.listeners.isCongested, store.header.replayAfter == nil { store.header.replayAfter = store.after }
+            for item in items {
+                guard item.get("seq") == store.after + 1 else { throw RoostError(.badFrame, "the items have a gap after \(store.after)") }
+                store.header.after = store.after + 1
+                if let event = try Event(item: item) {
+                    try store.apply(event)
+                    events.append(event)
+                } else if item.get("kind") == "expired" {
+                    rows.invalidateList()
+                }
+            }
+            store.header.takeMark(from: last)
+        }
+        tail = last.get("tail") ?? tail
+        for case .received(let id, let message) in events { engine.people.stopTyping(message.sender, in: id) }
+        if store.header.replayAfter == nil { engine.listeners.emit(events) }
+    }
+
+    private var acknowledgeable: Int {
+        let seq = min(store.header.replayAfter ?? store.after, engine.shownTo)
+        return seq > acknowledged && !store.header.hasSkipped && !store.rows.values.contains(where: \.lacksKeptMessages)
+            ? seq : acknowledged
+    }
+
+    private func acknowledge() {
+        if !engine.access.isInBackground { engine.shownTo = store.after }
+        let seq = acknowledgeable
+        let isUrgent = seq - acknowledged >= 128 || engine.access.isInBackground
+        guard !isAcknowledging, seq > acknowledged, isUrgent || monotonicMs() >= acknowledgeAtMs else { return }
+        (isAcknowledging, acknowledgeAtMs) = (true, monotonicMs() + 1_000)
+        let request = connection.start("ack", ["seq": seq])
+        Task {
+            if (try? await request.value()) != nil { acknowledged = seq } else { try? await sleep(ms: 1_000) }
+            isAcknowledging = false
+            store.monitor.signal()
+        }
+    }
+
+    private func read() async throws {
+        try await pages.readKept()
+        try await pages.read(for: engine.views)
+        guard store.after >= firstTail else { return }
+        try await sendReadPositions()
+        try await rows.read()
+        try await cleanUp()
+        guard rows.hasListed, try await knowsAllRows() else { return }
+        if !engine.link.isCurrent {
+            engine.link.isCurrent = true
+            store.monitor.signal()
+        }
+        try await replay()
+    }
+
+    /// A conversation that moved to the front between two pages of the list is only known from its item.
+    private func knowsAllRows() async throws -> Bool {
+        guard store.header.hasSkipped else { return true }
+        if listedTail == nil { listedTail = try await connection.tail() }
+        guard store.after >= listedTail ?? 0, store.rows.values.allSatisfy({ $0.summary != nil }) else { return false }
+        try store.transaction { store.header.hasSkipped = false }
+        return true
+    }
+
+    private func sendReadPositions() async throws {
+        guard monotonicMs() >= markAtMs else { return }
+        let due = store.rows.values.filter { $0.unsentRead > 0 }.prefix(32)
+        for (row, request) in due.map({ ($0, connection.start("read", ["conversation": $0.id, "seq": $0.unsentRead])) }) {
+            var isAccepted = true
+            do {
+                _ = try await connection.finish(request)
+            } catch let error as RoostError where connection.ended == nil {
+                isAccepted = false
+                // Reads go on while the server refuses writes.
+                if error.isRetryable {
+                    markAtMs = monotonicMs() + max(1_000, error.retryAfterMs)
+                    return
+                }
+            }
+            try store.transaction {
+                store.update(row.id) { current in
+                    if isAccepted { current.summary?.markRead(to: row.unsentRead) }
+                    if current.unsentRead == row.unsentRead { current.unsentRead = 0 }
+                    current.isStale = true
+                }
+            }
+        }
+    }
+
+    private func cleanUp() async throws {
+        let now = store.now
+        if now > connection.nodeTime + 1_000, store.rows.values.contains(where: { $0.purgeAt <= now }) {
+            _ = try await connection.request("ping")
+        }
+        try store.purge(nodeTime: connection.nodeTime)
+        for window in engine.views.windows { window.purge(nodeTime: connection.nodeTime) }
+        try store.evict(limit: engine.options.cacheBytes, onScreen: engine.views.onScreen)
+    }
+
+    private func replay() async throws {
+        guard let from = store.header.replayAfter, !engine.listeners.isCongested else { return }
+        var items: [JSON] = []
+        if from < store.after, !engine.listeners.isEmpty || store.keepsMessages {
+            let began = monotonicMs()
+            items = try await connection.request("pull", ["after": from, "limit": min(replayLimit, store.after - from)]).require("items")
+            replayLimit = monotonicMs() - began < 1_000 ? min(replayLimit * 2, 500) : max(replayLimit / 2, 16)
+            items = try items.filter { try $0.require("seq") <= store.after }
+        }
+        let events = try items.compactMap(Event.init(item:))
+        let reached = items.last?.get("seq") ?? store.after
+        try store.transaction {
+            for event in events { try store.replay(event) }
+            store.header.replayAfter = reached < store.after ? reached : nil
+        }
+        engine.listeners.emit(events)
+    }
+}

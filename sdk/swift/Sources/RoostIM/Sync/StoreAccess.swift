@@ -1,0 +1,102 @@
+@RoostActor protocol StoreAccessDelegate: AnyObject {
+    /// The store is about to be released.
+    func stopWork(_ reason: RoostError)
+    /// Another client has given way.
+    func didTakeOver()
+}
+
+/// Opens the store under its lock, and releases both before the process is suspended.
+@RoostActor final class StoreAccess {
+    var isInBackground: Bool { didSet { announce() } }
+    weak var delegate: (any StoreAccessDelegate)?
+    /// The number of calls that need the store.
+    private(set) var users = 0
+    /// How long background work has made no progress.
+    var stalledMs = 0
+
+    private let store: Store
+    private let lock: StoreLock?
+    private let activity: ExpiringActivity?
+    private var isWaiting = false
+    private var backgroundTime: BackgroundTime?
+
+    init(store: Store, options: Roost.Options) {
+        self.store = store
+        lock = store.isInMemory ? nil : StoreLock(store: store.file)
+        activity = options.expiringActivity
+        isInBackground = options.inBackground
+    }
+
+    /// The store is open when the operation starts. It stays so, unless another client or the system intervenes.
+    func withStore<Value: Sendable>(_ operation: @RoostActor () async throws -> Value) async throws -> Value {
+        users += 1
+        defer {
+            users -= 1
+            store.monitor.signal()
+        }
+        try await acquire()
+        return try await operation()
+    }
+
+    func acquire() async throws {
+        for _ in 0..<200 {
+            try store.monitor.check()
+            if try tryAcquire() { return store.monitor.signal() }
+            try await sleep(ms: 50)
+        }
+        throw RoostError(.storeLocked, "another client does not release the store")
+    }
+
+    func tryAcquire() throws -> Bool {
+        guard !store.isOpen else { return true }
+        guard try lock?.take() ?? true else {
+            isWaiting = true
+            return false
+        }
+        if isWaiting { delegate?.didTakeOver() }
+        isWaiting = false
+        stalledMs = 0
+        announce(isHeld: true)
+        do {
+            try store.open()
+        } catch {
+            release(RoostError(error, otherwise: .storage))
+            throw error
+        }
+        return true
+    }
+
+    func release(_ reason: RoostError) {
+        delegate?.stopWork(reason)
+        store.close()
+        lock?.release()
+        backgroundTime = nil
+    }
+
+    func erase() throws {
+        try store.erase()
+        lock?.removeFiles()
+    }
+
+    func tick() {
+        announce()
+        guard store.isOpen, isInBackground, lock?.isRequested == true else { return }
+        release(RoostError(.storeLocked, "another client took over the store"))
+    }
+
+    /// Tells other clients and the system how the lock is held.
+    private func announce(isHeld: Bool = false) {
+        guard isHeld || store.isOpen else { return }
+        lock?.setForeground(!isInBackground)
+        guard isInBackground else {
+            backgroundTime = nil
+            return
+        }
+        guard backgroundTime == nil else { return }
+        backgroundTime = BackgroundTime(activity) { [weak self] in
+            guard let self, isInBackground else { return }
+            release(RoostError(.timeout, "the system's time for background work has ended"))
+            store.monitor.signal()
+        }
+    }
+}

@@ -1,0 +1,217 @@
+let pageSize = 50
+
+/// The messages of one timeline, decoded in memory. It has every stored message from `floor` to `top`, and perhaps others from pages.
+@RoostActor final class Window {
+    enum Page: Equatable {
+        case before(Int)
+        case after(Int)
+    }
+
+    let chat: Chat
+    let thread: Int?
+    let timeline = Live(Timeline())
+    private(set) var conversation: String?
+    /// The `seq` of each streamed reply.
+    private(set) var streaming: Set<Int> = []
+    /// The page that it needs from a node.
+    private(set) var lacking: Page?
+
+    private let store: Store
+    private let maxLength: Int
+    private var messages: [Message] = []
+    private var top: Int
+    private(set) var floor = Int.unbounded
+    /// Like a row's: from here to `top`, the messages are complete and current. Eviction does not raise it.
+    private var from = Int.unbounded
+    /// How many messages it should show up to `top`, and how many more after it.
+    private var wanted: Int
+    private var wantedNewer: Int
+    /// No message expires earlier, under the row's `expiryRule`.
+    private var firstExpiry = Int.unbounded
+    private var expiryRule: [Int?] = []
+
+    init(store: Store, chat: Chat, around: Int?, thread: Int?, maxLength: Int?) {
+        self.store = store
+        self.chat = chat
+        self.thread = thread
+        self.maxLength = max(1, maxLength ?? .unbounded)
+        top = around.map { min(max($0, 1), .unbounded) - 1 } ?? .unbounded
+        let length = min(pageSize, self.maxLength)
+        wantedNewer = around == nil ? 0 : (length + 1) / 2
+        wanted = length - wantedNewer
+        reset()
+    }
+
+    var row: Row? { conversation.flatMap { store.rows[$0] } }
+    var hasNewer: Bool { top < .unbounded }
+    var hasOlder: Bool { row.map { max(floor, from) > lowest(in: $0) } ?? false }
+
+    var visible: [Message] {
+        let now = store.now
+        guard firstExpiry <= now, let row else { return messages }
+        let shown = messages.filter { row.expiry(of: $0) > now }
+        if shown.count == messages.count { firstExpiry = messages.map(row.expiry).min() ?? .unbounded }
+        return shown
+    }
+
+    /// How many messages to ask for, so that it grows by no more than was wanted.
+    var pageLimit: Int {
+        let shown = visible
+        let missing = lacking == .after(top) ? wantedNewer : max(0, wanted - shown.count) + shown.position(of: from)
+        return max(1, min(missing, pageSize))
+    }
+
+    func extendOlder(by count: Int) { wanted = max(wanted, visible.count + max(0, min(count, maxLength, .unbounded))) }
+
+    func extendNewer(by count: Int) { wantedNewer = max(wantedNewer, min(count, maxLength)) }
+
+    func committed(_ commit: Commit) {
+        if commit.isReload { return reset() }
+        guard let changes = conversation.flatMap({ commit.messages[$0] }) else { return }
+        for change in changes { apply(change) }
+    }
+
+    /// Takes what the store has, and finds out what is lacking.
+    func refresh() throws {
+        // A deleted user's row gets another `peer`, and stays on screen.
+        if let id = store.conversation(of: chat), id != conversation {
+            conversation = id
+            reset()
+        }
+        lacking = nil
+        guard let row else { return reset() }
+        if expiryRule != [row.ttlMs, row.keptTo] { (expiryRule, firstExpiry) = ([row.ttlMs, row.keptTo], 0) }
+        if store.isOpen {
+            try loadOlder(row)
+            try loadNewer(row)
+        }
+        if row.from <= from { from = min(from, max(row.from, floor)) }
+        trim()
+        let shown = visible
+        if from > lowest(in: row), shown.count < wanted || shown.first?.seq ?? .unbounded < from {
+            lacking = .before(from)
+        } else {
+            wanted = min(wanted, max(shown.count, pageSize), maxLength)
+            if hasNewer, wantedNewer > 0 { lacking = .after(top) }
+        }
+    }
+
+    /// Takes a page that stays in memory only.
+    func take(_ page: HistoryPage, for request: Page) {
+        guard request == lacking, let row else { return }
+        switch request {
+        case .before(let end):
+            remove(from: max(page.start, row.keptTo + 1), to: end - 1)
+            for message in page.messages.reversed() { insert(message) }
+            from = max(page.start, floor)
+        case .after:
+            append(page.messages, hasMore: page.more)
+        }
+    }
+
+    /// The store's purge does not reach the messages that are only in memory.
+    func purge(nodeTime: Int) {
+        guard firstExpiry <= nodeTime, let row, !row.isStale else { return }
+        for message in messages where message.seq < row.from && row.expiry(of: message) <= nodeTime {
+            apply(.delete(from: message.seq, to: message.seq))
+        }
+    }
+
+    private var end: Int { min(top + 1, .unbounded) }
+
+    private func lowest(in row: Row) -> Int { min(max(thread ?? 0, row.clearedTo), .unbounded) + 1 }
+
+    private func reset() {
+        wanted = max(wanted, messages.count)
+        (messages, streaming, floor, from) = ([], [], end, end)
+    }
+
+    private func apply(_ change: MessageChange) {
+        switch change {
+        case .put(let message): insert(message)
+        case .modify(let seq, let modify):
+            guard var message = messages.index(ofSeq: seq).map({ messages[$0] }) else { return }
+            modify(&message)
+            insert(message)
+        case .delete(let first, let last):
+            if let reply = remove(from: first, to: last).last(where: { $0.thread != thread }) { from = max(from, reply.seq) }
+        case .outdate(let seq): from = min(max(from, seq), end)
+        }
+    }
+
+    private func insert(_ message: Message) {
+        let seq = message.seq
+        guard seq >= floor, seq <= top, thread == nil || message.thread == thread else { return }
+        messages.replaceSubrange(messages.position(of: seq)..<messages.position(of: seq + 1), with: [message])
+        firstExpiry = min(firstExpiry, row?.expiry(of: message) ?? 0)
+        if message.streaming { streaming.insert(seq) } else { streaming.remove(seq) }
+    }
+
+    @discardableResult private func remove(from first: Int, to last: Int) -> [Message] {
+        let (start, end) = (messages.position(of: first), messages.position(of: last + 1))
+        guard start < end else { return [] }
+        defer { messages.removeSubrange(start..<end) }
+        streaming = streaming.filter { $0 < first || $0 > last }
+        return Array(messages[start..<end])
+    }
+
+    private func append(_ newer: [Message], hasMore: Bool) {
+        let count = messages.count
+        top = hasMore ? newer.last?.seq ?? .unbounded : .unbounded
+        for message in newer { insert(message) }
+        wantedNewer = hasNewer ? wantedNewer - (messages.count - count) : 0
+    }
+
+    private func loadOlder(_ row: Row) throws {
+        while floor > 0, case let missing = wanted - visible.count, missing > 0 {
+            let limit = min(missing, 500)
+            let found = try store.messages(in: row, from: lowest(in: row), to: floor - 1, limit: limit)
+            floor = found.count < limit ? 0 : found[0].seq
+            for message in found { insert(message) }
+        }
+    }
+
+    private func loadNewer(_ row: Row) throws {
+        while hasNewer, wantedNewer > 0 {
+            let limit = min(wantedNewer, 500)
+            var found = try store.messages(in: row, from: top + 1, limit: limit, newest: false)
+            let isCurrent = row.from <= top + 1
+            // Outdated messages are shown too, as long as they leave no hole.
+            if !isCurrent { found = found.enumerated().prefix { $1.seq == top + 1 + $0 || $1.seq <= row.keptTo }.map(\.element) }
+            if !isCurrent, found.isEmpty { return }
+            append(found, hasMore: (found.count == limit || !isCurrent) && found.last?.seq != row.tail)
+            if !isCurrent { from = end }
+        }
+    }
+
+    /// Shortens the end that is not being extended.
+    private func trim() {
+        let newest = min(messages.count, wanted) - maxLength
+        if newest > 0 {
+            top = messages[messages.count - newest - 1].seq
+            remove(from: top + 1, to: .unbounded)
+            (wanted, from, wantedNewer) = (wanted - newest, min(from, end), 0)
+        }
+        guard messages.count > maxLength else { return }
+        floor = messages[messages.count - maxLength].seq
+        remove(from: 0, to: floor - 1)
+        from = max(from, floor)
+    }
+}
+
+extension [Message] {
+    /// The index of the first message at or after `seq`.
+    fileprivate func position(of seq: Int) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle].seq < seq { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    func index(ofSeq seq: Int) -> Int? {
+        let index = position(of: seq)
+        return index < count && self[index].seq == seq ? index : nil
+    }
+}

@@ -1,0 +1,103 @@
+import Foundation
+import FoundationNetworking
+import PlainSocket
+import RoostIM
+
+/// The adapter of tests/sdk/README.md. It runs on the SDK's actor, so that its calls start in the order of the lines.
+@main @RoostActor enum Adapter {
+    private static var clients: [String: Client] = [:]
+    private static var tokens: [CheckedContinuation<String, Never>] = []
+
+    @MainActor static func main() async throws { try await serve() }
+
+    private static func serve() async throws {
+        let lines = AsyncStream.makeStream(of: String.self)
+        Thread.detachNewThread {
+            while let line = readLine() { lines.continuation.yield(line) }
+            lines.continuation.finish()
+        }
+        for await text in lines.stream {
+            let line = try JSON(parsing: text)
+            for (operation, fields) in line.fields where operation != "id" {
+                switch operation {
+                case "token": tokens.removeFirst().resume(returning: try fields.decoded())
+                case "start": try await open(fields, listens: true)
+                default: Task { @RoostActor in await respond(to: line["id"], operation, fields) }
+                }
+            }
+        }
+        for client in clients.values { await client.roost.close() }
+        // `exit` would clean up libraries that other threads still use.
+        _exit(0)
+    }
+
+    private static func respond(to id: JSON, _ operation: String, _ fields: JSON) async {
+        do {
+            var result: JSON?
+            switch operation {
+            case "open": try await open(fields, listens: fields.flag("listen"))
+            case "tour": try await Tour(fields).run()
+            default: result = try await clients[fields.get("client") ?? ""]!.perform(operation, fields)
+            }
+            tell(["id": id, "ok": result ?? .object([:])])
+        } catch {
+            tell(["id": id, "error": "\(error)"])
+        }
+    }
+
+    private static func open(_ fields: JSON, listens: Bool) async throws {
+        let system = SimulatedSystem()
+        var options = Roost.Options(inBackground: fields.flag("background"), device: fields.get("device"))
+        options.cacheBytes = fields.get("cache_bytes") ?? options.cacheBytes
+        options.expiringActivity = { system.perform($0) }
+        if fields.flag("url_session") {
+            // Linux's handshake lacks this header.
+            let configuration = URLSessionConfiguration.ephemeral
+            configuration.httpAdditionalHeaders = ["Connection": "Upgrade"]
+            options.session = URLSession(configuration: configuration)
+        } else {
+            options.socket = { PlainSocket($0) }
+        }
+        let store = fields.get("store", as: String.self).map { URL(fileURLWithPath: $0) }
+        let roost = try await Roost.open(nodes: fields.require("nodes"), user: fields.require("user"), store: store, options: options) {
+            if let token: String = fields.get("token") { token } else { await askForToken() }
+        }
+        clients[fields.get("client") ?? ""] = Client(roost, system: system)
+        if listens { follow(roost.events(), status: roost.status) }
+    }
+
+    private static func askForToken() async -> String {
+        await withCheckedContinuation {
+            tokens.append($0)
+            tell(["token": true])
+        }
+    }
+
+    private nonisolated static func follow(_ events: Events, status: Live<Status>) {
+        Task {
+            for await case .online in status { return tell(["online": true]) }
+        }
+        Task {
+            func seen(_ kind: String, _ id: String, _ fields: JSON) {
+                var fields = fields
+                fields.merge(["kind": kind, "conversation": id])
+                tell(["seen": fields])
+            }
+            for await event in events {
+                switch event {
+                case .received(let id, let message): seen("message", id, message.json)
+                case .edited(let id, let message): seen("edit", id, message.json)
+                case .recalled(let id, let seq): seen("recall", id, ["seq": seq])
+                case .read(let id, let marker): seen("read", id, marker.json)
+                default: break
+                }
+            }
+        }
+    }
+}
+
+private let output = NSLock()
+
+func tell(_ line: JSON) {
+    output.withLock { FileHandle.standardOutput.write(Data("\(line.text)\n".utf8)) }
+}

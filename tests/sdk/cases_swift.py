@@ -1,0 +1,172 @@
+"""Cases for the Swift SDK alone. One with the name of a shared case replaces it."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from operator import itemgetter
+from pathlib import Path
+
+from cases_cache import seqs
+from cases_examples import output
+from cluster import eventually
+from device import Json
+from rig import Rig, errors, refused
+from run import HERE, SDK
+from stored import bodies
+
+
+def locks(rig: Rig) -> list[str]:
+    """The file locks of the adapter's process, including SQLite's."""
+    return [one for one in Path("/proc/locks").read_text().splitlines() if f" {rig.pid} " in one]
+
+
+async def case_readme(rig: Rig) -> None:
+    """Its first example is the file that runs here."""
+    folder = SDK / "swift"
+    source = (folder / "Examples/Hello/main.swift").read_text()
+    assert (folder / "README.md").read_text().split("```")[1] == f"swift\n{source}"
+    hello = [str(folder / "toolchain"), "launch", str(SDK.parent / ".build/current/Hello")]
+    token = rig.cluster.token_of("ann")()
+    assert "bob: hello\n" in output(rig, *hello, rig.cluster.addresses[0], token)
+
+
+async def case_tour(rig: Rig) -> None:
+    """The typed methods, the JSON parser and cancellation."""
+    tokens = {user: rig.cluster.token_of(user)() for user in ("sam", "sue")}
+    await rig.ask("tour", nodes=rig.cluster.addresses, tokens=tokens, folder=str(rig.store.parent))
+    assert "00abff" in str(rig.backend.request("GET", "/v1/users/sam/devices"))
+    reports = rig.backend.request("GET", "/v1/reports")["reports"]
+    assert [one["user"] for one in reports if one["reporter"] == "sue"] == ["sam"] * 2
+
+
+async def case_url_session(rig: Rig) -> None:
+    """The shipped socket, with the short messages that Linux's implementation can carry."""
+    await rig.begin(url_session=True, nodes=rig.cluster.addresses)
+    await rig.receive("你好")
+    await rig.shows(bodies, ["first", "你好"])
+
+
+async def case_golden_store(rig: Rig) -> None:
+    """A store of version 1 opens whole, offline and in another folder. Never write it again."""
+    shutil.copytree(HERE / "golden/swift-1", rig.store.parent, dirs_exist_ok=True)
+    rig.store = rig.store.with_name("ann.store")
+    await rig.open(offline=True, user="ann")
+    view = await rig.ask("view")
+    [row], [copy] = view["conversations"], rig.store.parent.glob("*/*")
+    assert (row["with"], row["tail"], row["read"]) == ("bob", 3, 3), row
+    assert (view["names"], row["reads"]) == ({"bob": "Bob Lee"}, {"bob": 3}), view
+    assert (bodies(view), row["pending"]) == (["edited", "你好 👋", "unread"], ["photo"]), view
+    assert errors(view) == ["not_found", None, None], view
+    assert (view["outbox"][1]["paths"], copy.read_text()) == ([str(copy)], "pixels"), view
+
+
+async def case_no_lock_while_suspended(rig: Rig) -> None:
+    """In the background, it holds locks only while the system grants it time."""
+    state = itemgetter("status", "activities")
+    wire = await rig.wired()
+    await rig.begin()
+    await rig.shows(state, ("online", 0))
+    assert locks(rig)
+    await rig.ask("background")
+    await rig.shows(state, ("suspended", 0))
+    assert not locks(rig)
+    wire.offline()
+    sync = asyncio.create_task(rig.ask("sync", timeout_ms=600_000))
+    await rig.ask("accept", to=rig.peer, body="second")
+    await rig.shows(state, ("connecting", 1))
+    assert locks(rig)
+    await rig.ask("expire")
+    assert not locks(rig)
+    with refused("timeout"):
+        await sync
+    await rig.ask("accept", to=rig.peer, body="third")
+    await rig.shows(state, ("suspended", 0))
+    assert not locks(rig)
+    wire.move()
+    await rig.ask("foreground")
+    await rig.shows(bodies, ["first", "second", "third"])
+
+
+async def case_stalled_background(rig: Rig) -> None:
+    """Without a network, it gives up its locks by itself, and keeps the message."""
+    await rig.open(offline=True, background=True)
+    await rig.ask("accept", to=rig.peer, body="waiting")
+    assert locks(rig)
+    await rig.shows(lambda view: (view["status"], errors(view)), ("suspended", [None]))
+    assert not locks(rig)
+
+
+async def case_malformed_ids(rig: Rig) -> None:
+    """Swift has no lone surrogates, but its `==` equates IDs that the server tells apart."""
+    composed, decomposed = f"{rig.user}\u00e9", f"{rig.user}e\u0301"
+    rig.user, rig.peer, rig.token = composed, decomposed, rig.cluster.token_of(composed)()
+    conversation = await rig.begin()
+    await rig.ask("send", to=rig.user, body="note")
+    await rig.ask("sync")
+    await rig.receive("unread")
+    for user in (composed, decomposed):
+        await rig.act(user, "react", conversation=conversation, seq=1, reaction=user)
+    await eventually(rig.compare)
+    with refused("bad_request"):
+        await rig.ask("read", conversation="x" * 65, seq=1)
+    with refused("bad_request"):
+        await rig.ask("watch", users=[""])
+    with refused("store_wrong_user"):
+        await rig.reopen(user=decomposed)
+
+
+async def case_timeline_around(rig: Rig) -> None:
+    """It costs two pages, is live, slides both ways, and leaves no hole in another timeline."""
+    [group] = await rig.groups(1)
+    await rig.fill([group], 400)
+    await rig.open()
+    await rig.ask("sync")
+    shown = await seqs(rig, "hit", range(75, 125), conversation=group, around=100, max_length=80)
+    assert (shown["has_older"], shown["has_newer"], rig.requests["history"]) == (True, True, 2)
+    await seqs(rig, "hit", range(25, 105), older=50)
+    await rig.act(rig.peer, "recall", conversation=group, seq=104)
+    await seqs(rig, "hit", range(24, 104))
+    await seqs(rig, "hit", [*range(74, 104), *range(105, 155)], newer=50)
+    for end in range(205, 400, 50):
+        await seqs(rig, "hit", range(end - 80, end), newer=50)
+    assert not (await seqs(rig, "hit", range(321, 401), newer=50))["has_newer"]
+    await rig.fill([group], 20)
+    await seqs(rig, "hit", range(341, 421))
+    await rig.reopen(offline=True)
+    await seqs(rig, "newest", range(400, 421), conversation=group, older=100)
+    await seqs(rig, "stored", range(405, 415), conversation=group, around=410, max_length=10)
+    await rig.reopen()
+    await seqs(rig, "first", range(1, 26), conversation=group, around=1)
+    await eventually(rig.compare)
+
+
+async def case_slow_listener(rig: Rig) -> None:
+    """What it has no room for stays on the server, while the list goes on. It gets each item."""
+    groups = await rig.groups(1)
+    await rig.open()
+    await rig.ask("sync")
+    await rig.ask("take_events", count=0)
+    for total in range(500, 5_001, 500):
+        await rig.fill(groups, 500)
+        await rig.shows(lambda view: view["conversations"][0]["unread"], total)
+    assert rig.backend.devices(rig.user)[0].cursor < 3_000
+    assert (await rig.ask("take_events", count=5_000))["seqs"] == [*range(1, 5_001)]
+
+
+async def case_retention_while_away(rig: Rig) -> None:
+    """Messages that a passing retention deleted are gone, although no page covers them."""
+    place: Json = {"conversation": await rig.begin()}
+    await rig.ask("close")
+    await rig.act(rig.user, "set_retention", **place, retention={"ttl_ms": 1})
+    await rig.act(rig.user, "set_retention", **place, retention="forever")
+
+    def deleted(frame: Json) -> list[Json]:
+        # A node takes about a minute to delete them.
+        frame.get("ok", {}).get("conversation", {}).pop("last", None)
+        return [frame]
+
+    rig.rewrite = deleted
+    await rig.open()
+    await rig.ask("sync")
+    await rig.shows(bodies, [])
