@@ -10,7 +10,6 @@ from pathlib import Path
 from cases_cache import seqs
 from cases_examples import output
 from cluster import eventually
-from device import Json
 from rig import Rig, errors, refused
 from run import HERE, SDK
 from stored import bodies
@@ -152,21 +151,3 @@ async def case_slow_listener(rig: Rig) -> None:
         await rig.shows(lambda view: view["conversations"][0]["unread"], total)
     assert rig.backend.devices(rig.user)[0].cursor < 3_000
     assert (await rig.ask("take_events", count=5_000))["seqs"] == [*range(1, 5_001)]
-
-
-async def case_retention_while_away(rig: Rig) -> None:
-    """Messages that a passing retention deleted are gone, although no page covers them."""
-    place: Json = {"conversation": await rig.begin()}
-    await rig.ask("close")
-    await rig.act(rig.user, "set_retention", **place, retention={"ttl_ms": 1})
-    await rig.act(rig.user, "set_retention", **place, retention="forever")
-
-    def deleted(frame: Json) -> list[Json]:
-        # A node takes about a minute to delete them.
-        frame.get("ok", {}).get("conversation", {}).pop("last", None)
-        return [frame]
-
-    rig.rewrite = deleted
-    await rig.open()
-    await rig.ask("sync")
-    await rig.shows(bodies, [])

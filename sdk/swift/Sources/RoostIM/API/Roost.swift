@@ -87,7 +87,7 @@ import Foundation
 
     /// Erases the store, and removes the device with its push token. Cancellation does not interrupt it.
     ///
-    /// - Returns: Whether a node confirmed it. Otherwise the next client with a store in the same folder completes it.
+    /// - Returns: Whether its notifications have ended. Otherwise the next client with a store in the same folder completes it.
     @discardableResult public func logout() async throws -> Bool { try await Task { try await engine.logout() }.value }
 
     /// Registers an APNs device token with the push sender named `service`.

@@ -16,7 +16,9 @@ import Foundation
 
     func record(_ key: String) throws {
         guard !pending.contains(where: { $0.key == key }) else { return }
-        let record: JSON = ["version": 1, "key": key, "device": store.header.device, "nodes": http.nodes.map(\.absoluteString)]
+        let record: JSON = [
+            "version": 1, "key": key, "user": store.user, "device": store.header.device, "nodes": http.nodes.map(\.absoluteString),
+        ]
         let file = folder.appendingPathComponent("\(wallClockMs())-\(randomID()).json")
         try Disk.createFolder(folder)
         try Disk.attempt { try Data(record.encoded).write(to: file, options: .atomic) }
@@ -66,7 +68,7 @@ import Foundation
 
     /// Sent after a new login with the same device ID, a key would end that login.
     func endPredecessor() async {
-        guard store.header.logoutKey == nil, pending.contains(where: { $0.device == store.header.device }) else { return }
+        guard store.header.logoutKey == nil, pending.contains(where: \.isOwn) else { return }
         _ = try? await withTimeout(ms: 5_000) { await self.flush() }
     }
 
@@ -81,12 +83,15 @@ import Foundation
         for one in pending where one.key == key { try? Disk.remove(one.file) }
     }
 
-    private var pending: [(file: URL, key: String, device: String?, nodes: [String])] {
+    private var pending: [(file: URL, key: String, isOwn: Bool, nodes: [String])] {
         Disk.list(folder).compactMap { file in
             guard let json = try? JSON(parsing: String(contentsOf: file, encoding: .utf8)), let key: String = json.get("key") else {
                 return nil
             }
-            return (file, key, json.get("device"), json.get("nodes") ?? [])
+            return (
+                file, key, store.user.isSame(as: json.get("user")) && store.header.device.isSame(as: json.get("device")),
+                json.get("nodes") ?? []
+            )
         }
     }
 }

@@ -32,6 +32,7 @@
         // An earlier call of the same lane may wait for a store that was released.
         _ = try access.tryAcquire()
         store.monitor.signal()
+        let leaves = store.entries.filter { $0.operation == .leave && $0.fields["conversation"] == fields["conversation"] }.map(\.id)
         waiting[id] = (fields, Set(store.entries.map(\.id)), false)
         defer {
             waiting[id] = nil
@@ -39,6 +40,9 @@
         }
         return try await lanes.run(Self.queries.contains(operation) ? id : fields.get("conversation") ?? operation) {
             try await access.acquire()
+            try await store.monitor.wait { [store, link] in
+                link.isReplaced || !store.entries.contains { $0.error == nil && leaves.contains($0.id) }
+            }
             return try await link.withConnection { connection in
                 await prepare()
                 if waiting[id]?.isVoid == true { throw RoostError.restored }

@@ -27,13 +27,14 @@ extension Engine {
 
     func logout() async throws -> Bool {
         try await access.withStore {
+            let deadline = monotonicMs() + 5_000
             isLoggingOut = true
             defer { isLoggingOut = false }
             if let key = store.header.logoutKey { try? logouts.record(key) }
             // An older node has no key, and a proxy may not forward its route.
             var isTokenCleared = false
             if store.header.logoutKey == nil || link.online != nil {
-                let timeout = store.header.logoutKey == nil ? 5_000 : 1_000
+                let timeout = store.header.logoutKey == nil ? 5_000 : 2_500
                 isTokenCleared = (try? await job(timeoutMs: timeout) { _ = try await self.calls.call("set_push", [:]) }) != nil
                 try await access.acquire()
             }
@@ -45,10 +46,10 @@ extension Engine {
             try shutDown { try access.erase() }
             // A full disk has space now.
             try? logouts.record(key)
-            let sent: Void? = try? await withTimeout(ms: 5_000) {
+            let sent: Void? = try? await withTimeout(ms: max(2_500, deadline - monotonicMs())) {
                 while !(await self.logouts.send(key)) { try await sleep(ms: 500) }
             }
-            return sent != nil
+            return sent != nil || isTokenCleared
         }
     }
 

@@ -144,7 +144,11 @@ import Foundation
     private func tick() {
         link.tick(hasBacklog: session?.hasBacklog ?? true)
         access.tick()
-        if !access.isInBackground { reacquire() }
+        if !access.isInBackground {
+            reacquire()
+        } else if access.hasGivenWay, needsConnection {
+            _ = try? access.tryAcquire(mayAsk: false)
+        }
         let current = [Double(store.entries.count), Double(calls.count), sender.uploadProgress.value.values.reduce(0, +)]
         access.stalledMs = current == progress ? access.stalledMs + tickMs : 0
         progress = current

@@ -27,6 +27,7 @@ import Foundation
         let size = try files.flatMap(\.withThumbnails).reduce(0) { try $0 + Disk.size(of: $1.url) }
         return try await order.run("") {
             try await access.withStore {
+                try makeRoom()
                 guard store.entries.count < Self.maxEntries, store.entries.reduce(size, { $0 + $1.fileBytes }) <= Self.maxFileBytes else {
                     throw RoostError(.outboxFull, "the outbox holds at most \(Self.maxEntries) entries and \(Self.maxFileBytes >> 20) MiB")
                 }
@@ -92,6 +93,13 @@ import Foundation
 
     func close() {
         for id in outcomes.keys { reject(id, .closed) }
+    }
+
+    /// An application that does not show failed changes would otherwise fill the outbox with them.
+    private func makeRoom() throws {
+        guard store.entries.count >= Self.maxEntries else { return }
+        guard let failed = store.entries.first(where: { $0.operation != .send && $0.error != nil }) else { return }
+        try store.transaction { try store.removeEntry(failed.id) }
     }
 
     private func receipt(for entry: Outgoing) -> Receipt {

@@ -20,7 +20,10 @@
     /// Reads a page for each timeline that lacks one.
     func read(for views: Views) async throws {
         for window in views.windows {
-            if let row = window.row, row.hasGap { try await rows.read([row.id]) }
+            if let row = window.row, row.hasGap {
+                window.forgetScrolling()
+                try await rows.read([row.id])
+            }
             if let row = window.row, let request = window.lacking {
                 if request == .before(row.from), window.thread == nil {
                     try await extend(row, limit: window.pageLimit)
@@ -36,10 +39,10 @@
 
     private func extend(_ row: Row, limit: Int) async throws {
         guard let page = try await fetch(.before(row.from), of: row, thread: nil, limit: limit) else { return }
-        let oldest = page.messages.first?.seq ?? row.from
+        let replaced = try store.messages(in: row, from: max(page.start, row.keptTo + 1), to: row.from - 1, limit: limit + 1)
         var isKept = false
         // The retention may have changed to `until_delivered`, and then these are the only copies.
-        if !page.more, try !store.messages(in: row, from: row.keptTo + 1, to: oldest - 1, limit: 1).isEmpty {
+        if replaced.contains(where: { page.messages.index(ofSeq: $0.seq) == nil }) {
             let response = try await connection.finishUnlessRefused(connection.start("conversation", ["conversation": row.id]))
             isKept = response?.get("conversation", as: Conversation.self)?.retention == .untilDelivered
         }

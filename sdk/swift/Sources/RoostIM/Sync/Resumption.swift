@@ -69,8 +69,10 @@
                 try store.take(summary, applied: applied)
             }
             takeHeader()
+            store.header.replayAfter = isRestored || cursor == 0 ? nil : store.header.replayAfter ?? store.after
             store.header.after = cursor > 0 && cursor >= head - 1 ? cursor : tail
-            (store.header.replayAfter, store.header.isListStale, store.header.hasSkipped) = (nil, true, false)
+            // The list by activity has the order that an older node's summaries lack.
+            (store.header.isListStale, store.header.hasSkipped) = (true, false)
         }
         for id in failed { engine.outbox.reject(id, error) }
         if isRestored { engine.calls.failAfterRestore(where: isVoid) }

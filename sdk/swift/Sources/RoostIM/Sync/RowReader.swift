@@ -52,7 +52,8 @@
 
     /// No item reports a changed profile, so each connection reads those of the list's first page.
     private func refreshProfiles() async throws {
-        let front = hasRefreshedProfiles ? [] : store.rows.values.sorted { $0.rank > $1.rank }.prefix(50)
+        let front =
+            hasRefreshedProfiles ? [] : store.rows.values.sorted { max($0.rank, $0.openedAt) > max($1.rank, $1.openedAt) }.prefix(50)
         if let summaries = (front + store.rows.values.filter(\.lacksProfiles).prefix(200)).compactMap(\.summary).nonEmpty {
             try await readProfiles(for: summaries)
             try store.saveProfiles()

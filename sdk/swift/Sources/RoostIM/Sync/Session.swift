@@ -101,7 +101,6 @@
     }
 
     private func read() async throws {
-        try await pages.readKept()
         try await pages.read(for: engine.views)
         guard store.after >= firstTail else { return }
         try await sendReadPositions()
@@ -112,6 +111,7 @@
             engine.link.isCurrent = true
             store.monitor.signal()
         }
+        try await pages.readKept()
         try await replay()
     }
 

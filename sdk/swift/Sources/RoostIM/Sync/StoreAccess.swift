@@ -11,6 +11,8 @@
     weak var delegate: (any StoreAccessDelegate)?
     /// The number of calls that need the store.
     private(set) var users = 0
+    /// Whether another client interrupted its work, which continues when the store is free.
+    private(set) var hasGivenWay = false
     /// How long background work has made no progress.
     var stalledMs = 0
 
@@ -47,15 +49,15 @@
         throw RoostError(.storeLocked, "another client does not release the store")
     }
 
-    func tryAcquire() throws -> Bool {
+    func tryAcquire(mayAsk: Bool = true) throws -> Bool {
         guard !store.isOpen else { return true }
-        guard try lock?.take() ?? true else {
+        guard try lock?.take(mayAsk: mayAsk) ?? true else {
             isWaiting = true
             return false
         }
         if isWaiting { delegate?.didTakeOver() }
-        isWaiting = false
-        stalledMs = 0
+        (isWaiting, hasGivenWay) = (false, false)
+        if mayAsk { stalledMs = 0 }
         announce(isHeld: true)
         do {
             try store.open()
@@ -82,6 +84,7 @@
         announce()
         guard store.isOpen, isInBackground, lock?.isRequested == true else { return }
         release(RoostError(.storeLocked, "another client took over the store"))
+        hasGivenWay = true
     }
 
     /// Tells other clients and the system how the lock is held.

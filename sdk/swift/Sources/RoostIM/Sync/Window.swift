@@ -65,6 +65,11 @@ let pageSize = 50
 
     func extendNewer(by count: Int) { wantedNewer = max(wantedNewer, min(count, maxLength)) }
 
+    /// After skipping ahead, the messages that it had scrolled back to are far away.
+    func forgetScrolling() {
+        if !hasNewer { wanted = min(wanted, pageSize) }
+    }
+
     func committed(_ commit: Commit) {
         if commit.isReload { return reset() }
         guard let changes = conversation.flatMap({ commit.messages[$0] }) else { return }
