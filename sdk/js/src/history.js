@@ -19,6 +19,8 @@ export class History extends MessageList {
   #id = ''
   /** All stored messages from here on are in `#stored`; `Infinity` until the first page is read. */
   #from = Infinity
+  /** Whether it has messages that the store has evicted. */
+  #hasEvicted = false
   /** How often it began anew: what was read for an earlier beginning is of no use. */
   #beginning = 0
   /** What changes while a page is read from the store. @type {Changes[] | undefined} */
@@ -70,6 +72,7 @@ export class History extends MessageList {
     if (id !== this.#id || changes.reset || changes.reloaded?.includes(id) || this.#isOutdated(changes)) {
       this.#id = id
       this.#from = Infinity
+      this.#hasEvicted = false
       this.#beginning += 1
       this.#loading = undefined
       if (row) {
@@ -91,11 +94,11 @@ export class History extends MessageList {
 
   /** Whether these changes leave the shown messages in doubt. @param {Changes} changes */
   #isOutdated({ items = [], evicted, recalled = [] }) {
-    const isUncached = Math.max(1, this.#from) < this.#cachedFrom
+    this.#hasEvicted ||= Math.max(1, this.#from) < this.#cachedFrom
     // Another tab's eviction may have come between this one's read and the news of it.
     if (evicted) return recalled.some((place) => this.#covers(place) && !this.#at(place.seq))
     return (
-      isUncached &&
+      this.#hasEvicted &&
       items.some(
         (item) => item.conversation === this.#id && (item.kind === 'conversation' || isSkipped(item)),
       )

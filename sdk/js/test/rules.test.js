@@ -155,6 +155,13 @@ test('evicted messages stay live on screen, and a start reads no message', async
   const around = phone.roost.history(conversation, { around: 58 })
   await around.older()
   assert.deepEqual([around.value.at(-1)?.seq, around.more, around.moreNewer], [60, true, false])
+
+  await phone.online()
+  await agrees()
+  await fill()
+  await until('the eviction', () => phone.roost.conversations.value[0].from > 1)
+  await phone.roost.arrange(conversation, { cleared_to: 60 })
+  await agrees()
 })
 
 test('messages that only the device has survive eviction and skipping ahead', async (test) => {
