@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import uuid
 from collections.abc import Iterable
+from contextlib import suppress
 
 from device import Json
+from websockets import ConnectionClosed, InvalidStatus
 from websockets.asyncio.client import connect
 
 BATCH = 250
@@ -16,21 +19,36 @@ async def many(node: str, token: str, operation: str, requests: Iterable[Json]) 
     """Returns their responses. Each gets a `client_id`, and is retried."""
     unsent = {n: one | {"client_id": uuid.uuid4().hex} for n, one in enumerate(requests)}
     results: list[Json] = [{}] * len(unsent)
+    for _ in range(60):
+        with suppress(ConnectionClosed, InvalidStatus):
+            await attempt(node, token, operation, unsent, results)
+        if not unsent:
+            return results
+        await asyncio.sleep(1)
+    raise AssertionError(f"{node} does not serve")
+
+
+async def attempt(
+    node: str, token: str, operation: str, unsent: dict[int, Json], results: list[Json]
+) -> None:
+    """Uses one connection, which a node closes when it loses its leader."""
     async with connect(f"ws://{node}/v1/ws", max_queue=None, proxy=None) as socket:
         hello = {"token": token, "device": {"id": "load", "kind": "app"}, "window": 0}
         await socket.send(json.dumps({"id": 0, "connect": hello}))
-        await socket.recv()
+        if "ok" not in json.loads(await socket.recv()):
+            return
         while numbers := list(unsent)[:BATCH]:
             for n in numbers:
                 await socket.send(json.dumps({"id": n, operation: unsent[n]}))
             for _ in numbers:
                 response = json.loads(await socket.recv())
+                if "closing" in response:
+                    return
                 if "ok" in response:
                     results[response["id"]] = response["ok"]
                     del unsent[response["id"]]
                 else:
                     assert response["error"]["retry"], response
-    return results
 
 
 def messages(conversations: list[str], each: int, size: int = 100) -> list[Json]:

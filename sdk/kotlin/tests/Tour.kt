@@ -119,6 +119,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
         refused("bad_request") { kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7))) }
         val sent = kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7, height = 5))).await()
         val file = kob.conversations.first { it.single().tail == sent.seq }.single().last?.files.orEmpty().single { it.width == 7L }
+        check(kob.conversations.value.single().activeAtMs == sent.atMs)
         kob.send(to = "kob", forwarded = listOf(ForwardedFile(file.id, id, sent.seq))).await()
         kob.reportMessage(id, seq, "spam", "kim", "ab")
         kob.reportUser("kim")

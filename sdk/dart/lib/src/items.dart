@@ -118,7 +118,7 @@ extension Items on Cache {
     if (seq - 1 != row.tail || received.silent || received.system || (isOwn && thread != null)) {
       row.isStale = true;
     } else {
-      final summary = row.edit()!..addAll({'tail': seq, 'last': json, 'hidden': false});
+      final summary = row.edit()!..addAll({'tail': seq, 'last': json, 'hidden': false, 'active_at_ms': received.atMs});
       if (received.mentions.contains(user)) summary.increment('mentions');
       isOwn ? markRead(summary, seq) : summary.increment('unread');
       row.reviewAt = min(row.reviewAt, row.expiry(received));

@@ -86,7 +86,7 @@ private fun Cache.received(row: Row, json: JSONObject, message: Message) {
         row.isStale = true
     } else {
         row.edit {
-            put("tail", message.seq).put("last", json).addOne("unread").remove("hidden")
+            put("tail", message.seq).put("last", json).put("active_at_ms", message.atMs).addOne("unread").remove("hidden")
             if (user in message.mentions) addOne("mentions")
         }
         if (isOwn) row.markRead(message.seq)
