@@ -34,3 +34,4 @@ mod retention;
 mod disk;
 #[cfg(target_os = "linux")]
 mod verify;
+mod versions;

@@ -58,11 +58,8 @@ impl Places {
         }
     }
 
-    /// Gives this time to all that have a later one.
-    fn lower_to(&mut self, at_ms: u64) {
-        while let Some(first) = self.order.first().filter(|first| first.at_ms.0 > at_ms) {
-            self.insert(first.id.clone(), at_ms);
-        }
+    fn has_later_than(&self, at_ms: u64) -> bool {
+        self.order.first().is_some_and(|first| first.at_ms.0 > at_ms)
     }
 
     fn after(&self, after: Option<&Activity>) -> impl Iterator<Item = &Activity> {
@@ -83,6 +80,9 @@ pub(crate) struct ActivityOrder {
     imported: Places,
     /// All others, with their own times, once the search has ended.
     others: Option<Places>,
+    /// Whether a conversation took the time of the one before it, because a clock was ahead. Such an order is not updated:
+    /// it would keep that time after the other has moved, and disagree with a new scan between two pages.
+    is_clamped: bool,
 }
 
 impl ActivityOrder {
@@ -128,6 +128,11 @@ impl ActivityOrder {
         self.named.remove(id);
         self.imported.remove(id);
         self.others.iter_mut().for_each(|others| others.remove(id));
+    }
+
+    fn clamp(&mut self, at_ms: u64, limit_ms: u64) -> u64 {
+        self.is_clamped |= at_ms > limit_ms;
+        at_ms.min(limit_ms)
     }
 
     fn has_found(&self, id: &ConversationId) -> bool {
@@ -271,13 +276,14 @@ impl View<'_> {
                 && changed.insert(id)
                 && let Some(at_ms) = self.imported_ms(user, id)?
             {
-                order.imported.insert(id.clone(), at_ms.min(order.rest_ms()));
+                let at_ms = order.clamp(at_ms, order.rest_ms());
+                order.imported.insert(id.clone(), at_ms);
             }
             if let Some(id) = span.content.active_in(user)
                 && !order.has_found(id)
                 && let Some(membership) = self.membership(user, id)?
             {
-                let at_ms = order.rest_ms().min(self.activity_ms(id, &membership)?);
+                let at_ms = order.clamp(self.activity_ms(id, &membership)?, order.rest_ms());
                 order.named.insert(id.clone(), at_ms);
                 most -= 1;
                 if most == 0 {
@@ -305,6 +311,9 @@ impl View<'_> {
             (own, journal.end)
         });
         let tail = self.queue_bounds(user)?.tail;
+        if order.is_clamped && tail != order.tail {
+            return Ok(None);
+        }
         let (mut seen, mut active) = (BTreeSet::new(), Vec::new());
         let is_whole = self.each_new_span(user, (order.tail, tail), |span| {
             active.extend(
@@ -326,13 +335,14 @@ impl View<'_> {
         for id in active {
             order.remove(&id);
             if let Some(membership) = self.membership(user, &id)? {
-                oldest_ms = oldest_ms.min(self.activity_ms(&id, &membership)?);
+                oldest_ms = order.clamp(self.activity_ms(&id, &membership)?, oldest_ms);
                 front.push((id, oldest_ms));
             }
         }
         // Only after a clock was ahead.
-        order.named.lower_to(oldest_ms);
-        order.imported.lower_to(oldest_ms);
+        if order.named.has_later_than(oldest_ms) || order.imported.has_later_than(oldest_ms) {
+            return Ok(None);
+        }
         front.into_iter().for_each(|(id, at_ms)| order.named.insert(id, at_ms));
         for id in untold.into_iter().filter(|id| !order.named.times.contains_key(id)) {
             order.imported.remove(&id);

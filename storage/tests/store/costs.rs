@@ -107,6 +107,28 @@ fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
 }
 
 #[test]
+fn a_cached_order_by_activity_equals_a_new_one_after_the_clock_was_ahead() {
+    let mut node = Node::new();
+    node.run_at(1, Command::Rules { version: NEWEST_RULES }).unwrap();
+    for n in 0..=10 {
+        let at_ms = if n < 10 { 4_000_000_000 + n } else { 2_000 };
+        node.run_at(at_ms, create("shop", ConversationKind::Group, &[], &n.to_string())).unwrap();
+    }
+    let list = |node: &Node| {
+        let (_, (page, _)) =
+            reads(node, |view| view.conversations_by_activity(&user("shop"), None, 50, 0));
+        page.into_iter().map(|(place, _)| place).collect::<Vec<_>>()
+    };
+    let newest = list(&node).pop().unwrap();
+    assert_eq!(newest.at_ms.0, 2_000);
+    node.run_at(3_000, leave("shop", &newest.id)).unwrap();
+    let cached = list(&node);
+    assert!(cached[0].at_ms.0 > 3_000);
+    node.reopen();
+    assert_eq!(cached, list(&node));
+}
+
+#[test]
 fn history_and_the_list_pass_over_ended_messages() {
     let fill = |node: &mut Node, size: usize| {
         let id = node.group("ann", &["bob"]);

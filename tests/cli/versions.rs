@@ -1,0 +1,18 @@
+//! The program and the SDKs share one version number.
+
+#[test]
+fn every_manifest_and_the_table_of_releases_have_the_programs_version() {
+    let places = [
+        ("package.json", r#""version": "V""#),
+        ("sdk/js/package.json", r#""version": "V""#),
+        ("sdk/python/pyproject.toml", r#"version = "V""#),
+        ("sdk/kotlin/build.gradle.kts", r#"version = "V""#),
+        ("sdk/dart/pubspec.yaml", "version: V\n"),
+        ("docs/releases.md", "| V |"),
+    ];
+    for (path, pattern) in places {
+        let text =
+            std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        assert!(text.contains(&pattern.replace('V', env!("CARGO_PKG_VERSION"))), "{path}");
+    }
+}
