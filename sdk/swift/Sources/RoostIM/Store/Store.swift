@@ -192,6 +192,7 @@ struct Commit {
     func deleteRow(_ id: String) throws {
         guard var row = rows.removeValue(forKey: id) else { return }
         try deleteMessages(in: &row, from: 0, to: .unbounded)
+        outdate(&row)
         try database.delete(Space.rows, from: row.key, to: row.key)
         commit.rows.insert(id)
         peers = nil
