@@ -121,7 +121,7 @@ fn a_cached_order_by_activity_equals_a_new_one_after_the_clock_was_ahead() {
     };
     let newest = list(&node).pop().unwrap();
     assert_eq!(newest.at_ms.0, 2_000);
-    node.run_at(3_000, leave("shop", &newest.id)).unwrap();
+    node.run_at(3_000, leave("shop", newest.id.as_str())).unwrap();
     let cached = list(&node);
     assert!(cached[0].at_ms.0 > 3_000);
     node.reopen();
