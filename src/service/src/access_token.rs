@@ -9,7 +9,7 @@ use tokio::time::Instant;
 const MARGIN: Duration = Duration::from_secs(4 * 60);
 /// The longest that a token is used.
 const LONGEST: Duration = Duration::from_secs(2 * 60 * 60);
-/// How long a failure is given to all who ask, so that they do not each wait for their own.
+/// How long a failure is cached, so that callers do not each wait for their own.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// The last result of fetching a token, and until when it is used.

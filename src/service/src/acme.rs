@@ -1,10 +1,10 @@
-//! A certificate for HTTPS that the cluster gets and renews by itself (ACME, RFC 8555).
+//! Automatic issuance and renewal of the HTTPS certificate (ACME, RFC 8555).
 //!
-//! The node that leads orders it. An authority may come to any node to see whether a name is the cluster's, and asks in TLS
-//! on the clients' port (RFC 8737). So the account, the answers and the certificate are settings, which all nodes follow.
+//! The leader orders it. The CA may validate a domain at any node, over TLS on the client port (RFC 8737), so the
+//! account, the challenge responses and the certificate are replicated settings.
 //!
-//! Authorities issue only a few certificates a week for the same names. So an [`order`] is stored before it is finalized,
-//! and is resumed after any failure, by any leader, until its certificate is [`stored`].
+//! CAs issue only a few certificates a week for the same names. So an [`order`] is stored before it is finalized, and is
+//! resumed after any failure, by any leader, until its certificate is [`stored`].
 
 mod order;
 mod stored;
@@ -40,8 +40,8 @@ use crate::tls::validity::{Validity, date};
 
 pub use self::stored::MAX_CHAIN_BYTES;
 
-/// Between two looks where nothing said that a setting changed.
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+/// Poll interval when no settings change is signalled.
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// Pauses after attempts. Each failure takes two steps, since authorities count them.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(6 * 3_600));
 /// The longest `Retry-After` that is honoured, in milliseconds.
@@ -49,7 +49,7 @@ const LONGEST_HOLD_MS: u64 = 86_400_000;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// The digests that prove to an authority that names are the cluster's, in base64.
+/// The challenge digests by domain, in base64.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Proofs(BTreeMap<String, String>);
 
@@ -72,10 +72,10 @@ fn about(name: &str) -> About {
     About::Setting(SettingId::new(name).expect("a short name"))
 }
 
-/// Shows the cluster's certificate, and has the leader order it.
+/// Starts serving the cluster's certificate, and ordering it on the leader.
 pub(crate) fn start(service: &Arc<Service>, shown: &Arc<Certificates>) {
     if !service.options.acme_domains.is_empty() {
-        let job = |name| Job::every(name, LOOK_EVERY).and_on(service.hub.settings_changed());
+        let job = |name| Job::every(name, POLL_INTERVAL).and_on(service.hub.settings_changed());
         let start = |job, run| service.jobs.spawn(job, (service.clone(), shown.clone()), run);
         start(job("acme_certificate"), |(it, shown)| show(it, shown).boxed());
         start(job("acme_renewal").on_leader().limit_minutes(60), |(it, shown)| {
@@ -92,7 +92,7 @@ async fn renew(service: &Service, shown: &Certificates) {
     let names = service.options.acme_domains.join(", ");
     let (mut next, mut steps) = (Instant::now(), 0);
     while jobs::tick().await {
-        // Older rules of the log know no settings.
+        // Older state machine versions have no settings.
         if service.version() >= version::METADATA && Instant::now() >= next {
             let problem = match need(service).await {
                 // The cluster cannot be read now, which says nothing about the certificate.
@@ -190,12 +190,12 @@ async fn clean_up(service: &Service) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Shows the certificate and the answers that the cluster has.
+/// Serves the stored certificate and challenge responses.
 async fn show(service: &Service, shown: &Certificates) {
     let (mut answered, mut taken, mut told) = (Proofs::default(), None, None);
     while jobs::tick().await {
         let proofs = get::<Proofs>(service, PROOFS).await.map(Option::unwrap_or_default);
-        // Each answer takes a new key. Those of an order that failed stay until the next one.
+        // Each challenge response needs a new key. Those of a failed order stay until the next order.
         if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
             shown.answer(proofs.0.iter().filter_map(|(name, digest)| {
                 let (chain, key) = answer(name, digest).ok()?;
@@ -205,7 +205,7 @@ async fn show(service: &Service, shown: &Certificates) {
         }
         let found = stored::load(service).await.ok().flatten();
         if let Some(found) = found.filter(|found| taken.as_ref() != Some(found)) {
-            // One that is refused is offered again: its time may come.
+            // A rejected certificate is retried: it may become valid.
             match take_up(shown, &found, &service.options.acme_domains)
                 .map_err(|why| why.to_string())
             {
@@ -224,7 +224,7 @@ fn take_up(shown: &Certificates, issued: &Issued, names: &[String]) -> Result<()
     Ok(shown.show(issued.chain()?, issued.key()?, names)?)
 }
 
-/// What an authority is shown that asks for a name (RFC 8737).
+/// Builds the challenge certificate for a domain (RFC 8737).
 fn answer(
     name: &str,
     digest: &str,

@@ -34,17 +34,17 @@ use crate::settings::change::change;
 use crate::settings::stored;
 use crate::{Certificate, Service, tls};
 
-/// Builds that know these rules of the log take part in a rotation.
-const RULES: u32 = version::PERMISSIONS;
-/// Between two looks.
-const LOOK: Duration = Duration::from_secs(10);
-/// The same while a key is missing, or a rotation is under way.
-const LOOK_SOON: Duration = Duration::from_secs(2);
-/// The same, so many times after the start: a node that has just joined needs the key at once.
-const LOOK_FIRST: Duration = Duration::from_millis(100);
-const QUICK_LOOKS: usize = 100;
+/// The state machine version that a rotation requires.
+const MIN_VERSION: u32 = version::PERMISSIONS;
+/// Default poll interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Poll interval while a key is missing or a rotation is in progress.
+const FAST_POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval of the first polls after startup: a node that has just joined needs the key at once.
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const STARTUP_POLLS: usize = 100;
 
-/// What the cluster keeps, from its first rotation on.
+/// The replicated CA state, stored from the first rotation on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Setting {
     /// The authority's certificate, in PEM.
@@ -78,7 +78,7 @@ impl Setting {
         self.trusted().iter().any(|ca| keys.trusted().contains(ca))
     }
 
-    /// Notes that a node has done the present step, and goes on if it was the last one.
+    /// Records that a node has completed the current step, and advances if it was the last one.
     fn confirm(&mut self, node: NodeId, members: &BTreeSet<NodeId>) {
         let Some(rotation) = &mut self.rotation else { return };
         rotation.confirmed.insert(node);
@@ -92,7 +92,7 @@ impl Setting {
     }
 }
 
-/// Where the cluster keeps it.
+/// The setting's metadata key.
 pub fn about() -> About {
     About::Setting(SettingId::new("authority").expect("a short name"))
 }
@@ -119,7 +119,7 @@ async fn read_keys(service: &Service) -> Result<ClusterKeys, KeyError> {
 /// Gives a listener this node's new certificate.
 pub type OnRenewal = Box<dyn Fn(Certificate) -> anyhow::Result<()> + Send + Sync>;
 
-/// What this node shows and trusts, and where that is put to use.
+/// This node's active certificate and trusted CAs, and their consumers.
 pub(crate) struct InUse {
     pub(crate) certificate: Certificate,
     /// Empty until the first renewal.
@@ -133,7 +133,7 @@ impl InUse {
         self.certificate.chain.first().is_some_and(|own| is_issued_by(own, ca))
     }
 
-    /// Takes up what the key folder has.
+    /// Applies the contents of the key directory.
     async fn renew(&mut self, service: &Service, keys: &ClusterKeys) -> anyhow::Result<()> {
         let is_due = !self.is_issued_by(keys.ca()) && keys.can_sign();
         if !is_due && self.trusted == keys.trusted() {
@@ -159,27 +159,28 @@ impl InUse {
 }
 
 pub(crate) fn start_job(service: &Arc<Service>, in_use: InUse) {
-    let job = Job::every("certificate_authority", LOOK).and_on(service.hub.settings_changed());
+    let job =
+        Job::every("certificate_authority", POLL_INTERVAL).and_on(service.hub.settings_changed());
     service.jobs.spawn(job, (service.clone(), in_use), |(it, in_use)| follow(it, in_use).boxed());
 }
 
 /// Keeps this node's keys and certificates in line with the cluster's.
 async fn follow(service: &Arc<Service>, in_use: &mut InUse) {
-    let (mut pause, mut looks) = (LOOK, 0);
+    let (mut pause, mut looks) = (POLL_INTERVAL, 0);
     while jobs::tick_after(pause).await {
         pause = match jobs::report(look(service, in_use).await) {
-            Some(true) => LOOK,
-            _ if looks < QUICK_LOOKS => LOOK_FIRST,
-            _ => LOOK_SOON,
+            Some(true) => POLL_INTERVAL,
+            _ if looks < STARTUP_POLLS => STARTUP_POLL_INTERVAL,
+            _ => FAST_POLL_INTERVAL,
         };
         looks += 1;
     }
 }
 
-/// Does what is due; whether nothing is left to do.
+/// Does any pending work. Returns whether none is left.
 async fn look(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
     let mut keys = match read_keys(service).await {
-        // Whoever embeds the node keeps its keys.
+        // An application that embeds the node manages its keys.
         Err(KeyError::Missing { .. }) => return Ok(true),
         keys => keys?,
     };
@@ -267,8 +268,8 @@ pub async fn shown(service: &Service) -> Result<Ca, ErrorBody> {
 /// Begins a rotation, unless one is under way.
 pub async fn start(service: &Service) -> Result<(), ErrorBody> {
     service.cluster.read_barrier(service.deadline()).await.map_err(|why| submit_error(&why))?;
-    if service.version() < RULES {
-        return Err(submit_error(&SubmitError::Rejected(Rejection::NotYet(RULES))));
+    if service.version() < MIN_VERSION {
+        return Err(submit_error(&SubmitError::Rejected(Rejection::NotYet(MIN_VERSION))));
     }
     let keys = read_keys(service).await.map_err(internal)?;
     let own = |setting: &Option<Setting>| setting.clone().filter(|it| it.is_about(&keys));

@@ -8,7 +8,7 @@ use roost_storage::store::Mark;
 
 use crate::errors::bad_request;
 
-// What a node publishes is what its store takes.
+// The protocol's limits must agree with the store's.
 const _: () = {
     use roost_protocol::limits as published;
     use roost_storage::limits as taken;
@@ -55,7 +55,7 @@ pub(crate) fn user_ids(texts: &[CompactString]) -> Result<Vec<model::UserId>, Er
     texts.iter().map(|text| user_id(text)).collect()
 }
 
-/// A mark, for clients: 22 characters that say nothing to them.
+/// Encodes a resume token as 22 opaque characters.
 pub(crate) fn mark_out(mark: Mark) -> CompactString {
     let mut bytes = [0; 16];
     bytes[..8].copy_from_slice(&mark.life.to_be_bytes());
@@ -65,7 +65,7 @@ pub(crate) fn mark_out(mark: Mark) -> CompactString {
     CompactString::from_utf8(text).expect("base64 is ASCII")
 }
 
-/// A mark out of a request; `None` for what [`mark_out`] never gave.
+/// Decodes a resume token; `None` if it is not in the format of [`mark_out`].
 pub(crate) fn mark_in(text: &str) -> Option<Mark> {
     let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
     let (life, at) = bytes.split_first_chunk()?;

@@ -131,7 +131,7 @@ impl Service {
         Ok(Presences { users: self.presences(users, query.local).await? })
     }
 
-    /// The same of one user.
+    /// Whether a user is online, and when they were last seen.
     pub async fn user_presence(
         &self,
         _: &Backend,

@@ -9,7 +9,7 @@ use roost_storage::command::Rejection;
 /// How long a client should wait before it tries again at an overloaded node, in milliseconds.
 pub const OVERLOADED_RETRY_MS: u64 = 500;
 
-/// The same where a disk is full.
+/// Retry delay when a disk is full, in milliseconds.
 const NO_ROOM_RETRY_MS: u64 = 5_000;
 
 /// An error with its code's own `retry`, and a message of bounded length.
@@ -27,7 +27,7 @@ pub(crate) fn needs_connection() -> ErrorBody {
     bad_request("this operation is only available to connected devices")
 }
 
-/// Has an error about a value name the field that holds it.
+/// Adds a field's name to an error.
 pub(crate) fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, ErrorBody> {
     read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why })
 }

@@ -28,7 +28,7 @@ pub(crate) fn start_local(service: &Arc<Service>) {
     presence::start(service);
 }
 
-/// The others.
+/// The jobs that use files or the network.
 pub(crate) fn start_external(
     service: &Arc<Service>,
     in_use: authority::InUse,

@@ -254,12 +254,12 @@ impl Service {
         service
     }
 
-    /// By when a request that begins now has its answer.
+    /// The deadline of a request that starts now.
     pub fn deadline(&self) -> Instant {
         Instant::now() + self.options.request_timeout
     }
 
-    /// Waits until this node shows all that was acknowledged to anybody, unless the caller accepts `local` state.
+    /// Runs a read barrier, unless the caller accepts `local` state.
     pub(crate) async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
         if local { self.await_own_writes().await } else { webhooks::refresh(self).await }
     }
@@ -308,7 +308,7 @@ impl Service {
         traces::follow(&self.cluster, request, index);
     }
 
-    /// Whether the node stops.
+    /// Whether the node is shutting down.
     pub fn is_stopping(&self) -> bool {
         self.jobs.is_stopped()
     }
@@ -318,14 +318,14 @@ impl Service {
         self.jobs.stopped().await;
     }
 
-    /// Tells everything that the node stops, and waits for `clients_gone`, at most `grace` long.
+    /// Signals shutdown, and waits up to `grace` for `clients_gone`.
     pub async fn stop(&self, clients_gone: impl Future<Output = ()>, grace: Duration) {
         self.jobs.stop();
         let gone = async {
             clients_gone.await;
             presence::tell_moved(self).await;
         };
-        // Who does not leave in time is cut off.
+        // Remaining clients are disconnected.
         let _ = timeout(grace, gone).await;
     }
 

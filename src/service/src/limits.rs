@@ -36,7 +36,7 @@ pub const SIGNALS_PER_MINUTE: u32 = 600;
 pub const SEARCHES_PER_MINUTE: u32 = 120;
 /// Most searches that a node runs at once.
 pub const MAX_RUNNING_SEARCHES: usize = 2;
-/// Most that wait besides.
+/// Maximum queued searches per node.
 pub const MAX_WAITING_SEARCHES: usize = 32;
 /// Most members of a conversation in which a signal goes to all of them.
 pub const MAX_SIGNAL_MEMBERS: usize = 256;
@@ -46,7 +46,7 @@ pub const FILTERED_PIECES_PER_SECOND: u32 = 10;
 pub const FILTER_CALLS_PER_USER: usize = 64;
 /// Memory for the texts of streaming messages at each node, in bytes.
 pub const STREAMING_BYTES: usize = 64 * 1024 * 1024;
-/// Most of it that one sender's take.
+/// One sender's maximum share of [`STREAMING_BYTES`].
 pub const STREAMING_BYTES_PER_USER: usize = 16 * 1024 * 1024;
 /// When a user comes or goes, that is recorded if the last record is older than this, in milliseconds.
 pub const LAST_SEEN_MS: u64 = 60 * 1_000;
@@ -87,7 +87,7 @@ pub const MAX_WECHAT_MEDIA_BYTES: usize = 32 * 1024 * 1024;
 /// This many profiles always fit in one frame, whatever they contain.
 pub const PROFILES_THAT_FIT: usize = 32;
 
-/// Refuses a field of more than `most` bytes.
+/// Rejects a field that is too long.
 pub(crate) fn check_bytes(name: &str, bytes: usize, most: usize) -> Result<(), ErrorBody> {
     if bytes <= most {
         return Ok(());
@@ -95,12 +95,12 @@ pub(crate) fn check_bytes(name: &str, bytes: usize, most: usize) -> Result<(), E
     Err(error(ErrorCode::TooLarge, format!("`{name}` is longer than {most} bytes")))
 }
 
-/// The same for an optional text.
+/// [`check_bytes`] for an optional string.
 pub(crate) fn check_text(name: &str, text: Option<&str>, most: usize) -> Result<(), ErrorBody> {
     check_bytes(name, text.map_or(0, str::len), most)
 }
 
-/// Refuses a list of more than `most` elements.
+/// Rejects a list with too many elements.
 pub(crate) fn check_count(name: &str, count: usize, most: usize) -> Result<(), ErrorBody> {
     if count <= most {
         return Ok(());

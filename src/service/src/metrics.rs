@@ -1,7 +1,6 @@
-//! What this node counts, for `/metrics` in the formats of OpenMetrics and Prometheus.
+//! This node's `/metrics`, in the OpenMetrics and Prometheus formats.
 //!
-//! Counters are counted where things happen; positions and sizes are asked of the cluster and the
-//! store when somebody looks.
+//! Counters are incremented inline; positions and sizes are read from the cluster and the store at scrape time.
 
 mod certificate;
 mod format;
@@ -362,7 +361,7 @@ impl Metrics {
         self.http.get_or_create(&HttpLabels { method, route, status }).inc();
     }
 
-    /// Counts a question to the filter.
+    /// Counts a filter call.
     pub(crate) fn filtered(&self, outcome: &'static str, took: Duration) {
         self.filtered.get_or_create(&OutcomeLabels { outcome }).inc();
         self.filter_seconds.observe(took.as_secs_f64());
@@ -392,7 +391,7 @@ impl Metrics {
         OpenConnection(sessions)
     }
 
-    /// Notes how the files stand, with so many transfers running.
+    /// Updates the file and transfer metrics.
     pub(crate) fn files(&self, cluster: &Cluster, transfers: usize) {
         self.files.refresh(cluster.file_status(), transfers);
         if let Some(Ok(bucket)) = cluster.store().try_view(|view| view.bucket()) {

@@ -1,4 +1,4 @@
-//! How the edge is set up.
+//! Options of the listeners and the service.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -12,30 +12,30 @@ use roost_protocol::limits::{CONNECT_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS}
 use tokio::sync::mpsc;
 use url::Url;
 
-/// Connections of each kind that are possible however few files may be open.
+/// Minimum connections of each kind, however low the open file limit is.
 const FEW: usize = 8;
 /// Scaled for slow links, this gives a request the time for several elections. Clients wait for it, so it grows late.
-const LEAST_REQUEST: Duration = Duration::from_secs(5);
+const BASE_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Whoever runs the nodes, and kills those that it is told.
+/// Asks the process that runs the nodes to kill one.
 pub type Supervisor = mpsc::UnboundedSender<NodeId>;
 
-/// Addresses, bounds and times of the edge.
+/// Addresses, limits and timeouts.
 #[derive(Debug, Clone)]
 pub struct EdgeOptions {
     /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP, the same port.
     pub listen: SocketAddr,
     /// The data folder.
     pub data: Option<PathBuf>,
-    /// What clients that speak TLS on TCP are shown, besides the node's own certificate.
+    /// The HTTPS certificate, served in addition to the node's own.
     pub tls: Option<TlsFiles>,
-    /// Names for which the cluster gets a certificate itself, and where.
+    /// Domains for which the cluster obtains a certificate by ACME.
     pub acme_domains: Vec<String>,
-    /// The authority's directory.
+    /// The ACME directory URL.
     pub acme_directory: String,
     /// From where HTTP and WebSocket may come without TLS.
     pub plain_http: PlainHttp,
-    /// Where sets of keys are whose tokens are accepted: files and addresses.
+    /// Files and URLs of the JWK sets whose tokens are accepted.
     pub token_jwks: Vec<String>,
     /// What the settings leave open by not checking the issuer of those tokens.
     pub unchecked_issuer: Option<String>,
@@ -59,29 +59,28 @@ pub struct EdgeOptions {
     pub max_websockets: usize,
     /// Most QUIC sessions among them: each takes eight times the memory of a WebSocket.
     pub max_quic_sessions: usize,
-    /// Bytes that may wait for all clients together; past that, each connection may leave only a little.
+    /// Limit of unsent bytes across all clients; above it, each connection may buffer only a little.
     pub max_unsent_bytes: usize,
-    /// Most commands that are taken in and have no outcome yet; one beyond is told `overloaded`.
+    /// Maximum commands in flight; further ones get `overloaded`.
     pub max_commands: usize,
-    /// Most bytes of these.
+    /// Maximum bytes of commands in flight.
     pub max_command_bytes: usize,
-    /// Most TCP connections at a time that have said nothing yet, or wait for a place. Past that,
-    /// who has been there for a second makes room for the next.
+    /// Maximum TCP connections that have sent nothing yet, or wait for a slot. Above it, one that is a second old is
+    /// evicted.
     pub max_arrivals: usize,
-    /// Most TCP connections beside these that are no session; idle ones make room for others. A
-    /// client beyond waits a second, and is told `overloaded` then.
+    /// Maximum other TCP connections that are not sessions; idle ones are evicted. A further client waits a second, then
+    /// gets `overloaded`.
     pub max_http_connections: usize,
     /// Most QUIC handshakes at a time; a client beyond is refused. Past half of it, clients must
     /// prove their address first.
     pub max_handshakes: usize,
-    /// Whether clients on this machine's own addresses may take all places, and not only an
-    /// address's share: a proxy here brings everybody's.
+    /// Whether local clients are exempt from the per-address limit, since a local proxy carries everyone's connections.
     pub spare_loopback: bool,
     /// Time for a handshake, for the first request after it, and for the head of any HTTP request.
     pub connect_timeout: Duration,
     /// Time for a request. HTTP's have half as much again, for their bodies.
     pub request_timeout: Duration,
-    /// Time for a fresh look at the cluster in `connect`.
+    /// Timeout of the read barrier in `connect`.
     pub barrier_timeout: Duration,
     /// Longest uploaded file, in bytes; 0 if there are no uploads.
     pub max_file_bytes: u64,
@@ -95,7 +94,7 @@ pub struct EdgeOptions {
     pub http_idle_timeout: Duration,
     /// Time for a client to take any of the bytes that wait for it, or a whole HTTP response.
     pub write_timeout: Duration,
-    /// Time between looks at the queue without a hint.
+    /// Queue poll interval in the absence of wake-ups.
     pub look_interval: Duration,
     /// Time for a closing frame to arrive.
     pub linger: Duration,
@@ -152,7 +151,7 @@ impl EdgeOptions {
 impl From<&NodeConfig> for EdgeOptions {
     fn from(config: &NodeConfig) -> Self {
         let defaults = Self::on(config.listen);
-        // Each connection on TCP is an open file, whatever it does: these three are all there are.
+        // Every TCP connection uses a file descriptor, and is of one of these three kinds.
         let files = open_files::for_clients();
         let arrivals = (files / 8).clamp(FEW, defaults.max_arrivals);
         let http = (files / 4).clamp(FEW, defaults.max_http_connections);
@@ -182,7 +181,9 @@ impl From<&NodeConfig> for EdgeOptions {
             max_command_bytes: config.memory.buffer_bytes(defaults.max_command_bytes),
             max_unsent_bytes: config.memory.buffer_bytes(defaults.max_unsent_bytes),
             barrier_timeout: config.peer_latency.scale(defaults.barrier_timeout),
-            request_timeout: defaults.request_timeout.max(config.peer_latency.scale(LEAST_REQUEST)),
+            request_timeout: defaults
+                .request_timeout
+                .max(config.peer_latency.scale(BASE_REQUEST_TIMEOUT)),
             ..defaults
         }
     }

@@ -16,7 +16,7 @@ use crate::errors::{bad_request, field};
 use crate::limits::{MAX_VENDOR_RESPONSE_BYTES, check_bytes};
 use crate::{EdgeOptions, Service};
 
-/// How long no byte may move, for most callers.
+/// Default timeout for a stalled transfer.
 pub(crate) const STALL: Duration = Duration::from_secs(10);
 
 // The kinds of callers, as metrics and warnings name them.
@@ -72,7 +72,7 @@ pub(crate) fn warnings(service: &Service) -> Vec<Warning> {
     all
 }
 
-/// Where webhooks and the filter may be.
+/// The networks allowed for webhooks and the filter.
 pub(crate) fn receivers(options: &EdgeOptions) -> Reach {
     Reach::Within(options.webhook_networks.as_slice().into())
 }

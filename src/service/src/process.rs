@@ -1,7 +1,6 @@
-//! What this node costs, as the operating system counts it: processor, memory, written bytes, and
-//! the space of its data folder.
+//! Process metrics: CPU, memory, written bytes and the data directory's disk space.
 //!
-//! Read when somebody looks, never in between. What a system does not tell is left out.
+//! They are read only at scrape time. Those that the operating system lacks are omitted.
 
 use std::fmt;
 use std::fs;
@@ -16,7 +15,7 @@ use roost_config::cpu_seconds;
 use roost_config::disk::allocated_bytes;
 use rustix::fs::statvfs;
 
-/// Tells the process's costs under the names that Prometheus clients share.
+/// Exports process metrics under the standard Prometheus names.
 #[derive(Debug)]
 pub(crate) struct ProcessCosts {
     /// The node's data folder, if it has one.
@@ -51,7 +50,7 @@ impl Collector for ProcessCosts {
         let most_files = roost_config::open_files::limit() as u64;
         let written = field(&io, "write_bytes:").map(ConstGauge::new);
         if let Some(written) = written {
-            // A counter by another name than this format has for them: it allows no other kind.
+            // Untyped, because the name lacks the suffix that OpenMetrics requires of counters.
             let (name, kind) = ("process_written_bytes", MetricType::Unknown);
             let entry = encoder.encode_descriptor(
                 name,
@@ -87,7 +86,7 @@ impl Collector for ProcessCosts {
                 "Size and free space of the data directory's file system, in bytes",
             );
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
-            // What only the administrator may fill is not free for a node.
+            // Blocks reserved for root do not count as free.
             for (kind, blocks) in [("free", disk.f_bavail), ("size", disk.f_blocks)] {
                 let gauge = ConstGauge::new(blocks.saturating_mul(disk.f_frsize));
                 gauge.encode(family.encode_family(&[("kind", kind)])?)?;

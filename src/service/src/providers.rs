@@ -22,8 +22,8 @@ use super::limits::MAX_JWKS_BYTES;
 use super::outbound::{JWKS, STALL};
 use super::settings::active;
 
-/// Between two fetches.
-const LOOK_EVERY: Duration = Duration::from_secs(5 * 60);
+/// Refresh interval of a key set.
+const POLL_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// Whatever tokens name, a set is fetched once in this time on average, after a burst of [`BURST`] fetches.
 const PAUSE: Duration = Duration::from_secs(10);
 const BURST: u32 = 4;
@@ -128,15 +128,15 @@ impl Source {
                 self.state.send_modify(|state| state.throttled = false);
             }
             // Either will do.
-            let _ = jobs::idle(timeout(LOOK_EVERY, self.wanted.notified())).await;
+            let _ = jobs::idle(timeout(POLL_INTERVAL, self.wanted.notified())).await;
         }
     }
 }
 
-/// Who a token speaks for. Every way into the node checks tokens here.
+/// Verifies a token and returns its identity. Every interface uses this.
 ///
 /// # Errors
-/// `not_available` if only a provider or a leader that cannot be reached could tell; otherwise `unauthorized`.
+/// `not_available` if that needs an unreachable provider or leader; otherwise `unauthorized`.
 pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, ErrorBody> {
     if token.len() > MAX_TOKEN_BYTES {
         let message = format!("the token is longer than {MAX_TOKEN_BYTES} bytes");
@@ -211,7 +211,7 @@ fn cannot_check(why: &str) -> ErrorBody {
     error(ErrorCode::NotAvailable, message).after_ms(RETRY_AFTER_MS)
 }
 
-/// Whether a set is to be asked for over the network.
+/// Whether a key set's source is a URL.
 fn is_address(source: &str) -> bool {
     let scheme = source.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
     matches!(scheme.as_deref(), Some("http" | "https"))
@@ -220,7 +220,7 @@ fn is_address(source: &str) -> bool {
 /// Follows each set that the settings name in its own job, so that a slow provider does not delay the others.
 pub(crate) fn start(service: &Arc<Service>) {
     for index in 0..service.providers.0.len() {
-        let job = Job::every(&format!("token_jwks:{}", index + 1), LOOK_EVERY).limit_minutes(10);
+        let job = Job::every(&format!("token_jwks:{}", index + 1), POLL_INTERVAL).limit_minutes(10);
         service.jobs.spawn(job, (service.clone(), index), |(it, index)| follow(it, *index).boxed());
     }
 }
@@ -254,10 +254,10 @@ async fn look(http: &Client, source: &str, pause: &mut Duration) -> Result<Strin
     String::from_utf8(set).map_err(|_| "is not text".to_owned())
 }
 
-/// Takes up the sets that are files.
+/// Loads the key sets that are files.
 ///
 /// # Errors
-/// Which can't be used, and why.
+/// Which one is unusable, and why.
 pub fn accept_files(verifier: &Verifier, sources: &[String]) -> Result<(), String> {
     for file in sources.iter().filter(|source| !is_address(source)) {
         let taken = read(Path::new(file)).and_then(|set| verifier.accept_set(file, &set));

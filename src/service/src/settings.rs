@@ -1,4 +1,4 @@
-//! What administrators set for all nodes at once: the cluster keeps it as notes, and each node follows them.
+//! Cluster-wide settings, stored as replicated metadata records that each node watches.
 
 pub(crate) mod active;
 pub(crate) mod change;
@@ -20,19 +20,19 @@ use serde::de::DeserializeOwned;
 use crate::errors::{bad_request, submit_error};
 use crate::{Service, signers};
 
-/// Between two looks at the settings where nothing said that they changed.
-const LOOK: Duration = Duration::from_secs(10);
-/// The same while this node's token keys are not published.
-const LOOK_SOON: Duration = Duration::from_millis(500);
+/// Poll interval when no settings change is signalled.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Poll interval while this node's token keys are unpublished.
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) fn start(service: &Arc<Service>) {
-    let job = Job::every("settings", LOOK).and_on(service.hub.settings_changed());
+    let job = Job::every("settings", POLL_INTERVAL).and_on(service.hub.settings_changed());
     service.spawn(job, |it| follow(it).boxed());
 }
 
 async fn follow(service: &Service) {
     let mut is_done = true;
-    while jobs::tick_after(if is_done { LOOK } else { LOOK_SOON }).await {
+    while jobs::tick_after(if is_done { POLL_INTERVAL } else { FAST_POLL_INTERVAL }).await {
         is_done = active::load(service).is_ok() && signers::follow(service).await;
     }
 }
@@ -46,7 +46,7 @@ pub(crate) async fn read<T: DeserializeOwned>(
     Ok(decode(note.as_ref()))
 }
 
-/// The same, read in place.
+/// Like [`read`], but inline.
 pub(crate) fn stored<T: DeserializeOwned>(
     service: &Service,
     about: &About,
@@ -68,7 +68,7 @@ pub(crate) async fn keep<T: Serialize>(
     done.map(drop).map_err(|why| submit_error(&why))
 }
 
-/// Sets the note about something, or removes it.
+/// The command that sets or removes a metadata record.
 pub(crate) fn note<T: Serialize>(about: About, value: Option<&T>) -> Result<Command, ErrorBody> {
     let value = value.map(serde_json::to_vec).transpose();
     let value = value.map_err(|why| bad_request(why.to_string()))?.map(Bytes::from);

@@ -1,6 +1,6 @@
-//! Whose tokens the cluster's nodes accept of each other. Each signs with a key of its own, and publishes the other half of
-//! that, and of the key in its key folder, as a setting of the cluster. A key stays valid until it is retired, also after
-//! its node has left; it is retired for good.
+//! The nodes' token signing keys. Each node signs with its own, and publishes its public key, and that of the key in its
+//! key directory, as a cluster setting. A key stays valid until it is retired, even after its node has left. Retirement
+//! is permanent.
 
 use std::collections::BTreeMap;
 
@@ -161,7 +161,7 @@ pub(crate) async fn follow(service: &Service) -> bool {
         if publish(&mut wanted).is_ok() && wanted == known {
             continue;
         }
-        // Older rules know no settings; the next look tries again.
+        // Older state machine versions have no settings; the next poll retries.
         if let Err(why) = update(service, || plan(service, publish)).await {
             if why.code == ErrorCode::TooLarge {
                 tracing::error!(why = why.message, "this node's token key cannot be published");
@@ -186,7 +186,7 @@ pub(crate) async fn ensure_published(service: &Service) -> Result<(), ErrorBody>
     Ok(())
 }
 
-/// Tells who signs tokens on this machine that the key folder's key is retired.
+/// Records for local token signers that the key directory's key is retired.
 async fn note_retired(service: &Service, known: &Signers) {
     let shared = service.auth.signers().next().map(|key| key.kid().to_owned());
     let retired = shared.filter(|kid| known.keys().get(kid).is_some_and(Key::is_retired));

@@ -1,4 +1,4 @@
-//! How long things take, as `/metrics` shows it.
+//! Duration metrics.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -12,7 +12,7 @@ use roost_storage::timings::Timings;
 
 type NoLabels = [(&'static str, &'static str); 0];
 
-/// What was counted elsewhere, when somebody looked. Clones share it.
+/// A copy of timings recorded elsewhere, taken at scrape time. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Timed(Arc<Mutex<Counted>>);
 

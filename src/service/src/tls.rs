@@ -1,8 +1,8 @@
-//! TLS on the port where HTTP and WebSocket are: which certificate whom is shown.
+//! TLS and certificate selection for the HTTP and WebSocket port.
 //!
-//! Who asks for the cluster's own names gets the certificate that its authority signed, as on QUIC. All others get the
-//! one of the settings, if there is one, or the one that the cluster got itself. Files are read again and again, so that a
-//! renewed one needs no restart. A working certificate is replaced only by one that works too ([`Validity`]).
+//! The cluster's internal names get the certificate that its CA signed, as on QUIC. Other names get the configured
+//! certificate, or else the one from ACME. Files are polled, so a renewal needs no restart. A working certificate is
+//! replaced only by one that works too ([`Validity`]).
 
 pub(crate) mod validity;
 
@@ -28,12 +28,12 @@ pub use tokio_rustls::TlsAcceptor;
 
 use crate::tls::validity::Validity;
 
-/// Between two looks at the files.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+/// Poll interval of the certificate files.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What is spoken in TLS on this port.
+/// The ALPN ID of HTTP/1.1.
 const HTTP_1: &[u8] = b"http/1.1";
-/// What an authority speaks that looks whether a name is this node's (RFC 8737): nothing but a handshake.
+/// The ALPN ID of ACME validation (RFC 8737), which is only a handshake.
 const ACME: &[u8] = b"acme-tls/1";
 
 /// The certificate that clients see on QUIC, and in TLS on TCP unless there is another one.
@@ -46,7 +46,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// A second one with the same key.
+    /// Clones the chain and the key.
     pub fn copy(&self) -> Self {
         Self { chain: self.chain.clone(), key: self.key.clone_key() }
     }
@@ -76,14 +76,14 @@ impl Own {
     }
 }
 
-/// What clients are shown.
+/// The certificates being served.
 #[derive(Debug)]
 pub struct Certificates {
     clusters: RwLock<Arc<CertifiedKey>>,
     own: RwLock<Option<Own>>,
     /// Why that one could not be obtained or renewed, for the operator.
     problem: RwLock<Option<String>>,
-    /// What authorities are shown, by the name that they ask for.
+    /// ACME challenge certificates, by domain.
     answers: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
 }
 
@@ -140,7 +140,7 @@ impl Certificates {
         Ok(())
     }
 
-    /// Shows these certificates to authorities that ask for these names, and no others.
+    /// Replaces the ACME challenge certificates.
     pub(crate) fn answer(
         &self,
         answers: impl Iterator<Item = (String, CertificateDer<'static>, PrivateKeyDer<'static>)>,
@@ -175,10 +175,10 @@ fn is_clusters(name: &str) -> bool {
     last.eq_ignore_ascii_case(CLUSTER_NAME) || name.eq_ignore_ascii_case("localhost")
 }
 
-/// What takes up TLS connections, and what it shows.
+/// Builds the TLS acceptor and its certificate resolver.
 ///
 /// # Errors
-/// What is wrong with the node's certificate or with the files, in words.
+/// What is wrong with the node's certificate or with the files.
 pub fn acceptor(
     certificate: Certificate,
     files: Option<TlsFiles>,
@@ -207,7 +207,7 @@ pub fn acceptor(
 }
 
 pub(crate) fn start(jobs: &Jobs, shown: Arc<Certificates>, files: TlsFiles) {
-    let job = Job::every("tls_certificate", LOOK_EVERY);
+    let job = Job::every("tls_certificate", POLL_INTERVAL);
     jobs.spawn(job, (shown, files), |(shown, files)| follow(shown, files).boxed());
 }
 
@@ -223,7 +223,7 @@ async fn follow(certificates: &Certificates, files: &TlsFiles) {
         let is_news = certificates.set_problem(replaced.as_ref().err().map(String::as_str));
         match replaced {
             Ok(true) => tracing::info!(%file, "a new certificate is in use"),
-            // Whoever renews it writes two files: a moment later they fit. Each cause is told once.
+            // A renewal writes two files, which briefly mismatch. Each cause is logged once.
             Err(why) if is_news => tracing::warn!("keeping the current certificate: {why}"),
             _ => {}
         }
@@ -275,7 +275,7 @@ mod tests {
         }
     }
 
-    /// Whether clients that believe this certificate alone, and ask for its name, are content.
+    /// Whether a handshake succeeds for a client that trusts only this certificate.
     async fn shows(acceptor: &TlsAcceptor, certificate: &CertificateDer<'static>) -> bool {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(certificate.clone()).unwrap();
@@ -307,10 +307,10 @@ mod tests {
         assert!(!shows(&acceptor, clusters.cert.der()).await);
 
         std::fs::write(&files.certificate, new.cert.pem()).unwrap();
-        sleep(LOOK_EVERY * 3).await;
+        sleep(POLL_INTERVAL * 3).await;
         assert!(shows(&acceptor, old.cert.der()).await, "half of a renewal changes nothing");
         std::fs::write(&files.key, new.signing_key.serialize_pem()).unwrap();
-        sleep(LOOK_EVERY * 3).await;
+        sleep(POLL_INTERVAL * 3).await;
         assert!(shows(&acceptor, new.cert.der()).await);
     }
 
@@ -336,7 +336,7 @@ mod tests {
         start(&Jobs::default(), shown.clone(), files);
 
         let (good, _) = write("a.org", 2000, 3000);
-        sleep(LOOK_EVERY * 3).await;
+        sleep(POLL_INTERVAL * 3).await;
         assert!(shows(&acceptor, &good).await, "an expired one makes way for any name");
         for (name, from, until, cause) in [
             ("a.org", 2000, 2001, "expired on 2001"),
@@ -344,12 +344,12 @@ mod tests {
             ("b.org", 2000, 3000, "is for b.org"),
         ] {
             write(name, from, until);
-            sleep(LOOK_EVERY * 3).await;
+            sleep(POLL_INTERVAL * 3).await;
             assert!(shows(&acceptor, &good).await, "{cause}");
             assert!(shown.problem().unwrap().contains(cause), "{:?}", shown.problem());
         }
         let (renewed, _) = write("a.org", 2001, 3001);
-        sleep(LOOK_EVERY * 3).await;
+        sleep(POLL_INTERVAL * 3).await;
         assert!(shows(&acceptor, &renewed).await);
         assert_eq!(shown.problem(), None);
     }

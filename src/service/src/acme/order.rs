@@ -35,13 +35,13 @@ use crate::outbound::with_cause;
 use crate::tls::Certificates;
 use crate::{EdgeOptions, Service};
 
-/// How long no byte may move.
+/// Timeout for a stalled transfer.
 const STALL: Duration = Duration::from_secs(30);
 /// How long one attempt waits for the authority to validate and issue.
 const ATTEMPT: Duration = Duration::from_secs(120);
-/// The shortest pause between two looks at an order.
+/// Minimum poll interval for an order.
 const POLL: Duration = Duration::from_secs(1);
-/// Time for all nodes to know an answer before the authority comes for it.
+/// Time for a challenge response to reach all nodes before validation.
 const SPREAD: Duration = Duration::from_secs(1);
 /// The pause before a failed write is repeated.
 const WRITE_PAUSE: Duration = Duration::from_secs(3);
@@ -49,7 +49,7 @@ const WRITE_PAUSE: Duration = Duration::from_secs(3);
 const AFTER_UNUSABLE: Duration = Duration::from_secs(6 * 3_600);
 /// How far in the future a new certificate may begin, in milliseconds.
 const LATEST_START_MS: u64 = 86_400_000;
-/// Names that are validated at a time: their proofs fit in one note, however long the names are.
+/// Domains validated per batch: their proofs fit in one metadata record, however long the names are.
 const PROOFS_AT_ONCE: usize = 12;
 const VERSION: u32 = 1;
 
@@ -171,7 +171,7 @@ impl<'a> Attempt<'a> {
         let kept = match get::<Kept>(self.service, ACCOUNT).await?.filter(is_ours) {
             Some(kept) => kept,
             None => {
-                // Somebody who names an authority in the settings has agreed to its terms.
+                // Configuring a CA implies agreeing to its terms.
                 let new = NewAccount {
                     contact: &[],
                     terms_of_service_agreed: true,

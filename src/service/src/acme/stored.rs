@@ -1,8 +1,8 @@
-//! The certificate in the cluster's settings, where a chain may be longer than one note.
+//! Stores the certificate in the cluster's settings. A chain may span several metadata records.
 //!
-//! The note `acme-certificate` has the key and as much of the chain as fits, in the form that older versions read. The
-//! rest is split over one of two sets of further notes. A new certificate goes into the set that is not in use, and
-//! takes effect with one write of the first note, so an interrupted change leaves the old certificate whole.
+//! The record `acme-certificate` has the key and as much of the chain as fits, in the form that older versions read. The
+//! rest is split over one of two sets of further records. A new certificate goes into the unused set and takes effect
+//! with one write of the first record, so an interrupted change leaves the old certificate intact.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ use crate::tls::validity::Validity;
 
 const HEAD: &str = "acme-certificate";
 const SETS: [char; 2] = ['a', 'b'];
-/// Notes in a set. In base64 they hold 24 KiB of certificates.
+/// Records per set. In base64 they hold 24 KiB of certificates.
 const MAX_PARTS: usize = 8;
 /// Longest certificate chain, in bytes of DER.
 pub const MAX_CHAIN_BYTES: usize = MAX_PARTS * MAX_NOTE_BYTES / 4 * 3;
@@ -61,7 +61,7 @@ impl Issued {
     }
 }
 
-/// The first note.
+/// The first record.
 #[derive(Serialize, Deserialize)]
 struct Head {
     #[serde(default)]
@@ -79,7 +79,7 @@ struct Rest {
     sha256: String,
 }
 
-/// Those of the notes that exist, by name.
+/// The existing records, by name.
 type Notes = BTreeMap<String, Bytes>;
 
 fn part(set: char, number: usize) -> String {
@@ -95,7 +95,7 @@ fn digest(bytes: &[u8]) -> String {
     STANDARD.encode(Sha256::digest(bytes))
 }
 
-/// Collects the notes through `read`.
+/// Collects the records through `read`.
 fn gather<E>(read: impl Fn(&str) -> Result<Option<Bytes>, E>) -> Result<Notes, E> {
     let mut notes = Notes::new();
     for name in names() {
@@ -120,7 +120,7 @@ fn assemble(notes: &Notes) -> Option<Issued> {
     Some(issued)
 }
 
-/// The notes for a certificate, in the order in which they are written.
+/// A certificate's records, in write order.
 fn split(issued: &Issued, set: char) -> Result<Vec<(String, Bytes)>, String> {
     for kept in (0..=issued.chain.len()).rev() {
         let (first, rest) = issued.chain.split_at(kept);
@@ -165,7 +165,7 @@ pub(super) async fn load(service: &Service) -> Result<Option<Issued>, Failure> {
 pub(super) async fn save(service: &Service, issued: &Issued) -> Result<(), Failure> {
     while super::leads(service) {
         let wrote = update(service, || {
-            // Each write is planned from all notes, so it depends on all of them.
+            // Each write is planned from all records, so it depends on all of them.
             let version = service.cluster.store().settings_version().unwrap_or(0);
             let notes = gather(|name| service.reads.note(&about(name)))?;
             let write = next_write(&notes, issued).map_err(bad_request)?.map(|(name, value)| {

@@ -6,7 +6,7 @@ use roost_protocol::ErrorBody;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-/// Names a setting's value, alike on every node.
+/// A setting's entity tag, identical on every node.
 fn tag(setting: &impl Serialize) -> String {
     let digest = Sha256::digest(serde_json::to_vec(setting).unwrap_or_default());
     format!("\"{}\"", URL_SAFE_NO_PAD.encode(&digest[..16]))

@@ -1,16 +1,16 @@
-//! Demo users: the two people of one visit to the chat page.
+//! Demo users: the two users of one visit to the chat page.
 //!
-//! Their ids are made of a name and of what nobody else has drawn, so that a demo user is never a real one.
+//! An ID is a name plus a random part, so that it never collides with a real user's.
 
 use rand::Rng as _;
 use roost_storage::model::UserId;
 
 const PREFIX: &str = "demo-";
-/// Neither vowels nor digits: no word and no number comes of it.
+/// No vowels or digits, so that no word or number can form.
 const LETTERS: &[u8] = b"bcdfghjkmnpqrstvwxz";
 const DRAWN: usize = 12;
 
-/// The people of a new visit, each with the name to show.
+/// Generates a visit's users, with their display names.
 pub(crate) fn draw() -> Vec<(UserId, String)> {
     let mut random = rand::rng();
     let letter = |_| char::from(LETTERS[random.random_range(0..LETTERS.len())]);
@@ -22,7 +22,7 @@ pub(crate) fn draw() -> Vec<(UserId, String)> {
     ["Ada", "Bo"].into_iter().filter_map(person).collect()
 }
 
-/// The name to show of a demo user; `None` for everybody else.
+/// A demo user's display name; `None` for other users.
 pub(crate) fn name(user: &UserId) -> Option<String> {
     let (visit, name) = user.as_str().strip_prefix(PREFIX)?.split_once('-')?;
     let drawn = visit.len() == DRAWN && visit.bytes().all(|letter| LETTERS.contains(&letter));

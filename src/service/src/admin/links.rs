@@ -1,7 +1,7 @@
-//! Links that sign a page in: a secret behind the `#` of an address, good for once and for a few minutes.
+//! Sign-in links: a short-lived, single-use secret in a URL fragment.
 //!
-//! A browser sends nothing of what stands behind the `#`, so neither proxies nor logs see it. The page exchanges it
-//! for the tokens of its session at the node that made the link; that node alone remembers it.
+//! Browsers do not send the fragment, so neither proxies nor logs see it. The page exchanges it for session tokens at
+//! the node that created the link; no other node knows it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,11 +22,10 @@ use super::demo_users;
 use crate::errors::{bad_request, error};
 use crate::{Admin, Authenticated, Service};
 
-/// How long a link is good.
 const LINK_TTL: Duration = Duration::from_secs(15 * 60);
 /// How long a page stays signed in.
 const SESSION_TTL: Duration = Duration::from_secs(12 * 60 * 60);
-/// Most links at a time; past that, the oldest is forgotten.
+/// Maximum unopened links; beyond it, the oldest is evicted.
 const MAX_LINKS: usize = 256;
 
 /// Whom a link signs in.
@@ -41,7 +40,7 @@ enum Guest {
 }
 
 struct Unopened {
-    /// The secret's hash, so that no comparison tells anything of the secret.
+    /// The secret's hash, so that comparisons leak nothing about the secret.
     secret: [u8; 32],
     guest: Guest,
     until: Instant,
@@ -65,7 +64,7 @@ impl Links {
         secret
     }
 
-    /// Whom a secret signs in, the first time.
+    /// Redeems a secret, at most once.
     fn take(&self, secret: &str) -> Option<Guest> {
         let secret = hash(secret);
         let mut links = self.0.lock();

@@ -25,9 +25,9 @@ use crate::settings::change::change;
 use crate::{Admin, Service, settings};
 
 /// The shortest interval of full backups.
-const LEAST_MS: u64 = 60_000;
+const MIN_INTERVAL_MS: u64 = 60_000;
 /// The shortest interval of incremental backups.
-const LEAST_LOG_MS: u64 = 10_000;
+const MIN_LOG_INTERVAL_MS: u64 = 10_000;
 
 /// A backup file's bytes, as they are read.
 type File = BoxStream<'static, io::Result<Bytes>>;
@@ -131,10 +131,10 @@ fn validate(schedule: &BackupSchedule) -> Result<(), ErrorBody> {
     if to.contains(is_control) {
         return Err(bad_request("`to` must not contain control characters"));
     }
-    if schedule.every_ms < LEAST_MS || schedule.keep == 0 {
+    if schedule.every_ms < MIN_INTERVAL_MS || schedule.keep == 0 {
         return Err(bad_request("every_ms must be at least one minute, and keep at least 1"));
     }
-    if schedule.log_ms.is_some_and(|every| every < LEAST_LOG_MS) {
+    if schedule.log_ms.is_some_and(|every| every < MIN_LOG_INTERVAL_MS) {
         return Err(bad_request("log_ms must be at least ten seconds"));
     }
     Ok(())

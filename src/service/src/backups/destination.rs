@@ -15,7 +15,7 @@ use super::{Service, refused};
 use crate::settings::read;
 
 /// The test has to end within the request.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Refuses a schedule that cannot work on this node. Turning encryption on makes a key if there is none.
 pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> anyhow::Result<()> {
@@ -33,7 +33,7 @@ pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> 
             place.check_space(bucket.in_bucket().bytes, true)?;
         }
         // A slow destination may work all the same; the first backup will tell.
-        if starts && let Ok(Err(why)) = timeout(PATIENCE, place.probe()).await {
+        if starts && let Ok(Err(why)) = timeout(TIMEOUT, place.probe()).await {
             // The administrator is told, and this destination is not used.
             service.health.of(crate::outbound::BUCKET, "").reset();
             let hint = match why.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
@@ -83,7 +83,7 @@ pub(super) fn place(service: &Service, to: &str) -> anyhow::Result<Place> {
     Ok(guarded(service, Place::parse(to)?))
 }
 
-/// The place, which leaves this node the disk space for sends.
+/// Wraps a destination so that it leaves this node disk space for sends.
 pub(super) fn guarded(service: &Service, place: Place) -> Place {
     let Some(data) = &service.options.data else { return place };
     let by_default = || DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure();

@@ -1,4 +1,5 @@
-//! How the schedule is doing. Every node tells it from the replicated state, for `GET /v1/cluster` and the metrics.
+//! Health of the backup schedule. Every node derives it from the replicated state, for `GET /v1/cluster` and the
+//! metrics.
 
 use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};

@@ -28,7 +28,7 @@ use crate::Service;
 use crate::outbound::BUCKET;
 use crate::settings::{keep, read};
 
-/// How often a node checks whether it leads, and whether something is due.
+/// Poll interval for leadership and due backups.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// The longest pause after a full backup failed, and between two listings of the destination.
 const AGAIN_AFTER: Duration = Duration::from_secs(10 * 60);
@@ -59,7 +59,7 @@ async fn run(service: &Arc<Service>) {
         stalled_since = is_stalled.then(|| stalled_since.unwrap_or_else(Instant::now));
         if let Some(schedule) = &schedule {
             let stalled = stalled_since.map_or(Duration::ZERO, |since| since.elapsed());
-            // The next look tries again.
+            // The next poll retries.
             let _ = Box::pin(holds::follow_log(service, schedule, stalled)).await;
         }
         let schedule = schedule.filter(|schedule| schedule.paused.is_none());

@@ -1,7 +1,7 @@
-//! One visit to the destination: a log part and a full backup. Their files [follow](super::backlog).
+//! One backup round: an incremental backup (log part) and a full one. Uploaded files are [copied later](super::backlog).
 //!
-//! A part is saved only where it continues a complete chain of this cluster at this destination. Otherwise, as in a
-//! new leader's own folder, a full backup starts a new chain.
+//! A part is saved only if it continues a complete chain of this cluster at this destination. Otherwise, as in a new
+//! leader's local directory, a full backup starts a new chain.
 
 use std::path::PathBuf;
 use std::pin::pin;
@@ -34,7 +34,7 @@ struct Draft {
     lineage: Lineage,
 }
 
-/// What a visit knows.
+/// The state of one round.
 pub(super) struct Round<'a> {
     service: &'a Arc<Service>,
     schedule: &'a Schedule,

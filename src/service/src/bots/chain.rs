@@ -31,7 +31,7 @@ impl Link {
         format!("bot/{root:x}/{depth:x}/{:x}/{last:x}/{place:x}", digest(&[hook.as_str()]))
     }
 
-    /// That of an event which is a bot's reply.
+    /// The link of an event, if it is a bot's reply.
     fn of(event: &Value, is_bot: impl Fn(&str) -> bool) -> Option<Self> {
         let message = &event["message"];
         let is_reply = event["kind"] == "message" && message["sender"].as_str().is_some_and(is_bot);
@@ -40,7 +40,7 @@ impl Link {
         Some(Self { root: numbers.next()??, depth: numbers.next()?? })
     }
 
-    /// That of a reply which begins a chain: the same for all bots that reply to one message.
+    /// The link that begins a chain: identical for all bots that reply to one message.
     fn first(event: &Value) -> Self {
         let subject = match &event["message"]["seq"] {
             Value::Null => event["id"].to_string(),

@@ -1,7 +1,7 @@
-//! What a webhook's receiver answers in the name of the user whose queue it gets.
+//! Parses a bot's replies from its webhook response.
 //!
-//! Each reply is read as the `send` of the client protocol, with the same fields and limits. One that cannot be read
-//! does not affect the others.
+//! Each reply is parsed as a `send` of the client protocol, with the same fields and limits. An invalid one does not
+//! affect the others.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ const MAX_ACKNOWLEDGEMENT: usize = 64;
 
 type Object<'a> = BTreeMap<String, &'a RawValue>;
 
-/// What there is in an answer.
+/// A parsed response.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Answered {
     pub(crate) replies: Vec<SendMessage>,

@@ -1,4 +1,4 @@
-//! What backends do with conversations.
+//! Backend operations on conversations.
 
 use roost_api::conversations::{Conversation, ConversationChange, Membership, NewConversation};
 use roost_api::{Deleted, Freshness};
@@ -16,7 +16,7 @@ use crate::requests::backend::unique_key;
 use crate::retention::retention_out;
 use crate::{Backend, Service};
 
-/// Members that a conversation is shown with; all are in pages.
+/// Maximum members returned with a conversation; the full list is paginated.
 const MEMBERS_NAMED: usize = 5_000;
 
 impl Service {

@@ -117,7 +117,7 @@ impl Reads {
                 .transpose()?;
             Ok(Ok(summary.map(|summary| (summary, banned))))
         });
-        // Who left a moment ago is no member either.
+        // The user may have just left.
         let gone = || error(ErrorCode::NotAMember, "not a member of this conversation");
         let (conversation, banned) = found.await??.ok_or_else(gone)?;
         let banned = banned.into_iter().map(CompactString::from).collect();
@@ -125,7 +125,7 @@ impl Reads {
     }
 }
 
-/// How far a user's conversations were listed, by their order.
+/// A pagination cursor for each sort order.
 enum Cursor {
     ById(Option<ConversationId>),
     ByActivity(Option<Activity>),
@@ -151,7 +151,7 @@ impl Cursor {
         })
     }
 
-    /// The same as `next`.
+    /// Encodes the cursor as a page's `next`.
     fn next(&self) -> Option<CompactString> {
         match self {
             Self::ById(id) => id.clone().map(CompactString::from),

@@ -25,7 +25,7 @@ pub(crate) fn conversation_kind_out(kind: model::ConversationKind) -> protocol::
     }
 }
 
-/// What a conversation lets its members do, for the store.
+/// A conversation's permissions, for the store.
 pub(crate) fn terms(terms: protocol::Terms) -> model::Terms {
     let who = |who| match who {
         protocol::Who::Members => model::Who::Members,
@@ -41,7 +41,7 @@ pub(crate) fn terms(terms: protocol::Terms) -> model::Terms {
     }
 }
 
-/// The same, for clients.
+/// A conversation's permissions, for clients.
 pub(crate) fn terms_out(terms: model::Terms) -> protocol::Terms {
     let who = |who| match who {
         model::Who::Members => protocol::Who::Members,

@@ -1,4 +1,4 @@
-//! What backends do with a user's devices.
+//! Backend operations on a user's devices.
 
 use std::collections::BTreeMap;
 

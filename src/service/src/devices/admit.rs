@@ -1,4 +1,4 @@
-//! What `connect` takes: a token, a fresh look at the cluster, a registered device, a seat.
+//! Handles `connect`: token check, read barrier, device registration and hub registration.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,16 +24,16 @@ use crate::hub::registry::{Registration, Undated};
 use crate::settings::active;
 use crate::{Service, providers};
 
-/// Pause before a leader is asked again when a device was connected.
+/// Delay before asking the leader again for a connection's timestamp.
 const CLAIM_PAUSE: Duration = Duration::from_millis(100);
 
-/// A client that was let in.
+/// An admitted client's initial session state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Admission {
-    /// Its request.
+    /// The request ID.
     pub id: u64,
 
-    /// What it is told.
+    /// The response.
     pub connected: Connected,
     /// Pushes start above this sequence.
     pub start: u64,
@@ -41,11 +41,11 @@ pub struct Admission {
     pub cursor: u64,
     /// The window; 0 for no pushes.
     pub window: u64,
-    /// The client's numbers for sequences: all others here are the queue's own.
+    /// The client's sequence offset. The other fields use the queue's own sequences.
     pub numbers: Numbers,
 }
 
-/// A client that was let in, and its seat.
+/// An admitted client and its hub registration.
 pub struct Admitted {
     /// For the state machine.
     pub admission: Admission,
@@ -57,11 +57,10 @@ pub struct Admitted {
     pub device_session: Arc<DeviceSession>,
 }
 
-/// Lets a client in, or says why not.
+/// Admits a client.
 ///
 /// # Errors
-/// `unauthorized` for a token that is not good for this; `bad_request` for an `after` that no queue ever
-/// reaches; otherwise what the cluster says.
+/// `unauthorized` for an invalid token; `bad_request` for an out-of-range `after`; otherwise the cluster's error.
 pub async fn admit(
     service: &Service,
     id: u64,
@@ -115,7 +114,7 @@ pub async fn admit(
         Some(since) => service.cluster.claim_device(&user, &device, since),
         None => claim_later(service, seat.undated(), &user, &device),
     }
-    // A sign-out since the check above found no seat to end.
+    // A sign-out since the check above found no session to close.
     service.reads.check_access(&user, Some(&device), issued_at_ms)?;
     // From here on the hub's hints arrive: what grew before is in these bounds.
     let applied = service.cluster.applied();
@@ -179,18 +178,17 @@ async fn authorize(
     Ok(identity)
 }
 
-/// What a look at the cluster said.
+/// The result of the read barrier.
 struct Fresh {
-    /// When the client came; none if no leader could say.
+    /// When the client connected; `None` if no leader responded.
     since: Option<ClaimTime>,
-    /// The log index that shows all of before, if this node has come to it.
+    /// The read index, if this node has applied it.
     index: Option<u64>,
 }
 
-/// Waits until this node shows what was acknowledged anywhere before, and says when the client came:
-/// asked first, for the wait may be long, and the client may have gone elsewhere meanwhile.
-/// Where it can't be shown, only a client that says where it is, at a place that this node has and
-/// with a mark that it knows, comes in.
+/// Runs a read barrier and timestamps the connection. The timestamp comes first, since the client may move to another
+/// node during a long wait. If the barrier fails, a client is admitted only with a position that this node has and a
+/// resume token that it knows.
 async fn look_freshly(
     service: &Service,
     user: &UserId,
@@ -232,7 +230,7 @@ async fn look_freshly(
     }
 }
 
-/// Tells the other nodes of a device that came while no leader was known, once one is.
+/// Announces a device that connected without a leader to the peers, once there is a leader.
 fn claim_later(service: &Service, seat: Undated, user: &UserId, device: &DeviceId) {
     let (cluster, user, device) = (service.cluster.clone(), user.clone(), device.clone());
     let patience = service.options.barrier_timeout;
@@ -240,14 +238,14 @@ fn claim_later(service: &Service, seat: Undated, user: &UserId, device: &DeviceI
         while seat.is_taken() {
             match cluster.read_barrier(Instant::now() + patience).await {
                 Ok(point) => {
-                    // Who has left without a word may be connected elsewhere by now.
+                    // A client that vanished silently may be connected elsewhere by now.
                     if seat.lives().await && seat.date(point.time) {
                         cluster.claim_device(&user, &device, point.time);
                     }
                     return;
                 }
                 Err(SubmitError::Stopped) => return,
-                // The barrier took its time; what failed at once must not spin.
+                // Avoids spinning if the barrier fails immediately.
                 Err(_) => tokio::time::sleep(CLAIM_PAUSE).await,
             }
         }

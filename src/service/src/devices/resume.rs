@@ -1,39 +1,38 @@
-//! Where a client's pushes go on, and by which numbers.
+//! Decides where a client's pushes resume, and with which sequence offset.
 //!
-//! A client says up to where it has its queue. After the cluster was restored from a backup that may be a
-//! position of the life that is gone: the queue holds other items there now, or none yet. A client that keeps
-//! marks is found out by its mark, and starts over from the queue's head.
+//! A client reports its queue position. After a restore from a backup, that may belong to a lost epoch: the queue has
+//! other items there, or none yet. A resume token reveals this, and the client restarts from the queue's head.
 //!
-//! A client without marks was promised that sequences only grow: it drops what is not above the newest one that
-//! it knows. So its queue is *renumbered*: it is shown each sequence one [`LEAP`] higher than before, from the
-//! device's cursor on. The client's next `after` says by itself which numbers it has, at whatever node.
+//! A client without resume tokens relies on increasing sequences, and drops items at or below the newest that it knows.
+//! So its queue is *renumbered*: from the device's cursor on, it sees each sequence one [`LEAP`] higher. Any node can
+//! derive the offset from the client's next `after`.
 
 use roost_protocol::current::{Item, Request, Response};
 use roost_storage::store::QueueBounds;
 
-/// How far renumbering lifts sequences: more than any queue has items, and plain to see in decimal.
+/// The offset that renumbering adds: larger than any queue, and easy to spot in decimal.
 const LEAP: u64 = 1_000_000_000_000;
-/// No `after` may be as high: from here on JSON numbers are not exact everywhere.
+/// Exclusive limit of `after`: larger JSON numbers are not exact everywhere.
 pub(crate) const MAX_AFTER: u64 = 1 << 53;
 
 const _: () = assert!(MAX_AFTER < u64::MAX - LEAP);
 
-/// The numbers that a connection has for the sequences of its queue: so much higher.
+/// The offset that a connection adds to its queue's sequences.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Numbers(u64);
 
 impl Numbers {
-    /// Those that a client has who names this sequence.
+    /// The offset implied by a client's sequence.
     pub(crate) fn of(shown: u64) -> Self {
         Self(shown - shown % LEAP)
     }
 
-    /// The next higher ones.
+    /// The next higher offset.
     fn next(self) -> Self {
         Self(self.0 + LEAP)
     }
 
-    /// The sequence in the queue that a client means; 0 for one of earlier numbers.
+    /// Converts a client's sequence to the queue's; 0 if it has an earlier offset.
     pub fn read(self, shown: u64) -> u64 {
         shown.saturating_sub(self.0)
     }
@@ -51,13 +50,13 @@ impl Numbers {
         *seq += self.0;
     }
 
-    /// Shows items by these numbers.
+    /// Adds the offset to items.
     pub fn show_items(self, items: &mut [Item], tail: &mut u64) {
         self.show(tail);
         items.iter_mut().for_each(|item| self.show(&mut item.seq));
     }
 
-    /// Shows an answer by these numbers.
+    /// Adds the offset to a response.
     pub fn show_answer(self, ok: &mut Response) {
         match ok {
             Response::Connected(connected) => {
@@ -82,34 +81,34 @@ impl Numbers {
 pub(crate) struct Claim {
     /// `after`, as the client has it.
     pub(crate) after: Option<u64>,
-    /// Whether this cluster gave the client's mark; `None` for a client without one.
+    /// Whether this cluster issued the client's resume token; `None` without one.
     pub(crate) ours: Option<bool>,
     /// Whether the client saw a log index that this cluster does not have.
     pub(crate) ahead: bool,
-    /// Numbers that this device was given at a restore: earlier ones are of the life that is gone.
+    /// The offset assigned to this device after a restore. Lower ones belong to a lost epoch.
     pub(crate) given: Numbers,
 }
 
-/// Where a client's pushes go on.
+/// Where a client's pushes resume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Start {
     /// They start above this sequence of the queue.
     pub(crate) after: u64,
-    /// The client's numbers.
+    /// The client's sequence offset.
     pub(crate) numbers: Numbers,
-    /// Whether they go on without a hole.
+    /// Whether pushes resume without a gap.
     pub(crate) resumed: bool,
-    /// How many items behind the client's position the queue has let go of.
+    /// How many items after the client's position were trimmed.
     pub(crate) missed: u64,
-    /// Whether the client's position is of a life of the cluster that is gone.
+    /// Whether the client's position belongs to a lost epoch.
     pub(crate) restored: bool,
 }
 
 impl Claim {
-    /// Where this client's pushes go on, in a queue with these ends, of which the device acknowledged `cursor`.
+    /// Computes where pushes resume, given the queue's bounds and the device's acknowledged `cursor`.
     pub(crate) fn start(self, bounds: QueueBounds, cursor: u64) -> Start {
         let before_head = bounds.head.saturating_sub(1);
-        // A device that has new numbers keeps them, also where it goes on from its cursor.
+        // A renumbered device keeps its offset, even when it resumes from its cursor.
         let usual = if self.ours.is_none() { self.given } else { Numbers::default() };
         let numbers = self.after.map_or(usual, Numbers::of);
         let after = self.after.map_or(cursor, |after| numbers.read(after));
@@ -131,9 +130,9 @@ impl Claim {
         }
     }
 
-    /// Whether a position without a mark is of before a restore, though the queue has that many items.
+    /// Whether a position without a resume token predates a restore, although it lies within the queue.
     fn is_old(self, numbers: Numbers) -> bool {
-        // A client keeps the highest index that it saw: once it has new numbers, that says nothing any more.
+        // A client keeps the highest index that it saw, which is meaningless after renumbering.
         let ahead = self.ahead && numbers == Numbers::default();
         self.after.is_some() && (ahead || numbers < self.given)
     }

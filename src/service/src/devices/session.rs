@@ -1,7 +1,7 @@
-//! A session's device among those that the store knows.
+//! Registers a session's device in the store.
 //!
-//! It is registered when it connects, and again once a day: a user's device that was unused for longest makes
-//! room for another one. One that is connected all the same comes back with its next acknowledgement.
+//! A device is registered on connect and once a day, since a user's least recently used device is evicted for a new one.
+//! A device that is evicted while connected registers again with its next acknowledgement.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,12 +21,10 @@ use crate::errors::{submit_error, unexpected_reply};
 use crate::hub::notifier::Notifier;
 use crate::policies::rates::Allowances;
 
-/// Who holds a connection.
+/// A connection's user and device.
 #[derive(Debug)]
 pub struct DeviceSession {
-    /// The user whose device it is.
     pub user: UserId,
-    /// Which of the user's devices it is.
     pub device: DeviceId,
     pub(crate) kind: DeviceKind,
     /// The connection's rate limit.
@@ -64,14 +62,14 @@ impl DeviceSession {
         }
     }
 
-    /// Makes the device known with its kind, and notes that it is in use, where that is not so already.
+    /// Registers the device and records its use, unless the record is current.
     pub(crate) async fn register(
         &self,
         service: &Service,
         deadline: Instant,
     ) -> Result<(), ErrorBody> {
         let known = service.reads.device(&self.user, &self.device)?;
-        // Nothing notes a use under the first state machine version.
+        // The first state machine version does not record use.
         let noted = service.version() >= version::DEVICE_REPLACEMENT;
         let long_ago_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
         if known.is_some_and(|record| {
@@ -93,8 +91,8 @@ impl DeviceSession {
         Command::RegisterDevice { user, device, kind }
     }
 
-    /// Submits an acknowledgement. Where the device that acknowledges had to make room for another one meanwhile, registers it
-    /// and acknowledges again; one that was removed stays so.
+    /// Submits an acknowledgement. If the device was evicted, registers it again and retries; a removed device stays
+    /// removed.
     pub(crate) fn submit(
         self: &Arc<Self>,
         service: &Arc<Service>,

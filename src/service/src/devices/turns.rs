@@ -1,10 +1,9 @@
-//! Turns: the commands of a session come to the log in their order, also where one has to wait before, or has to be
-//! submitted again.
+//! Keeps a session's commands in order in the log, even if one has to wait or be resubmitted.
 
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-/// Who came last.
+/// The tail of a session's command order.
 #[derive(Debug, Default)]
 pub struct Turns {
     last: Option<oneshot::Receiver<()>>,
@@ -23,14 +22,14 @@ pub(crate) struct Slot {
     next: oneshot::Sender<()>,
 }
 
-/// A place in the order; who is next comes once it is dropped, which must not be before it has come.
+/// A position in the order. Dropping it releases the next command, so it must not be dropped before its turn.
 #[derive(Debug)]
 pub(crate) struct Turn {
     before: Option<oneshot::Receiver<()>>,
     _next: oneshot::Sender<()>,
 }
 
-/// Nobody sends anything: a turn's end says it.
+/// Nothing is sent on the channel: closing it ends the turn.
 fn is_over(turn: &mut Option<oneshot::Receiver<()>>) -> bool {
     turn.take_if(|turn| turn.try_recv() != Err(TryRecvError::Empty));
     turn.is_none()
@@ -50,7 +49,7 @@ impl Turns {
         Turn { before: self.last.replace(last), _next: next }
     }
 
-    /// The same for a command that is checked first, and then submitted on this version.
+    /// Like [`Self::next`], for a command that is checked first and then submitted on this version.
     pub(crate) fn next_on(&mut self, version: u64) -> (Turn, Slot) {
         let (is_open, (next, last)) = (self.lets_go(version), oneshot::channel());
         let before = self.slot.take().filter(|(it, _)| *it == version).map(|(_, before)| before);
@@ -79,7 +78,7 @@ impl Slot {
 }
 
 impl Turn {
-    /// Returns once all before have had theirs.
+    /// Waits until all earlier turns have ended.
     pub(crate) async fn came(&mut self) {
         if let Some(before) = self.before.take() {
             let _ = before.await;

@@ -1,4 +1,4 @@
-//! Downloads: whether a reader may have a file now, and then its bytes, part by part.
+//! Authorizes downloads, and streams their parts.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -78,7 +78,7 @@ impl Reading {
     }
 }
 
-/// A file that its reader may have.
+/// An authorized download.
 pub struct Download {
     /// The file.
     pub file: protocol::Attachment,

@@ -1,4 +1,4 @@
-//! Whose turn it is to upload or to read a part. Nobody is refused, and nobody waits for a slow reader.
+//! Concurrency limits for uploads and part reads. Transfers queue instead of failing, and none waits for a slow reader.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -104,7 +104,7 @@ impl Slot {
         (own, if is_small { None } else { Some(self.shared.node.uploads.acquire().await) })
     }
 
-    /// The same for reading one part.
+    /// Waits for a permit to read one part, which is held until the result is dropped.
     pub(super) async fn read_turn(&self, is_moved: bool) -> impl Send {
         let queue = usize::from(is_moved);
         (self.own.reads[queue].acquire().await, self.shared.node.reads[queue].acquire().await)

@@ -32,7 +32,7 @@ const ANY_TYPE: &str = "application/octet-stream";
 /// A request's bytes. An error says why they ended early.
 type Body<'a> = BoxStream<'a, Result<Bytes, ErrorBody>>;
 
-/// How far an upload is.
+/// An upload's progress.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct UploadState {
@@ -351,11 +351,11 @@ async fn pour(
     skipped: u64,
     writer: &mut FileWriter,
 ) -> Result<(u64, Result<(), ErrorBody>), FileError> {
-    let (mut count, mut due, mut patience) = (0, MIN_TRANSFER_BYTES, TRANSFER_PATIENCE);
+    let (mut count, mut due, mut time_left) = (0, MIN_TRANSFER_BYTES, TRANSFER_PATIENCE);
     loop {
         // Only the time in which the client is waited for counts against it.
         let began = Instant::now();
-        let piece = match timeout_at(began + patience, body.next()).await {
+        let piece = match timeout_at(began + time_left, body.next()).await {
             Ok(Some(Ok(piece))) => piece,
             Ok(Some(Err(why))) => return Ok((count, Err(why))),
             Ok(None) => return Ok((count, Ok(()))),
@@ -366,9 +366,9 @@ async fn pour(
                 return Ok((count, Err(error(ErrorCode::DeadlineExceeded, why))));
             }
         };
-        (due, patience) = match due.saturating_sub(piece.len()) {
+        (due, time_left) = match due.saturating_sub(piece.len()) {
             0 => (MIN_TRANSFER_BYTES, TRANSFER_PATIENCE),
-            due => (due, patience.saturating_sub(began.elapsed())),
+            due => (due, time_left.saturating_sub(began.elapsed())),
         };
         let known = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
         count += piece.len() as u64;

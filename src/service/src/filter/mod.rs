@@ -1,10 +1,8 @@
-//! The message filter: the application's backend is asked what is to become of what its users send and
-//! edit.
+//! The message filter: the application's backend allows, rewrites or rejects what users send and edit.
 //!
-//! It is asked by the node that took the request, before anything is proposed: the log knows only what came of it. A
-//! repetition is not asked about, since it changes nothing. Who gives no answer holds nobody up for long: after some
-//! failures in a row the rule for that case holds at once, with a call now and then to see whether it is back. Failures of
-//! one user's calls open that circuit breaker for this user alone.
+//! The receiving node calls it before proposing, so the log has only the result. Retries skip it, since they change
+//! nothing. After several consecutive failures a circuit breaker opens: the fallback applies at once, with an occasional
+//! probe. Failures of one user's calls open the breaker for that user alone.
 
 pub(crate) mod question;
 mod admin;
@@ -36,28 +34,29 @@ use crate::messages::message_body;
 use crate::settings::active::Active;
 use crate::webhooks::call::{Call, Caller};
 
-/// Failures in a row after which a user no longer waits for the filter, and users with failures after which nobody does.
+/// The breaker opens for a user after this many consecutive failures, and for everyone once this many users have
+/// failures.
 const FAILURES: usize = 5;
-/// How long until it is asked again then.
-const REST: Duration = Duration::from_secs(5);
+/// How long the breaker stays open before a probe.
+const COOLDOWN: Duration = Duration::from_secs(5);
 /// How the failure begins if the filter throttles a call.
 const THROTTLED: &str = "the endpoint returned 429";
-/// Calls of one node at a time. Who comes beyond finds the filter silent.
+/// Maximum concurrent calls per node. Further calls count as unanswered.
 const MAX_CALLS: usize = 1_024;
 /// Fields of an answer by which a filter may try to change what is no message.
 const CONTENT: [&str; 7] = ["body", "body_base64", "name", "picture", "data", "text", "reaction"];
 
-/// What an administrator says of the filter; the cluster keeps it as a note.
+/// The filter's settings, stored as a metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Settings {
-    /// Who is asked.
+    /// The filter's endpoint.
     #[serde(with = "crate::settings::long_text")]
     pub url: String,
-    /// What the questions are signed with, the newest first.
+    /// The signing secrets, newest first.
     pub secrets: Vec<String>,
-    /// How long it may take.
+    /// The timeout of a call.
     pub timeout_ms: u64,
-    /// What becomes of a message where it gives no answer.
+    /// The fallback if the filter does not respond.
     pub otherwise: Otherwise,
     /// Whether it is asked about what backends send, too.
     pub back_ends: bool,
@@ -67,20 +66,20 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Where the cluster keeps them.
+    /// The settings' metadata key.
     pub(crate) fn about() -> MetadataKey {
         MetadataKey::Setting(SettingId::new("filter").expect("a short name"))
     }
 }
 
-/// How questions went at this node.
+/// This node's circuit breaker state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CallStatus {
-    /// Why the last one had no answer, if it had none.
+    /// The last call's error, if it failed.
     pub error: Option<String>,
     /// The failures since the last answer, by user.
     failures: BTreeMap<UserId, usize>,
-    /// When the filter is asked again, while it rests.
+    /// When the open breaker allows the next probe.
     resumes: Option<Instant>,
 }
 
@@ -95,7 +94,7 @@ impl CallStatus {
             || self.failures.get(user).is_some_and(|count| *count >= FAILURES)
     }
 
-    /// Whether somebody may ask now. Of those who come after a rest, the first one does.
+    /// Checks the breaker. The first call after the cooldown is the probe.
     fn admit(&mut self, user: &UserId) -> Result<(), String> {
         if !self.gives_up_on(user) {
             return Ok(());
@@ -103,7 +102,7 @@ impl CallStatus {
         if self.is_resting() {
             return Err(self.error.clone().unwrap_or_default());
         }
-        self.resumes = Some(Instant::now() + REST);
+        self.resumes = Some(Instant::now() + COOLDOWN);
         Ok(())
     }
 
@@ -118,7 +117,7 @@ impl CallStatus {
             *self.failures.entry(user.clone()).or_default() += 1;
         }
         if self.gives_up_on(user) {
-            self.resumes = Some(Instant::now() + REST);
+            self.resumes = Some(Instant::now() + COOLDOWN);
         }
     }
 }
@@ -160,7 +159,7 @@ impl Filter {
         Self { caller, standing, calls: Semaphore::new(MAX_CALLS), shares, monitor }
     }
 
-    /// Says once how the filter is called.
+    /// Sets the client, once.
     pub(crate) fn call_with(&self, caller: Caller) {
         self.caller.get_or_init(|| caller);
     }
@@ -191,7 +190,7 @@ impl Filter {
         let found = call(settings, caller, question).await;
         let invalid = |why| Problem::new(Scope::Request, why, "Correct the filter's response");
         let found = found.and_then(|answer| read(kind, question, &answer).map_err(invalid));
-        // Nothing repeats a question, so one failure says little.
+        // A failed check is not repeated later, so one failure says little.
         let problem =
             found.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
         self.monitor.request("", problem);
@@ -242,7 +241,7 @@ pub(crate) async fn ask_about_stream(
     consult(service, settings, &message.sender, Kind::Edit, &question).await
 }
 
-/// Asks a question; returns the change that the filter wants, if it wants one.
+/// Calls the filter; returns its rewrite, if any.
 async fn consult(
     service: &Service,
     settings: &Settings,
@@ -428,7 +427,7 @@ mod tests {
         }
         let other = user(FAILURES);
         assert_eq!(standing.admit(&other), Err(why.clone()));
-        sleep(REST).await;
+        sleep(COOLDOWN).await;
         standing.admit(&other).unwrap();
         assert!(standing.admit(&other).is_err(), "one asks, the others go on");
         standing.heard(&other, None);

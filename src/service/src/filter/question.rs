@@ -1,4 +1,4 @@
-//! What the filter is told of a write: everything in it that other users will see.
+//! Builds the filter's request: everything in a write that other users will see.
 
 use roost_api::filter::FilterKind as Kind;
 use roost_protocol::ErrorBody;

@@ -1,4 +1,4 @@
-//! Who follows a queue without a seat: webhooks, and readers of the feed.
+//! Queue subscribers without a session: webhooks and feed readers.
 
 use std::collections::HashMap;
 
@@ -12,21 +12,20 @@ use tokio::sync::watch;
 pub(crate) struct Followed(Mutex<HashMap<UserId, watch::Sender<u64>>>);
 
 impl Followed {
-    /// Tells when a queue has grown.
+    /// Subscribes to a queue's growth.
     pub(crate) fn follow(&self, owner: &UserId) -> watch::Receiver<u64> {
         let mut followed = self.0.lock();
         followed.entry(owner.clone()).or_insert_with(|| watch::Sender::new(0)).subscribe()
     }
 
-    /// Takes in what was applied. A send has an effect for each of its recipients, so nothing is looked up for those
-    /// who stopped following.
+    /// Handles applied effects. A send has one for each recipient, so nothing is looked up for former subscribers.
     pub(crate) fn applied(&self, effects: &[Effect]) {
         let mut followed = self.0.lock();
         followed.retain(|_, grew| grew.receiver_count() > 0);
         if followed.is_empty() {
             return;
         }
-        // They are few, and a look at a queue that has not grown costs little.
+        // There are few subscribers, and a spurious wake-up is cheap.
         if effects.iter().any(|effect| matches!(effect, Effect::StreamGrew { .. })) {
             let users = followed.iter().filter(|(owner, _)| !owner.is_feed());
             users.for_each(|(_, grew)| grew.send_modify(|_| ()));

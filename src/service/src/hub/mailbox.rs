@@ -1,8 +1,7 @@
-//! What is pushed to a session besides its queue: who is typing, who came and went, signals, pieces and profiles.
+//! A session's ephemeral pushes: typing, presence, signals, streamed pieces and profiles.
 //!
-//! Nothing of it is stored elsewhere, so it waits here until the session takes it: in a box that is
-//! there only while something is in it, for most sessions never get any. Who does not read loses
-//! what is of no use a moment later, and is closed before it loses what it relies on.
+//! They are stored nowhere else, so they wait here for the session. The mailbox is allocated lazily, since most sessions
+//! get none. A slow session loses best-effort pushes, and is closed rather than lose a reliable one.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -11,8 +10,7 @@ use parking_lot::Mutex;
 use roost_protocol::current::Push;
 use roost_storage::model::UserId;
 
-/// Pushes that wait for a session; news of users whom it watches may be as many more as it watches,
-/// twice.
+/// Maximum pending pushes per session. Updates about watched users get two more slots per user.
 const MAX_WAITING: usize = 64;
 /// Pushes that a session takes at once.
 const TAKEN_AT_ONCE: usize = 64;
@@ -24,7 +22,7 @@ pub(crate) struct Mailbox(Mutex<Option<Box<Mail>>>);
 #[derive(Debug, Default)]
 struct Mail {
     waiting: VecDeque<Arc<Push>>,
-    /// Users of whom the session wants to know when they come and go.
+    /// Users whose presence the session watches.
     watched: HashSet<UserId>,
     /// The session's own user, once it watches somebody.
     watcher: Option<UserId>,
@@ -37,18 +35,18 @@ struct Mail {
 pub(crate) struct Full;
 
 impl Mailbox {
-    /// Puts in what may be lost.
+    /// Enqueues a best-effort push.
     ///
     /// # Errors
-    /// [`Full`] if it is.
+    /// [`Full`] if it was dropped.
     pub(crate) fn put_passing(&self, push: &Arc<Push>) -> Result<(), Full> {
         self.put_within(push, |_| MAX_WAITING)
     }
 
-    /// Puts in what a session relies on.
+    /// Enqueues a reliable push.
     ///
     /// # Errors
-    /// [`Full`] if it does not read: then it must end.
+    /// [`Full`] if the session is not reading; it must then be closed.
     pub(crate) fn put(&self, push: &Arc<Push>) -> Result<(), Full> {
         self.put_within(push, |mail| MAX_WAITING + 2 * (mail.watched.len() + mail.profiles))
     }
@@ -79,10 +77,10 @@ impl Mailbox {
         (taken, more)
     }
 
-    /// Notes users, each named once, as watched, up to `most` in all; gives those who were not yet.
+    /// Watches these distinct users, up to a total limit. Returns the newly watched ones.
     ///
     /// # Errors
-    /// [`Full`] if there would be more; then nothing is noted.
+    /// [`Full`] if the limit would be exceeded; nothing is added then.
     pub(crate) fn watch(
         &self,
         watcher: &UserId,
@@ -101,7 +99,7 @@ impl Mailbox {
         Ok(new)
     }
 
-    /// Makes room for the changes of so many profiles.
+    /// Reserves capacity for updates of `count` profiles.
     pub(crate) fn watch_profiles(&self, count: usize) {
         self.0.lock().get_or_insert_default().profiles = count;
     }
@@ -119,12 +117,12 @@ impl Mailbox {
         users
     }
 
-    /// Forgets one whom the session watches; whether it did.
+    /// Stops watching a user. Returns whether it was watched.
     pub(crate) fn unwatch_one(&self, user: &UserId) -> bool {
         self.0.lock().as_mut().is_some_and(|mail| mail.watched.remove(user))
     }
 
-    /// Forgets whom the session watches; gives them.
+    /// Ends all watches, and returns their users.
     pub(crate) fn unwatch(&self) -> HashSet<UserId> {
         let mut slot = self.0.lock();
         let Some(mail) = slot.as_mut() else { return HashSet::new() };

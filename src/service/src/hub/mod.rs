@@ -1,8 +1,7 @@
-//! Who is connected, and what they are told without having asked: that a queue grew, who is typing, who came
-//! and went.
+//! Connected sessions and their notifications: queue growth, typing and presence.
 //!
-//! The [`hub`](hub::Hub) hears what was applied here and wakes the sessions concerned ([`signal`]), many of them
-//! in [`waves`]. Words that are stored nowhere wait for them in a mailbox ([`mail`]).
+//! The [`Hub`](registry::Hub) observes applied entries and wakes the affected sessions ([`notifier`]), in [`waves`] if
+//! they are many. Ephemeral pushes wait in a [`mailbox`].
 
 pub mod registry;
 

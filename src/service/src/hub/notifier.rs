@@ -1,4 +1,4 @@
-//! What wakes a session: marks that others set, and its task takes.
+//! Wakes a session through flags that other tasks set and its own task consumes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU16, AtomicU64, Ordering};
@@ -22,10 +22,10 @@ const MAIL: u8 = 16;
 const SLOW: u8 = 32;
 /// The device was removed.
 pub(crate) const REMOVED: u8 = 64;
-/// Another state took the place of the node's.
+/// A snapshot replaced the node's state.
 pub(crate) const STATE: u8 = 128;
 
-/// What a session is told: marks that it takes when it wakes.
+/// A session's wake-up flags and mailbox.
 #[derive(Debug, Default)]
 pub struct Notifier {
     waker: AtomicWaker,
@@ -37,26 +37,26 @@ pub struct Notifier {
     in_wave: AtomicBool,
     /// The number of the latest wave that woke it.
     last_wave: AtomicU16,
-    /// Whether a queue that grew is no reason to wake.
+    /// Whether queue growth does not wake the session.
     quiet: AtomicBool,
-    /// Whether it is told who is typing: from when it is connected, unless nothing is pushed to it.
+    /// Whether it gets typing indicators: once connected, unless pushes are off.
     attentive: AtomicBool,
-    /// Whether a sign of life is wanted that has not come.
+    /// Whether a liveness probe is unanswered.
     unheard: AtomicBool,
     /// What is pushed to it besides its queue.
     pub(crate) mail: Mailbox,
 }
 
-/// The marks that were taken.
+/// The consumed flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Marks {
-    /// The queue is said to have grown up to here; 0 if nothing was said.
+    /// The reported queue tail; 0 if none was reported.
     pub tail: u64,
     /// Whether it has also grown by an unknown amount.
     pub longer: bool,
     /// Whether the queue may have grown unnoticed.
     pub look: bool,
-    /// Whether that is because another state took the place of the node's.
+    /// Whether that is because a snapshot replaced the node's state.
     pub replaced: bool,
     /// Whether something is in the mailbox.
     pub mail: bool,
@@ -65,7 +65,7 @@ pub struct Marks {
 }
 
 impl Notifier {
-    /// Says that nothing is pushed to this session: it learns of its queue when it wakes anyway.
+    /// Disables wake-ups on queue growth, for a session without pushes.
     pub fn be_quiet(&self) {
         self.quiet.store(true, Ordering::Relaxed);
     }
@@ -75,24 +75,24 @@ impl Notifier {
         self.quiet.load(Ordering::Relaxed)
     }
 
-    /// Says that this session is to be told who is typing, from now on.
+    /// Enables typing indicators.
     pub fn be_attentive(&self) {
         self.attentive.store(true, Ordering::Relaxed);
     }
 
-    /// Pushes what is of no use a moment later; one that does not read loses it.
+    /// Enqueues a best-effort push, which a slow session loses.
     pub(crate) fn put_passing(&self, push: &Arc<Push>) {
         if self.attentive.load(Ordering::Relaxed) && self.mail.put_passing(push).is_ok() {
             self.mark(MAIL);
         }
     }
 
-    /// Pushes what the session relies on; one that does not read ends.
+    /// Enqueues a reliable push, or closes a slow session.
     pub(crate) fn put(&self, push: &Arc<Push>) {
         self.mark(if self.mail.put(push).is_ok() { MAIL } else { SLOW });
     }
 
-    /// Takes what is in the mailbox; if that is much, a part of it, and the next mark follows.
+    /// Takes a batch from the mailbox, and sets the flag again if more remains.
     pub fn take_mail(&self) -> Vec<Arc<Push>> {
         let (pushes, more) = self.mail.take();
         if more {
@@ -101,18 +101,18 @@ impl Notifier {
         pushes
     }
 
-    /// Wants a sign of life from the client, from now on.
+    /// Requests a liveness probe of the client.
     pub(crate) fn want_sign(&self) {
         self.unheard.store(true, Ordering::Relaxed);
         self.mark(LOOK);
     }
 
-    /// Whether one is wanted still.
+    /// Whether the probe is still unanswered.
     pub fn wants_sign(&self) -> bool {
         self.unheard.load(Ordering::Relaxed)
     }
 
-    /// The client gave one.
+    /// Records that the client is alive.
     pub fn heard(&self) {
         if self.wants_sign() {
             self.unheard.store(false, Ordering::Relaxed);
@@ -146,15 +146,15 @@ impl Notifier {
         self.mark(GREW);
     }
 
-    /// Sets marks, and wakes the session.
+    /// Sets flags, and wakes the session.
     pub(crate) fn mark(&self, mark: u8) {
-        // Only the first mark since the last look wakes: the others are seen with it.
+        // Only the first flag since the last poll needs a wake-up.
         if self.marks.fetch_or(mark, Ordering::Release) == 0 {
             self.waker.wake();
         }
     }
 
-    /// The marks, once there is one.
+    /// Ready once any flag is set.
     pub fn poll_marks(&self, cx: &mut Context<'_>) -> Poll<Marks> {
         if self.marks.load(Ordering::Relaxed) == 0 {
             self.waker.register(cx.waker());
@@ -170,7 +170,7 @@ impl Notifier {
         self.marks.load(Ordering::Acquire) & REMOVED != 0
     }
 
-    /// Takes the marks.
+    /// Returns and clears the flags.
     pub(crate) fn take(&self) -> Marks {
         let marks = self.marks.swap(0, Ordering::Acquire);
         let end = if marks & REPLACED != 0 {

@@ -1,9 +1,8 @@
-//! Who is connected to this node, and waking them.
+//! The registry of this node's sessions.
 //!
-//! The cluster tells the [`Hub`] what was applied here; the hub tells the sessions of the users
-//! concerned. It is called on the apply path: one lock, a look-up for each queue that grew, and a
-//! note on each of its sessions. A few sessions are woken there, many in [`Waves`]. A session that was marked
-//! twice before it looked reads its queue once.
+//! The [`Hub`] observes applied entries and notifies the affected users' sessions. It runs on the apply path: one lock,
+//! a lookup for each queue that grew, and a flag on each of its sessions. A few sessions are woken inline, many in
+//! [`Waves`]. Notifications coalesce: a session flagged twice before it wakes reads its queue once.
 
 mod undated;
 
@@ -44,7 +43,7 @@ const USERS_PER_LOCK: usize = 1_024;
 struct Seat {
     device: DeviceId,
     kind: DeviceKind,
-    /// When it was taken by this node's clock, for people.
+    /// The connection time by this node's clock, for display.
     since_ms: u64,
     arrival: Arrival,
     since: Since,
@@ -63,16 +62,16 @@ impl Seat {
     }
 }
 
-/// When a client came to this node, before it was let in: counted from the node's start.
+/// Orders clients by their arrival at this node, before admission. Counted from the node's start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Arrival(u64);
 
-/// When a seat was taken: when the client had come for it.
+/// When a session's client connected.
 #[derive(Debug, Clone, Copy)]
 enum Since {
-    /// Then.
+    /// The leader's timestamp.
     Known(ClaimTime),
-    /// No leader could tell yet; until one does, the newest claim from elsewhere is kept.
+    /// No leader has given a timestamp yet; until then, the newest claim from another node is kept.
     Open { claimed: Option<ClaimTime> },
 }
 
@@ -169,12 +168,12 @@ impl Hub {
         self.stopped.subscribe()
     }
 
-    /// Tells when a queue has grown, of whoever is here or not.
+    /// Subscribes to a queue's growth, whether or not its owner is connected.
     pub(crate) fn queue_grew(&self, owner: &UserId) -> watch::Receiver<u64> {
         self.followed.follow(owner)
     }
 
-    /// Tells when a setting of the cluster has changed.
+    /// Subscribes to changes of the cluster's settings.
     pub(crate) fn settings_changed(&self) -> watch::Receiver<()> {
         self.settings.subscribe()
     }
@@ -196,7 +195,7 @@ impl Hub {
         seats.map(|seat| Arc::clone(&seat.notifier)).collect()
     }
 
-    /// The same, without the session of one device.
+    /// The sessions of these users, except one device's.
     pub(crate) fn signals_except(
         &self,
         users: &[UserId],
@@ -215,14 +214,13 @@ impl Hub {
         self.users.lock().keys().cloned().collect()
     }
 
-    /// Notes that a client has come and wants a seat.
+    /// Records a client's arrival.
     pub(crate) fn arrival(&self) -> Arrival {
         Arrival(self.arrivals.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Takes a device's seat until the registration is dropped. Who has it now is replaced; but one
-    /// that came later keeps it, and this one is told that it is replaced. Without a time,
-    /// [`Undated::date`] must follow once it is known.
+    /// Registers a device's session until the result is dropped. Of two sessions of one device, the later arrival
+    /// replaces the other. Without a timestamp, [`Undated::date`] must follow once it is known.
     pub(crate) fn register(
         self: &Arc<Self>,
         user: &UserId,
@@ -246,13 +244,13 @@ impl Hub {
             });
             let since = since.map_or(Since::Open { claimed: None }, Since::Known);
             let (device, notifier) = (device.clone(), Arc::clone(&notifier));
-            // Most users have one seat, and a vector would make room for four.
+            // Most users have one session, and a vector would allocate for four.
             seats.reserve_exact(1);
             seats.push(Seat { device, kind, since_ms, arrival, since, notifier });
         }
         drop(users);
         if self.stopped.borrow().is_some() {
-            // A node that was removed from its cluster is still there, and sends clients on.
+            // A node that was removed from its cluster still runs, and sends clients elsewhere.
             notifier.mark(STOPPED);
         }
         self.presence.moved(user);
@@ -261,7 +259,7 @@ impl Hub {
         Registration { hub: Arc::clone(self), user: user.clone(), notifier }
     }
 
-    /// Says when a seat was taken that was taken without a leader. `false` if nobody has it now.
+    /// Timestamps a session that was registered without a leader. Returns `false` if it is gone.
     fn date(&self, user: &UserId, notifier: &Arc<Notifier>, time: ClaimTime) -> bool {
         let mut users = self.users.lock();
         let seats = users.get_mut(user).into_iter().flatten();
@@ -400,7 +398,7 @@ impl Observer for Hub {
     }
 
     fn asked_online(&self, peer: NodeId, users: &[UserId]) -> Vec<OnlineUser> {
-        // Before the look: what changes after it is told.
+        // Subscribe before reading, so that no change is missed.
         self.presence.asked(peer, users);
         let mut online = self.online(users);
         online.retain(|user| !user.devices.is_empty());
@@ -448,7 +446,7 @@ impl Observer for Hub {
     }
 }
 
-/// A device's seat.
+/// Keeps a session registered until it is dropped.
 #[derive(Debug)]
 pub struct Registration {
     hub: Arc<Hub>,
@@ -457,7 +455,7 @@ pub struct Registration {
 }
 
 impl Registration {
-    /// What dates this seat later, without holding it.
+    /// A handle to timestamp this session later, which does not keep it registered.
     pub(crate) fn undated(&self) -> Undated {
         Undated {
             hub: Arc::clone(&self.hub),

@@ -17,7 +17,7 @@ use super::notifier::Notifier;
 
 /// Fewer sessions than this are woken at once, without a wave.
 pub(crate) const MIN_WAVE: usize = 64;
-/// The same in the simulation, which has few clients.
+/// [`MIN_WAVE`] for the simulation, which has few clients.
 pub(crate) const MIN_SIMULATED_WAVE: usize = 3;
 /// Sessions that are woken before other tasks get their turn.
 const SLICE: usize = 32;

@@ -260,7 +260,8 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
     }))
 }
 
-/// The same with a direct conversation's users. An earlier version recorded none during a hold, so its senders stand for them.
+/// An import's state, with a direct conversation's users. An earlier version recorded none during a hold, so its senders
+/// stand for them.
 fn listed_state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
     let mut found = state(view, id)?;
     if found.key.is_none() {

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-/// OpenMetrics in the older text format, which all tools read. There a counter's type and help stand under the name
-/// that its lines have; and what has no type in the other is one of our counters whose name does not end as it should.
-/// That format has no `info` type, so such a metric is a gauge.
+/// Converts OpenMetrics to the older text format, which all tools read. There, a counter's `TYPE` and `HELP` use the
+/// name of its samples. An untyped metric is one of our counters without the required suffix. An `info` metric becomes a
+/// gauge, since that format has no such type.
 pub fn as_prometheus_text(openmetrics: &str) -> String {
     let types =
         openmetrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));

@@ -1,8 +1,8 @@
-//! Notifications for large conversations, which must not hold up those for all others.
+//! Notifications for large conversations, which must not delay all others.
 //!
-//! One event there means a look at each of many members. So a webhook's calls pass over these events, and note them as
-//! its *backlog* before they count as taken. The backlog is worked off in slices, one between two calls. How far it has
-//! come is in the log, so the next leader repeats one slice at most.
+//! One such event requires a scan of many members. So a webhook's calls skip these events, and add them to its *backlog*
+//! before they count as delivered. One slice of the backlog is processed between two calls. Progress is replicated, so
+//! the next leader repeats at most one slice.
 
 use std::ops::RangeInclusive;
 
@@ -19,8 +19,8 @@ use crate::webhooks::batch::Source;
 use crate::webhooks::call::Failure;
 use crate::webhooks::receiver::Receiver;
 
-/// Looks at the store in one slice, where they find fewer notifications than a call has.
-const LOOKS: usize = 8;
+/// Maximum store scans per slice, if they do not fill a call.
+const MAX_SCANS: usize = 8;
 
 /// The feed's events among which some still need their notifications.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ pub(crate) async fn work_off(
         return Ok(false);
     };
     let (style, mut waiting) = (style(to).await?, Vec::new());
-    for _ in 0..LOOKS {
+    for _ in 0..MAX_SCANS {
         let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
         let Backlog { first, after, last } = backlog;
         let look =

@@ -1,8 +1,8 @@
-//! Badges: a device that was notified is told when its user's unread count falls, and no other device is.
+//! Badge updates: when a user's unread count falls, only previously notified devices are updated.
 //!
-//! What each device shows is a note, written before the notification is sent, so the next leader knows it too. Feed
-//! events say whose count to check soon. A slow sweep over all notes finds what has no event, such as retention, and
-//! what the last leader had not come to.
+//! What each device shows is stored in a metadata record before the notification is sent, so the next leader knows it.
+//! Feed events schedule checks. A slow sweep of all records finds changes without an event, such as retention, and those
+//! that the last leader left.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ use crate::{Service, presence};
 const SLOT_MS: u64 = 2_000;
 /// Checks that wait for their time; beyond that the sweep does them.
 const MAX_WAITING: usize = 200_000;
-/// Users that are checked in one step, and notes that one step of the sweep reads.
+/// Users checked, and records swept, per step.
 const STEP: usize = 200;
 /// Between two sweeps.
 const SWEEP_PAUSE: Duration = Duration::from_secs(3);
@@ -61,7 +61,7 @@ impl Shown {
         Self { latest: (id, conversation.clone()), updates: 0, badge, open }
     }
 
-    /// The note, without the oldest conversations if it has no space for all.
+    /// Encodes the record, dropping the oldest conversations that do not fit.
     fn encode(mut self) -> Vec<u8> {
         loop {
             let note = serde_json::to_vec(&self).unwrap_or_default();
@@ -183,7 +183,7 @@ fn updates(
         if let Some((token, mut shown)) = known {
             for (conversation, to) in shown.withdraw(view, user, badge, now_ms)? {
                 shown.updates += 1;
-                // What it says is in its id: it may say something else by the time that a call is repeated.
+                // The ID depends on the content, which may change before a retry.
                 let said =
                     crate::webhooks::digest(&[&format!("{conversation} {to} {badge}")]) >> 32;
                 let id = format!("{}-{:x}{said:08x}", shown.latest.0, shown.updates);
@@ -260,8 +260,7 @@ impl Badges {
         Ok(())
     }
 
-    /// Looks at the next notes, if it is time. What it finds waits like any other change, to be combined with those that
-    /// follow.
+    /// Sweeps the next records, if due. Changes that it finds are debounced like any other.
     pub(crate) async fn sweep(
         &mut self,
         service: &Service,

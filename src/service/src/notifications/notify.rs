@@ -65,7 +65,7 @@ pub(crate) async fn notify(
 
 /// What a webhook's notifications have, once it is time for any.
 pub(crate) async fn style(to: &Receiver<'_>) -> Result<Style, Failure> {
-    // Those who were here before this node began need time to come back and acknowledge.
+    // After a restart, clients need time to reconnect and acknowledge.
     sleep(RETURN.saturating_sub(to.service.began.elapsed())).await;
     Ok(Style::new(&to.settings.kinds, &active::load(to.service)?.policies, to.is_upgraded()))
 }
@@ -107,7 +107,7 @@ async fn send(to: &Receiver<'_>, mut events: Vec<Value>) -> Result<(), Failure> 
     Ok(())
 }
 
-/// A call's name, by what it says: who takes it for the same must find the same in it.
+/// Derives a call's ID from its content, so that receivers can safely deduplicate.
 fn name(events: &[Value]) -> String {
     let ids = events.iter().filter_map(|event| event["id"].as_str());
     let hash = ids.fold(Sha256::new(), |hash, id| hash.chain_update(id)).finalize();

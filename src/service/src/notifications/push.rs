@@ -1,8 +1,8 @@
-//! Push notifications: what an application needs to reach devices that are away, worked out from the feed by who calls.
+//! Derives push notifications for offline devices from the feed.
 //!
-//! Nobody is notified of what a device has acknowledged, or of what its user read elsewhere; who comes back within
-//! [`GRACE`] has it by then. So it is a message's own age that makes it due. An open connection proves nothing: a
-//! sleeping phone keeps its socket.
+//! A device is not notified of what it has acknowledged, or what its user has read elsewhere. A message is due once it
+//! is [`GRACE`] old, which gives devices time to reconnect. An open connection proves nothing: a sleeping phone keeps
+//! its socket.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -24,23 +24,23 @@ use crate::policies::{Blocks, Policies, PushTokens};
 use crate::profiles::stored::decode_profile;
 use crate::webhooks::batch::Source;
 
-/// The kinds that a webhook names to be called with these, to have the beginning of the texts too, and to have names.
+/// The webhook kinds that select notifications, previews and names.
 pub(crate) const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
 /// How old a message is before anybody is notified of it.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
-/// How long after this node began its clients may take to come back.
+/// Time for clients to reconnect after this node starts.
 pub(crate) const RETURN: Duration = Duration::from_secs(10);
-/// Members that are looked at in one go.
+/// Members per scan.
 const MEMBERS: usize = 250;
-/// Events that are looked at in one go for one of a large conversation.
+/// Events per scan for the next one of a large conversation.
 const EVENTS: usize = 100;
 /// Characters of a preview.
 const PREVIEW: usize = 120;
 
-/// How a device is notified; the cluster keeps it as a note.
+/// A device's push registration, stored as a metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PushToken {
-    /// What its push service calls the application there.
+    /// The token that the push service issued.
     #[serde(with = "crate::settings::long_text")]
     pub token: CompactString,
     /// The service, by the application's own name for it.
@@ -139,13 +139,13 @@ pub(crate) struct Notice {
     pub(crate) event: Value,
 }
 
-/// What one look gave.
+/// The result of one scan.
 #[derive(Debug, Default)]
 pub(crate) struct Notices {
     pub(crate) found: Vec<Notice>,
     /// Users whose unread count may be lower, and from when on, in milliseconds since the Unix epoch.
     pub(crate) lowered: Vec<(UserId, u64)>,
-    /// The member of the event's conversation after whom the next look goes on.
+    /// The member after whom the next scan resumes.
     pub(crate) next: Option<UserId>,
     /// Whether the members were passed over, because they are many.
     pub(crate) is_large: bool,
@@ -237,7 +237,7 @@ pub(crate) fn look(
         | ItemContent::Finished { conversation, message } => {
             if notifies && !is_skipped {
                 let members = look.members(&conversation, after)?;
-                // Only members have wishes: those of the next ones are among the next wishes.
+                // Only members have preferences, so this page covers the page of members.
                 let wishes = view.wishes_of_members(&conversation, after, MEMBERS)?;
                 let members = members.into_iter().map(|user| {
                     let own = wishes.binary_search_by(|(member, _)| member.cmp(&user));
@@ -425,7 +425,7 @@ fn name(user: &UserId, device: &DeviceId) -> String {
     HEXLOWER.encode(&hash[..8])
 }
 
-/// The beginning of a message that is a text.
+/// A text message's preview.
 fn beginning(message: &Message) -> Option<String> {
     Some(roost_search::body_text(message)?.chars().take(PREVIEW).collect())
 }

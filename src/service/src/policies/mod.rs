@@ -1,7 +1,6 @@
-//! What the cluster leaves to its users: whom they may write to, add and see, and how often they may change something.
+//! Policies: whom users may write to, add and see, and their rate limits.
 //!
-//! One setting for all nodes, kept as a note; an administrator changes it while people talk. What a backend does is
-//! never restricted by it.
+//! They are one replicated metadata record, which an administrator can change at runtime. They never restrict a backend.
 
 mod blocks;
 pub(crate) mod rates;
@@ -27,7 +26,7 @@ pub(crate) use roost_api::policies::{Blocks, Edits, Policies, PushTokens, Whom};
 
 pub(crate) use self::blocks::{are_blocks_strict, hide_read_marks, typing_audience};
 
-/// Where the cluster keeps the policies.
+/// The policies' metadata key.
 pub(crate) fn about() -> MetadataKey {
     MetadataKey::Setting(SettingId::new("policies").expect("a short name"))
 }
@@ -143,7 +142,7 @@ async fn reach(
     let allowed = service.reads.view(move |view| {
         let mut grounds = Vec::new();
         for other in others.into_iter().filter(|other| *other != user && whom != Whom::Anyone) {
-            // Who talks already goes on.
+            // An existing conversation may continue.
             let talk = if is_direct { view.direct(&user, &other)? } else { None };
             let ground = match talk {
                 Some(id) => Some(Ground::Shared(other, id)),
@@ -175,7 +174,7 @@ fn ground(
     })
 }
 
-/// Those of others whom a user may see come and go under this `presence` policy, in the same order.
+/// Filters users to those whose presence a user may see under this policy, keeping their order.
 pub(crate) async fn visible(
     service: &Service,
     whom: Whom,

@@ -11,10 +11,10 @@ use tokio::time::Instant;
 use super::Policies;
 use crate::errors::error;
 
-/// Of what a minute allows, so much may come at once.
+/// The burst size is the rate per minute divided by this.
 const BURST: u32 = 6;
 
-/// And so many requests at least.
+/// Minimum burst size.
 const MIN_BURST: u32 = 5;
 
 /// Read marks have an allowance of their own, this many times the rate.
@@ -23,7 +23,7 @@ const READ_RATE_FACTOR: u32 = 10;
 /// And at least this many a minute: marking a long list of conversations as read is one tap.
 const MIN_READ_RATE: u32 = 1_800;
 
-/// Users whose pace is remembered before those are forgotten who are slow enough.
+/// Number of tracked users above which idle ones are evicted.
 const FEW_USERS: usize = 1_024;
 
 /// The `budget` column of the table of operations.
@@ -45,17 +45,17 @@ pub(crate) struct Rates {
     connection: Option<u32>,
 }
 
-/// The pace of this node's users.
+/// The rate limiters of this node's users.
 #[derive(Debug, Default)]
 pub(crate) struct Paces {
     users: Mutex<HashMap<UserId, Allowances>>,
 }
 
 impl Paces {
-    /// Takes in a request that changes something, of a connection with this pace.
+    /// Counts a write against its user's and its connection's limits.
     ///
     /// # Errors
-    /// `rate_limited`, with when to come back.
+    /// `rate_limited`, with a retry delay.
     pub(crate) fn take(
         &self,
         rates: Rates,
@@ -81,7 +81,7 @@ impl Paces {
     }
 }
 
-/// The paces of a user or a connection: reading never uses up the allowance for other changes.
+/// A user's or connection's rate limiters: read marks never use up the allowance for other writes.
 #[derive(Debug, Default)]
 pub(crate) struct Allowances {
     changes: Pace,
@@ -101,12 +101,12 @@ impl Allowances {
     }
 }
 
-/// How soon somebody may go on, and at which rate that was counted.
+/// A rate limiter's state, and the rate that it was computed for.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Pace(Option<(Instant, u32)>);
 
 impl Pace {
-    /// Takes one request in; else how long until there is space for it. Another rate counts from nothing.
+    /// Admits one request, or returns the retry delay. A changed rate resets the limiter.
     pub(crate) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
         let each = Duration::from_secs(60) / rate;
         let latest = now + each * (rate / BURST).max(MIN_BURST);
@@ -119,7 +119,7 @@ impl Pace {
         Ok(())
     }
 
-    /// Whether it is as if nothing had been taken.
+    /// Whether the full allowance is available.
     pub(crate) fn is_idle(&self, now: Instant) -> bool {
         self.0.is_none_or(|(next, _)| next <= now)
     }

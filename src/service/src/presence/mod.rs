@@ -1,9 +1,9 @@
-//! Who is online, for clients that ask by `presence` and then want to know of changes.
+//! Presence queries and subscriptions.
 //!
-//! It costs by what is asked, not by who is connected. A node asks the others only about users whom
-//! its own clients watch ([`watches`]), and tells others only of users whom they asked about lately.
-//! Whatever gets lost between nodes, or dies, is found by asking again: a part of the watched users
-//! at a time, all of them within [`TURN_EVERY`] × 10, and first those of whom another node told.
+//! The cost depends on watches, not connections. A node queries its peers only about users that its clients watch
+//! ([`watches`]), and reports only users that a peer recently queried. Polling recovers lost updates and detects dead
+//! nodes. Each round covers some of the watched users, first those that a peer reported, and all within [`TURN_EVERY`] ×
+//! 10.
 
 mod recent;
 mod recheck;
@@ -45,16 +45,16 @@ pub(crate) use recent::RecentSet;
 pub const MAX_WATCHED: usize = 5_000;
 /// How long a node may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// The same for one that did not answer the last time.
-const LITTLE_PATIENCE: Duration = Duration::from_millis(200);
+/// Timeout for a peer that did not answer the last query.
+const SILENT_PEER_TIMEOUT: Duration = Duration::from_millis(200);
 /// A node that is silent for so long has lost its clients.
 const GIVEN_UP: Duration = Duration::from_secs(4);
-/// Time between turns of asking anew about some of the watched users.
+/// Interval between polling rounds.
 const TURN_EVERY: Duration = Duration::from_secs(2);
-/// How long a peer is told of a user at least after it asked.
+/// Minimum time that a query subscribes a peer to a user.
 const INTEREST: Duration = Duration::from_secs(60);
 
-/// What this node knows of who is online, and who wants to know it.
+/// This node's presence state and subscribers.
 #[derive(Debug, Default)]
 pub(crate) struct Presence {
     state: Mutex<State>,
@@ -98,7 +98,7 @@ impl Default for Peer {
 }
 
 impl Presence {
-    /// A device of this user came or went here.
+    /// Records that a device of this user connected or disconnected here.
     pub(crate) fn moved(&self, user: &UserId) {
         let mut state = self.state.lock();
         let State { watches, moved, peers, .. } = &mut *state;
@@ -115,7 +115,7 @@ impl Presence {
         }
     }
 
-    /// A peer wants to know of these users from now on, for a while.
+    /// Temporarily subscribes a peer to these users.
     pub(crate) fn asked(&self, peer: NodeId, users: &[UserId]) {
         let now = Instant::now();
         let mut state = self.state.lock();
@@ -125,15 +125,15 @@ impl Presence {
         }
     }
 
-    /// Takes in which devices of these users are connected here.
+    /// Refreshes these users' local devices.
     fn look_here(&self, service: &Service, users: &[UserId]) {
-        // Under the lock, so that nobody brings in older news after this.
+        // Under the lock, so that older data cannot overwrite this.
         let mut state = self.state.lock();
         state.watches.changed(None, service.hub.online(users), Instant::now());
         self.moved.notify_one();
     }
 
-    /// A peer tells of its devices.
+    /// Handles a peer's presence update.
     pub(crate) fn told(&self, peer: NodeId, online: Vec<OnlineUser>) {
         self.state.lock().watches.changed(Some(peer), online, Instant::now());
         self.moved.notify_one();
@@ -164,7 +164,7 @@ impl Presence {
         }
     }
 
-    /// Forgets what peers said and asked that are no members any more.
+    /// Drops the state of peers that have left the cluster.
     fn keep_members(&self, members: &[NodeId]) {
         let mut state = self.state.lock();
         let State { watches, peers, .. } = &mut *state;
@@ -179,13 +179,13 @@ impl Presence {
     }
 
     /// How long to wait for a peer.
-    fn patience(&self, peer: NodeId) -> Duration {
+    fn peer_timeout(&self, peer: NodeId) -> Duration {
         let state = self.state.lock();
         let silent = state.peers.get(&peer).is_some_and(|peer| peer.silent);
-        if silent { LITTLE_PATIENCE } else { TIMEOUT }
+        if silent { SILENT_PEER_TIMEOUT } else { TIMEOUT }
     }
 
-    /// Takes in what came of a question to a peer.
+    /// Records the result of a query to a peer.
     fn answered(
         &self,
         question: u64,
@@ -229,7 +229,7 @@ impl Query for QueryPresence {
                 policies::visible(service, settings.policies.presence, user, requested.clone())
                     .await?;
             let _asked = ask(service, &users).await.map_err(|Crowded| crowded())?;
-            // From here on nothing waits: what comes after this look is pushed after this answer.
+            // No await from here on, so later changes are pushed after this response.
             let mut state = presence.state.lock();
             if state.hidden == hidden {
                 let answer = watch(&mut state, (user, notifier), &requested, &users);
@@ -243,7 +243,7 @@ impl Query for QueryPresence {
     }
 }
 
-/// Looks at those whom the asker may see, and lets it know of changes; the others are away for it.
+/// Reads and watches the users that the caller may see; the others appear offline.
 fn watch(
     state: &mut State,
     (watcher, notifier): (&UserId, &Arc<Notifier>),
@@ -278,7 +278,7 @@ pub(crate) async fn online(service: &Service, users: &BTreeSet<UserId>) -> Vec<O
     let users: Vec<UserId> = users.iter().cloned().collect();
     let mut online = Vec::new();
     for users in users.chunks(MAX_USERS_PER_CALL) {
-        // Who is not asked about, since too many are watched, counts as away.
+        // Users count as offline if the watch limit prevents the query.
         if let Ok(_asked) = ask(service, users).await {
             online.extend(service.hub.presence.state.lock().watches.look(users, Instant::now()));
         }
@@ -313,7 +313,7 @@ pub(crate) fn online_out(online: Vec<OnlineUser>) -> BTreeMap<CompactString, Vec
     users.gather()
 }
 
-/// A question: what is heard of its users is kept until it is dropped.
+/// A query in progress. Its users' state is kept until it is dropped.
 struct Question<'a> {
     presence: &'a Presence,
     users: &'a [UserId],
@@ -334,8 +334,7 @@ impl Drop for Question<'_> {
     }
 }
 
-/// Asks all nodes, this one too, who of these users is online there; returns once all have answered
-/// or had their time.
+/// Queries all nodes, including this one, and waits until each has responded or timed out.
 async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'a>, Crowded> {
     let presence = &service.hub.presence;
     let question = Question::begin(presence, users)?;
@@ -343,7 +342,7 @@ async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'
     let peers = service.cluster.peers();
     presence.keep_members(&peers);
     let peers = peers.into_iter().map(async |peer| {
-        let deadline = Instant::now() + service.cluster.timing().scale(presence.patience(peer));
+        let deadline = Instant::now() + service.cluster.timing().scale(presence.peer_timeout(peer));
         let online = service.cluster.ask_online(peer, users.to_vec(), deadline).await;
         presence.answered(question.number, peer, users, online.ok());
     });
@@ -383,7 +382,7 @@ async fn follow(service: &Service) {
     }
 }
 
-/// Asks anew about some of the watched users, turn by turn, while there are any.
+/// Polls the watched users in rounds, while there are any.
 async fn ask_anew(service: &Service) {
     let presence = &service.hub.presence;
     loop {
@@ -410,7 +409,7 @@ async fn tell_peers(service: &Service) {
     }
 }
 
-/// Tells peers of what came and went here since they were told last.
+/// Sends peers the local changes since the last update.
 pub(crate) async fn tell_moved(service: &Service) {
     let presence = &service.hub.presence;
     let moved: Vec<(NodeId, Vec<UserId>)> = {
@@ -422,7 +421,7 @@ pub(crate) async fn tell_moved(service: &Service) {
         for users in users.chunks(MAX_USERS_PER_CALL) {
             let online = service.hub.online(users);
             if service.cluster.tell_online(peer, online).await.is_err() {
-                // It asks again, if it lives; until then nobody waits for it.
+                // A live peer will query again; until then it delays nobody.
                 presence.forget(peer);
                 return;
             }

@@ -1,4 +1,4 @@
-//! A set that forgets by itself, without a look at each of its elements.
+//! A set whose elements expire without a scan.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -30,7 +30,7 @@ impl<K: Eq + Hash> RecentSet<K> {
         self.new.contains(key) || self.old.contains(key)
     }
 
-    /// Puts this in, again or for the first time; `false` if there is no space.
+    /// Inserts or refreshes a key; `false` if the set is full.
     pub(crate) fn put(&mut self, key: K, now: Instant) -> bool {
         self.turn(now);
         let space = self.new.len() < self.most || self.new.contains(&key);

@@ -1,8 +1,8 @@
-//! Who is typing: told to the members who are online now, at any node, and forgotten.
+//! Typing indicators: pushed to online members on all nodes, and never stored.
 //!
-//! Clients may say so at each key. Of each user in a conversation, one word in a moment is passed
-//! on; of a conversation, those of a few users; and at each node so many sessions are told. So a busy
-//! group is no storm, and nobody misses anything: who types on is seen a moment later.
+//! Clients may send one per keystroke. They are throttled per user and conversation, limited to a few users per
+//! conversation, and pushed to a bounded number of sessions per node. So a busy group causes no storm, and a user who
+//! keeps typing is seen shortly afterwards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,17 +25,17 @@ use crate::hub::registry::Hub;
 use crate::requests::query::{Query, Reader};
 use crate::{Service, policies};
 
-/// The moment; who types on is passed on again after one to two of these.
-const MOMENT: Duration = Duration::from_millis(500);
-/// Users of one conversation whose typing is passed on in a moment.
+/// The throttle period. A user's indicator is forwarded again after one to two periods.
+const THROTTLE_PERIOD: Duration = Duration::from_millis(500);
+/// Maximum typists forwarded per conversation and period.
 const MAX_TYPISTS: u8 = 4;
-/// Users of all conversations whose typing is passed on in a moment.
+/// Maximum typists forwarded per period in total.
 const MAX_PASSED_ON: usize = 16 * 1024;
-/// Sessions of one node that are told of one.
+/// Maximum sessions per node that get one indicator.
 const MAX_TOLD: usize = 256;
-/// Members that are looked for at once: others need the same lock.
-const LOOKED_FOR: usize = 256;
-/// Words on their way to other nodes.
+/// Members looked up per acquisition of the shared lock.
+const MEMBERS_PER_LOCK: usize = 256;
+/// Maximum indicators in flight to peers.
 const MAX_TELLING: usize = 256;
 
 /// Whose typing was passed on lately.
@@ -55,8 +55,8 @@ struct Passed {
 impl Default for Typists {
     fn default() -> Self {
         let passed = Passed {
-            users: RecentSet::new(MOMENT, MAX_PASSED_ON),
-            places: RecentSet::new(MOMENT, MAX_PASSED_ON),
+            users: RecentSet::new(THROTTLE_PERIOD, MAX_PASSED_ON),
+            places: RecentSet::new(THROTTLE_PERIOD, MAX_PASSED_ON),
         };
         Self { state: Mutex::new(passed), telling: Arc::new(Semaphore::new(MAX_TELLING)) }
     }
@@ -67,7 +67,7 @@ impl Typists {
         self.state.lock().users.has(typist, now)
     }
 
-    /// Whether this is to be passed on; then it is noted.
+    /// Whether to forward this indicator; if so, records it.
     fn pass(&self, typist: (ConversationId, UserId), now: Instant) -> bool {
         let Passed { users, places } = &mut *self.state.lock();
         let mut free = |place| {
@@ -132,7 +132,7 @@ pub(crate) fn show(hub: &Hub, conversation: &ConversationId, typist: &UserId, me
     })));
     let others: Vec<&UserId> = members.keys().filter(|member| *member != typist).collect();
     let mut left = MAX_TOLD;
-    for some in others.chunks(LOOKED_FOR) {
+    for some in others.chunks(MEMBERS_PER_LOCK) {
         for signal in hub.signals(some).into_iter().take(left) {
             signal.put_passing(&push);
             left -= 1;
@@ -160,6 +160,6 @@ mod tests {
         assert_eq!(passed("a", now), usize::from(MAX_TYPISTS));
         assert_eq!(passed("b", now), usize::from(MAX_TYPISTS));
         assert!(typists.was_passed_on(&typist("a", 0), now));
-        assert_eq!(passed("a", now + MOMENT * 2), usize::from(MAX_TYPISTS));
+        assert_eq!(passed("a", now + THROTTLE_PERIOD * 2), usize::from(MAX_TYPISTS));
     }
 }

@@ -1,14 +1,11 @@
-//! Whom clients of this node watch: what each node says of their devices, and what the watchers were
-//! told.
+//! Watched users: each node's report of their devices, and what watchers were last sent.
 //!
-//! A device is online while any node has it, so one that moves to another node does not flicker. One
-//! that left everywhere counts as online for [`GRACE`] more, in which it may come back unnoticed;
-//! unless somebody asks: then the answer is what is, and the watchers are told the same.
+//! A device is online while any node has it, so moving between nodes does not flicker. A disconnected device stays
+//! online for [`GRACE`], unless a client queries it: then both the response and the watchers get the actual state.
 //!
-//! Nodes are asked, and tell of changes by themselves; the two may pass each other. A question has a
-//! number, and its answer does not touch what was told, or answered to a later question, after it was
-//! asked: what it may know better has changed since, so another word of it is on its way. What a node tells by
-//! itself has no number, and may come late: those users are asked about anew at the next turn.
+//! Query responses and unsolicited updates may be reordered. Queries are numbered, and a response never overwrites an
+//! update received after the query began, or the response to a later query. If it was in fact newer, another update is
+//! on its way. Updates have no number and may arrive late, so their users are polled in the next round.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -30,7 +27,7 @@ pub(crate) const GRACE: Duration = Duration::from_secs(1);
 pub(crate) const MAX_USERS: usize = 256 * 1024;
 /// Most watches of one node: a client that watches a user is one.
 const MAX_WATCHES: usize = 2 * 1024 * 1024;
-/// Each user has its turn to be asked about anew once in so many.
+/// Each user is polled once in this many rounds.
 const TURNS: usize = 10;
 /// Users of one turn, if there are so many.
 const TURN_USERS: usize = 1_000;
@@ -47,13 +44,13 @@ pub(crate) struct Crowded;
 pub(crate) struct Watches {
     users: BTreeMap<UserId, Watched>,
     watches: usize,
-    /// Counts questions and what was heard, in their order.
+    /// A logical clock that orders queries and updates.
     clock: u64,
     /// Users of whom a device left, and when that counts.
     leaving: VecDeque<(Instant, UserId)>,
-    /// The last user that had its turn.
+    /// The last user polled.
     turn: Option<UserId>,
-    /// Users of whom another node told by itself since then.
+    /// Users with an unsolicited update since then.
     unsure: BTreeSet<UserId>,
 }
 
@@ -62,15 +59,15 @@ struct Watched {
     watchers: Vec<Arc<Notifier>>,
     heard: Vec<Heard>,
     shown: Vec<Shown>,
-    /// Questions about it that are under way.
+    /// Queries in flight for this user.
     questions: u32,
 }
 
-/// What a node said last.
+/// A node's latest report.
 #[derive(Debug)]
 struct Heard {
     place: Place,
-    /// The question that it answers, or when it was told.
+    /// The logical time of its query, or of the update's arrival.
     at: u64,
     devices: Vec<OnlineDevice>,
 }
@@ -94,8 +91,7 @@ impl Watches {
         self.users.is_empty()
     }
 
-    /// Begins a question about users, each named once; gives its number. [`Watches::done`] must
-    /// follow.
+    /// Begins a query for distinct users, and returns its number. [`Watches::done`] must follow.
     ///
     /// # Errors
     /// [`Crowded`] if too many are watched already.
@@ -111,7 +107,7 @@ impl Watches {
         Ok(self.clock)
     }
 
-    /// Ends a question about users. Whom nobody watches is forgotten.
+    /// Ends a query, and drops unwatched users.
     pub(crate) fn done(&mut self, users: &[UserId]) {
         for user in users {
             if let Some(watched) = self.users.get_mut(user) {
@@ -128,7 +124,7 @@ impl Watches {
         }
     }
 
-    /// Takes in a node's answer: it has these devices of `users`, and no others.
+    /// Records a node's response: its complete list of the devices of `users`.
     pub(crate) fn answered(
         &mut self,
         question: u64,
@@ -145,7 +141,7 @@ impl Watches {
         }
     }
 
-    /// Takes in what a node says by itself: it has these devices of these users, and no others.
+    /// Records an unsolicited update: a node's complete list of these users' devices.
     pub(crate) fn changed(&mut self, place: Place, online: Vec<OnlineUser>, now: Instant) {
         for OnlineUser { user, devices } in online {
             self.hear(&user, place, devices, None, now);
@@ -155,7 +151,7 @@ impl Watches {
         }
     }
 
-    /// Takes in that a node is gone, and all its devices with it.
+    /// Drops all devices of a lost node.
     pub(crate) fn lost(&mut self, place: Place, now: Instant) {
         let has = |heard: &Heard| heard.place == place && !heard.devices.is_empty();
         let there = self.users.iter().filter(|(_, watched)| watched.heard.iter().any(has));
@@ -165,7 +161,7 @@ impl Watches {
         }
     }
 
-    /// Takes in what a node says of a user, unless there was newer word since the `question`.
+    /// Records a node's report of a user, unless a newer one arrived since `question`.
     fn hear(
         &mut self,
         user: &UserId,
@@ -202,8 +198,7 @@ impl Watches {
         }
     }
 
-    /// Which devices of these users are online. Who has left a moment ago is not, and all who watch
-    /// are told so.
+    /// These users' online devices. Ends any grace periods, and notifies the watchers.
     pub(crate) fn look(&mut self, users: &[UserId], now: Instant) -> Vec<OnlineUser> {
         let online = users.iter().map(|user| {
             let devices = self.users.get_mut(user).map(|watched| {
@@ -268,7 +263,7 @@ impl Watches {
         all.filter(|notifier| seen.insert(Arc::as_ptr(notifier))).cloned().collect()
     }
 
-    /// The next users to be asked about anew.
+    /// The next users to poll.
     pub(crate) fn turn(&mut self) -> Vec<UserId> {
         let count = TURN_USERS.max(self.users.len().div_ceil(TURNS));
         let from = self.turn.take().map_or(Unbounded, Excluded);

@@ -1,4 +1,4 @@
-//! What users show to others.
+//! User profiles.
 
 pub(crate) mod stored;
 pub(crate) mod watch;

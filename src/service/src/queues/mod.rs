@@ -36,7 +36,7 @@ pub struct PushPage {
     pub tail: u64,
     /// The log index that the node had applied.
     pub applied: u64,
-    /// The mark to keep with the items.
+    /// The resume token to store with the items.
     pub mark: Option<CompactString>,
 }
 
@@ -169,7 +169,7 @@ impl Reads {
         self.look(|view| view.queue_bounds(user))
     }
 
-    /// The same, with the mark for who takes its position from there.
+    /// A queue's bounds, with the matching resume token.
     pub(crate) fn marked_bounds(
         &self,
         user: &UserId,
@@ -219,7 +219,7 @@ pub(crate) fn item_out(item: model::Item) -> protocol::Item {
         model::ItemContent::Conversation { conversation, .. } => {
             protocol::ItemContent::Conversation { conversation: conversation.into() }
         }
-        // What it is now, whoever reads the queue adds.
+        // The queue's reader fills in the current relation.
         model::ItemContent::Relation { other, .. } => protocol::ItemContent::Relation {
             relation: relation_out(other, model::Relation::default()),
         },

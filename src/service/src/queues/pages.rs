@@ -19,7 +19,7 @@ pub(crate) struct QueuePiece {
     items: Vec<Item>,
     bounds: QueueBounds,
     more: bool,
-    /// Where the state stood once all of it was read.
+    /// The resume token as of the end of the read.
     mark: Option<CompactString>,
 }
 
@@ -114,7 +114,7 @@ fn gather(
     }
 }
 
-/// An item with what is the reader's own in it: how it reacts to the message, and what somebody is to it.
+/// An item with its reader-specific fields: own reactions and relations.
 fn own_item(
     view: &View<'_>,
     user: &UserId,

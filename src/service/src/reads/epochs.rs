@@ -1,8 +1,7 @@
-//! What clients carry from one node to the next, where the cluster may have been restored meanwhile.
+//! Validates clients' resume tokens and log indices, which may predate a restore.
 //!
-//! After a restore from a backup the cluster has another epoch: log indices and sequences are given once more. A
-//! read barrier shows all that this epoch has. So a mark that is not known after one, and an index beyond it, are
-//! of an epoch that is gone, and nobody waits for them.
+//! A restore begins a new epoch, which reuses log indices and sequences. After a read barrier, a token that is still
+//! unknown or an index that is still ahead belongs to a lost epoch, and is not waited for.
 
 use roost_protocol::ErrorBody;
 use roost_storage::model::{DeviceId, UserId};
@@ -14,7 +13,7 @@ use crate::convert::mark_in;
 use crate::devices::resume::Numbers;
 use crate::errors::submit_error;
 
-/// Devices whose new numbers a node remembers. A client forgets them only if it ends before it has stored any.
+/// Maximum cached sequence offsets. A client loses its offset only if it exits before storing a sequence.
 pub(super) const MAX_RENUMBERED: usize = 64 * 1024;
 
 impl Reads {
@@ -36,8 +35,7 @@ impl Reads {
         }
     }
 
-    /// Whether this cluster gave a client's mark, as far as this node knows. If so, it also shows all that the
-    /// client saw until then.
+    /// Whether this node recognizes a resume token. If so, it has applied all that the client had seen by then.
     pub(crate) fn knows(&self, mark: &str) -> Result<bool, ErrorBody> {
         match mark_in(mark) {
             Some(mark) => self.look(|view| Ok(view.gave(mark))),
@@ -45,7 +43,7 @@ impl Reads {
         }
     }
 
-    /// Whether this cluster gave a client's mark.
+    /// Whether this cluster issued a resume token.
     pub(crate) async fn gave(&self, mark: &str, deadline: Instant) -> Result<bool, ErrorBody> {
         if self.knows(mark)? {
             return Ok(true);
@@ -54,12 +52,12 @@ impl Reads {
         self.knows(mark)
     }
 
-    /// The numbers that a device was given at this node after a restore.
+    /// The sequence offset that this node assigned to a device after a restore.
     pub(crate) fn given_numbers(&self, user: &UserId, device: &DeviceId) -> Numbers {
         self.renumbered.get(&(user.clone(), device.clone())).unwrap_or_default()
     }
 
-    /// Remembers them.
+    /// Records a device's sequence offset.
     pub(crate) fn give_numbers(&self, user: &UserId, device: &DeviceId, numbers: Numbers) {
         self.renumbered.insert((user.clone(), device.clone()), numbers);
     }

@@ -1,14 +1,12 @@
-//! Reading the store for clients: fresh enough, cut to a frame, and off the event loop when it may
-//! take long.
+//! Store reads for clients: consistency, page limits, and moving slow queries off the event loop.
 //!
-//! The store's queries are synchronous. Near a queue's tail they touch memory, and are made in
-//! place; a deeper page may come from disk, and goes to a thread that may block. How many of these
-//! run at once is bounded, and so is what one of them holds ([`paging`]).
+//! Queries are synchronous. Near a queue's tail they touch only memory and run inline; deeper pages may need the disk
+//! and run on a blocking thread. Both their concurrency and their memory ([`paging`]) are bounded.
 //!
-//! While a snapshot is being installed, which takes seconds, no query waits for it: clients are told
-//! `not_available` at once and may ask another node.
+//! Installing a snapshot takes seconds, so queries do not wait for it: clients get `not_available` and may try another
+//! node.
 //!
-//! What clients saw elsewhere, and whether that was this cluster, is in [`epochs`].
+//! [`epochs`] validates the positions that clients bring from other nodes.
 
 mod epochs;
 pub(crate) mod paging;
@@ -40,7 +38,7 @@ const MAX_BLOCKING: usize = 16;
 pub struct Reads {
     pub(crate) cluster: Cluster,
     blocking: Arc<Semaphore>,
-    /// Devices without marks that came with a position of before a restore.
+    /// Sequence offsets of devices without resume tokens whose position predated a restore.
     renumbered: Arc<Cache<(UserId, DeviceId), Numbers>>,
 }
 
@@ -71,13 +69,13 @@ impl Reads {
         self.look(|view| view.device(user, device))
     }
 
-    /// The note about something.
+    /// Reads a metadata record.
     pub fn note(&self, about: &MetadataKey) -> Result<Option<Bytes>, ErrorBody> {
         self.look(|view| view.note(about))
     }
 
-    /// Whether a registered device was removed since. Of a user with as many devices as there may be it can't be
-    /// told from one that made room for another: that one is still wanted.
+    /// Whether a registered device was removed. At the user's device limit, a missing device is assumed to have been
+    /// evicted instead.
     pub(crate) fn was_removed(&self, user: &UserId, device: &DeviceId) -> Result<bool, ErrorBody> {
         self.look(|view| {
             let is_known = view.device(user, device)?.is_some();
@@ -85,7 +83,7 @@ impl Reads {
         })
     }
 
-    /// Looks at a few records, in place.
+    /// Reads a few records inline.
     pub(crate) fn look<T>(
         &self,
         look: impl FnOnce(&View<'_>) -> Result<T, Fault>,
@@ -101,7 +99,7 @@ impl Reads {
         outcome(self.blocking(move |store| store.try_view(query)).await?)
     }
 
-    /// Asks the store, on a thread that may block, for what no install holds back.
+    /// Runs a store call on a blocking thread, for calls that a snapshot installation does not delay.
     pub(crate) async fn blocking<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&Store) -> T + Send + 'static,
@@ -109,7 +107,7 @@ impl Reads {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
         let store = Arc::clone(self.cluster.store());
         let asked = host::apart(move || {
-            // Who asked may be gone by now; the thread still counts until it is done.
+            // Hold the permit until the thread finishes, even if the caller is gone.
             let _permit = permit;
             ask(&store)
         });
@@ -122,7 +120,7 @@ pub(crate) fn ended_early(why: &io::Error) -> ErrorBody {
     error(ErrorCode::Internal, "the read ended early")
 }
 
-/// What came of a query; `None` was not asked, for a snapshot is being installed.
+/// Converts a query's result; `None` means that a snapshot is being installed.
 fn outcome<T>(found: Option<Result<T, Fault>>) -> Result<T, ErrorBody> {
     match found {
         Some(found) => found.map_err(|why| fault(&why)),
@@ -130,8 +128,8 @@ fn outcome<T>(found: Option<Result<T, Fault>>) -> Result<T, ErrorBody> {
     }
 }
 
-/// The time by which lifetimes end for a reader whose node's clock stands here, in milliseconds since the Unix
-/// epoch: all nodes end them once the log's time has passed them.
+/// The time against which a read checks expiry, in milliseconds since the Unix epoch. What has expired by the log's time
+/// is expired on every node.
 pub(crate) fn shown_ms(view: &View<'_>, clock_ms: u64) -> u64 {
     if planted::is(Bug::ClockInTtl) { clock_ms } else { clock_ms.max(view.shown_ms()) }
 }

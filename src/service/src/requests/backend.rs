@@ -31,7 +31,7 @@ impl Service {
         self.as_user(UserId::feed(), operation).await
     }
 
-    /// The same in a user's name.
+    /// Executes a write with the backend's rights, in a user's name.
     pub(crate) async fn as_user<O: Operation>(
         &self,
         user: UserId,

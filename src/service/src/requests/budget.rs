@@ -1,17 +1,14 @@
-//! How much of its clients' commands a node takes in at a time: backpressure by an AIMD limit on concurrency.
+//! Admission control for commands: an AIMD limit on concurrency.
 //!
-//! What waits too long is answered too late to be of use, and what waits takes memory. So the
-//! commands that were taken in and have no outcome yet are counted, and one beyond the bound is
-//! refused at once, before anything is proposed. The bound follows what the cluster carries: while
-//! outcomes take longer than [`TARGET`], it shrinks, and while they come sooner, it grows again, as
-//! with congestion on a network. Heavy senders [wait](super::shares) long before they fill it.
+//! Queued commands take memory and finish too late to be useful, so those above the limit are rejected before they are
+//! proposed. The limit shrinks while latency exceeds [`TARGET`], and grows otherwise. Heavy senders
+//! [wait](super::shares) long before they reach it.
 //!
-//! Acknowledgements are counted apart, against the fixed bound only. A connection has one in flight at most, and a
-//! message to many readers brings theirs all at once: they must neither be refused for that, nor displace sends.
+//! Acknowledgements are counted separately, against the fixed limit only. A connection has at most one in flight, and a
+//! message to many readers causes a burst, which must neither be rejected nor displace sends.
 //!
-//! A command that writes to many queues costs far more than its bytes: hundreds of people who join a group are
-//! told to all its members. So the references that are under way are counted too, and each user has a
-//! share of them: others wait for one such command of a user at most.
+//! A command with a large fan-out, such as hundreds of users joining a group, costs far more than its bytes. So queue
+//! references in flight are limited too, with a share per user: others wait for at most one such command of a user.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,13 +24,13 @@ use tokio::time::Instant;
 use super::shares::Shares;
 use crate::EdgeOptions;
 
-/// How long an outcome may take before fewer commands are taken in.
+/// The latency above which the limit shrinks.
 const TARGET: Duration = Duration::from_millis(500);
-/// Commands that are always taken in, unless the node is set up for fewer.
+/// The limit's floor, unless the configured maximum is lower.
 const MIN_COMMANDS: usize = 256;
 /// References that commands of one user may have under way; a single command may pass it.
 const USER_REFERENCES: usize = MAX_FAN_OUT;
-/// The same for all users of this node: about a tenth of a second of work.
+/// Maximum references in flight for all users of this node: about a tenth of a second of work.
 const MAX_REFERENCES: usize = 10 * MAX_FAN_OUT;
 /// What a command takes in memory besides its bytes.
 const COMMAND_BYTES: usize = 256;
@@ -63,19 +60,18 @@ struct State {
     lowered: Option<Instant>,
 }
 
-/// A command's place; given back when it is dropped.
+/// A command's reservation, released on drop.
 #[derive(Debug)]
 pub(crate) struct Ticket {
     budget: Arc<Budget>,
     taken: Instant,
     bytes: usize,
     is_ack: bool,
-    /// What it writes to queues, about, and for whom.
+    /// Its user, and its estimated queue references.
     references: Option<(UserId, usize)>,
 }
 
 impl Budget {
-    /// Nothing under way.
     pub(crate) fn new(options: &EdgeOptions, timing: Timing) -> Arc<Self> {
         let (max_commands, max_bytes) = (options.max_commands, options.max_command_bytes);
         let state = State {
@@ -97,10 +93,10 @@ impl Budget {
         })
     }
 
-    /// A place for a user's command that appends about so many references to queues.
+    /// Reserves capacity for a user's command with its estimated queue references.
     ///
     /// # Errors
-    /// What keeps it out.
+    /// The limit that it exceeds.
     pub(crate) fn take(
         self: &Arc<Self>,
         user: &UserId,
@@ -158,7 +154,7 @@ impl Budget {
             state.limit = self.max_commands.min(state.limit + 1);
             return;
         }
-        // What is late was let in under the limit of then: one lowering must show first.
+        // Commands admitted before the last decrease must not cause another.
         if state.lowered.is_none_or(|at| taken >= at) {
             let under_way = state.commands.min(state.limit);
             // So many would have been on time, if the rest of the cluster's work stays as it is.
@@ -238,7 +234,7 @@ mod tests {
         }
     }
 
-    /// As many places as there are.
+    /// Takes all available tickets.
     fn fill(budget: &Arc<Budget>, body: usize, now: Instant) -> Vec<Ticket> {
         std::iter::from_fn(|| budget.take(&user("alice"), &send(body), 0, now).ok()).collect()
     }

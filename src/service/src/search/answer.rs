@@ -35,7 +35,7 @@ impl query::Query for Search {
     }
 }
 
-/// The longest time between two looks at whether the index has caught up.
+/// Maximum poll interval while waiting for the index.
 const LONGEST_PAUSE: Duration = Duration::from_millis(20);
 
 /// Who searches.

@@ -25,10 +25,10 @@ use roost_storage::store::MetadataKey;
 use self::admission::Admission;
 use crate::{Service, settings};
 
-/// The time between two looks at the disk while search is on, and between two attempts to switch it.
-const LOOK: Duration = Duration::from_secs(1);
-/// The time between two looks at the setting while search is off, unless that changes.
-const LOOK_WHILE_OFF: Duration = Duration::from_secs(60);
+/// Interval of disk checks while search is on, and of attempts to switch it.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Poll interval of the setting while search is off.
+const DISABLED_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// A build pauses when this much of the disk is used, in percent. Eviction begins at 90.
 const PAUSE_FROM: u64 = 85;
 /// A deletion that is older gets a warning, as in `monitoring/alerts.yml`.
@@ -54,7 +54,7 @@ enum Maintainer {
     Closed,
 }
 
-/// Where the cluster keeps the setting.
+/// The setting's metadata key.
 pub(crate) fn about() -> MetadataKey {
     MetadataKey::Setting(SettingId::new("search").expect("a short name"))
 }
@@ -69,7 +69,7 @@ pub(crate) fn is_enabled(service: &Service) -> Result<bool, ErrorBody> {
 }
 
 pub(crate) fn start(service: &Arc<Service>) {
-    let job = Job::every("search_setting", LOOK).and_on(service.hub.settings_changed());
+    let job = Job::every("search_setting", POLL_INTERVAL).and_on(service.hub.settings_changed());
     service.spawn(job.limit_minutes(30), |it| follow(it).boxed());
     let (jobs, index) = (&service.jobs, service.hub.search_index());
     jobs.watch_thread(Job::on_demand("search_index").limit_minutes(60), index.indexing.clone());
@@ -79,7 +79,7 @@ pub(crate) fn start(service: &Arc<Service>) {
 /// Keeps an index while the setting says so.
 async fn follow(service: &Arc<Service>) {
     let Some(data) = &service.options.data else { return };
-    let (mut every, mut is_on) = (LOOK, None);
+    let (mut every, mut is_on) = (POLL_INTERVAL, None);
     while jobs::tick_after(every).await {
         let wanted = is_enabled(service).ok();
         if wanted == Some(true) {
@@ -91,7 +91,11 @@ async fn follow(service: &Arc<Service>) {
             is_on = jobs::report(host::blocking(move || switch(&service, &folder, on)).await)
                 .and(wanted);
         }
-        every = if wanted == Some(false) && is_on == wanted { LOOK_WHILE_OFF } else { LOOK };
+        every = if wanted == Some(false) && is_on == wanted {
+            DISABLED_POLL_INTERVAL
+        } else {
+            POLL_INTERVAL
+        };
     }
 }
 

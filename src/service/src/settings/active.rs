@@ -19,7 +19,7 @@ use crate::{Service, filter, signers};
 /// The policies and the filter at one version.
 #[derive(Debug, Default)]
 pub(crate) struct Active {
-    /// The settings version; `None` before the first read, and under rules that have none.
+    /// The settings version; `None` before the first read, and under state machine versions without one.
     pub(crate) version: Option<u64>,
     /// The newest log index that was applied when they were read.
     applied: Option<u64>,

@@ -74,7 +74,7 @@ fn is_in_place(service: &Service, command: &Command) -> bool {
     }
 }
 
-/// Replaces a note by what `change` makes of it; `None` is no note.
+/// Replaces a metadata record with the result of `change`; `None` means absent.
 pub(crate) async fn change_note<R, E: From<ErrorBody>>(
     service: &Service,
     about: About,
@@ -88,7 +88,7 @@ pub(crate) async fn change_note<R, E: From<ErrorBody>>(
     .await
 }
 
-/// The write that turns a note from `old` into `new`.
+/// The compare-and-swap of a metadata record from `old` to `new`.
 pub(crate) fn swap(about: &About, old: Option<Bytes>, new: Option<Bytes>) -> Write {
     (old != new).then(|| {
         let command = Command::Note { about: about.clone(), value: new };

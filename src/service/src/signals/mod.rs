@@ -36,12 +36,12 @@ use crate::policies;
 use crate::policies::rates::Pace;
 use crate::requests::query::{Query, Reader};
 
-/// Users whose pace is remembered before the idle ones are forgotten.
+/// Number of rate-limited users above which idle ones are evicted.
 const FEW_USERS: usize = 1_024;
 /// How far [`Live::clock_ms`] may be behind. The last moments of a mute are left to the sender's node.
 const CLOCK_LAG_MS: u64 = 2_000;
 
-/// This node's part in it.
+/// This node's state for signals and streaming messages.
 #[derive(Debug, Default)]
 pub(crate) struct Live {
     relay: Relay,

@@ -37,7 +37,7 @@ struct Waiting {
     signals: VecDeque<LiveEvent>,
     /// The texts that have grown. Their bytes are read when they are sent.
     texts: BTreeMap<Key, Grown>,
-    /// The same in the order in which they began to wait.
+    /// The keys of `texts`, in FIFO order.
     turns: VecDeque<Key>,
 }
 
@@ -80,7 +80,7 @@ impl Waiting {
     }
 }
 
-/// Has all nodes told of a signal.
+/// Broadcasts a signal.
 ///
 /// # Errors
 /// `overloaded` if this node is far behind with its own sessions.
@@ -98,7 +98,7 @@ pub(super) fn signal(service: &Service, event: &LiveEvent) -> Result<(), ErrorBo
     Ok(())
 }
 
-/// Has all nodes told of what a text has from an offset on, even if that is nothing.
+/// Broadcasts a text from an offset on, even if that part is empty.
 pub(super) fn grew(service: &Service, key: &Key, grown: &Grown) {
     for_all(service, |waiting| waiting.grew(key, grown));
 }
@@ -115,7 +115,7 @@ fn for_all(service: &Service, add: impl Fn(&mut Waiting)) {
     }
 }
 
-/// Tells a node what waits for it, until nothing does.
+/// Drains a node's queue.
 async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
     let relay = &hub.live.relay.0;
     loop {

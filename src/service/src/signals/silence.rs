@@ -21,14 +21,14 @@ use crate::Service;
 use crate::reads::shown_ms;
 use crate::settings::active;
 
-/// Between two looks for messages that have ended, or should.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Poll interval for ended and abandoned messages.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Messages that the leader looks at in one step.
 const STEP: usize = 256;
 
 pub(crate) fn start(service: &Arc<Service>) {
-    service.spawn(Job::every("streamed_replies", LOOK_EVERY), |it| clean_up(it).boxed());
-    service.spawn(Job::every("abandoned_replies", LOOK_EVERY).on_leader(), |it| {
+    service.spawn(Job::every("streamed_replies", POLL_INTERVAL), |it| clean_up(it).boxed());
+    service.spawn(Job::every("abandoned_replies", POLL_INTERVAL).on_leader(), |it| {
         interrupt_abandoned(it).boxed()
     });
 }

@@ -1,5 +1,5 @@
-//! The way of spans to the collector: OTLP over HTTP, in batches, from a thread of the SDK's. Its queue is bounded, so a
-//! collector that is slow or gone costs spans and nothing else.
+//! Exports spans by OTLP over HTTP, in batches, from an SDK thread. The queue is bounded, so a slow or unreachable
+//! collector only loses spans.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::outbound::{STALL, TRACES};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
-/// What sends the spans of this node there.
+/// Builds this node's tracer provider.
 pub(super) fn provider(
     url: &Url,
     node: u64,
@@ -46,7 +46,7 @@ pub(super) fn provider(
         .with_attribute(KeyValue::new("service.instance.id", node.to_string()))
         .with_attribute(KeyValue::new("service.version", roost_config::BUILD_VERSION));
     Ok(SdkTracerProvider::builder()
-        // No span is begun that is not wanted.
+        // Sampling happens before a span is started.
         .with_sampler(Sampler::AlwaysOn)
         .with_resource(resource.build())
         .with_batch_exporter(exporter)

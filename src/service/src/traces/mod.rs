@@ -25,7 +25,7 @@ use crate::policies::rates::Pace;
 /// How long a node that stops waits for its last spans to be taken.
 const LAST_EXPORT: Duration = Duration::from_secs(1);
 
-/// What a node has that sends traces.
+/// A node's tracer and sampler.
 pub struct Traces {
     provider: SdkTracerProvider,
     /// What starts spans.

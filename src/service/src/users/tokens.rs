@@ -77,10 +77,10 @@ impl Reads {
         }
     }
 
-    /// The same for a token that is presented now, with the device that connects, if any.
+    /// Like [`Self::check_access`], for a token that is presented now, with the connecting device, if any.
     ///
-    /// A token that names no device may be the one of a device that was signed out, so it goes on working only where
-    /// it may be in use already: on registered devices.
+    /// A token that names no device may belong to a signed-out one, so it keeps working only where it may already be in
+    /// use: on registered devices.
     pub(crate) fn check_token(
         &self,
         token: &Identity,

@@ -1,4 +1,4 @@
-//! Some events of the feed, or of a user's queue.
+//! Reads batches of events from the feed or a user's queue.
 
 use roost_api::events::{Event, EventChange, EventKind, EventMessage};
 use roost_protocol::current::{self as protocol, MemberChange};
@@ -16,15 +16,15 @@ use crate::reports::report_out;
 const PIECE: usize = 50;
 /// Bodies of one answer come to about so many bytes at most.
 const MAX_BYTES: usize = 512 * 1024;
-/// Events that are looked at for one answer, where few of them are wanted.
-const MAX_LOOKED_AT: u64 = 2_000;
+/// Maximum events scanned per batch when few match.
+const MAX_SCANNED: u64 = 2_000;
 
 /// Whose queue is read, and how its events are named.
 #[derive(Debug, Clone)]
 pub(crate) enum Source {
-    /// All that happens.
+    /// The cluster's event feed.
     Feed(FeedStatus),
-    /// What a user gets, but for its own messages: an echo must not answer itself.
+    /// A user's queue without its own messages, so that a bot never replies to itself.
     Queue {
         user: UserId,
         life: u64,
@@ -60,8 +60,8 @@ impl Source {
         }
     }
 
-    /// Names an item. A user's queue does not record which life of the cluster wrote it, so its subject is in the id
-    /// instead: a replay gives the same id, and another item at that position after a restore gets another one.
+    /// An item's event ID. A user's queue does not record epochs, so the ID includes the item's subject: a replay gives
+    /// the same ID, but another item at that position after a restore does not.
     fn item_id(&self, item: &Item) -> String {
         let Self::Queue { salt: Some(salt), .. } = self else { return self.event_id(item.seq) };
         let subject = match &item.content {
@@ -111,14 +111,14 @@ impl Source {
     }
 }
 
-/// Events that follow each other, but for those that nobody wanted.
+/// Consecutive events that match the filter.
 pub(crate) struct Batch {
     pub(crate) events: Vec<Event>,
-    /// The last one that was looked at.
+    /// The last sequence scanned.
     pub(crate) last: u64,
     /// Whether there are more.
     pub(crate) more: bool,
-    /// Whether some before them were let go of already.
+    /// Whether earlier events were already trimmed.
     pub(crate) missed: bool,
 }
 
@@ -137,9 +137,9 @@ pub(crate) fn batch(
     let missed = after + 1 < bounds.head;
     let (end, mut bytes) = (last.min(bounds.tail), 0);
     let mut batch = Batch { events: Vec::new(), last: after.min(end), more: false, missed };
-    // What ends at a given event has all up to there, however much that has become.
+    // A batch with a fixed end must reach it, whatever its size.
     let is_given = last != u64::MAX;
-    let furthest = after.saturating_add(MAX_LOOKED_AT);
+    let furthest = after.saturating_add(MAX_SCANNED);
     let has_room = |batch: &Batch, bytes| {
         is_given || batch.events.len() < limit && bytes < MAX_BYTES && batch.last < furthest
     };

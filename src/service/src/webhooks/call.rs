@@ -18,7 +18,7 @@ use crate::{EdgeOptions, outbound};
 
 /// What a secret begins with, before its base64.
 const SECRET: &str = "whsec_";
-/// How long no byte may move.
+/// Timeout for a stalled transfer.
 const STALL: Duration = Duration::from_secs(20);
 
 /// A new secret.
@@ -26,7 +26,7 @@ pub(crate) fn new_secret() -> String {
     format!("{SECRET}{}", STANDARD.encode(rand::random::<[u8; 32]>()))
 }
 
-/// The key that a secret stands for; any other text is one itself.
+/// Decodes a secret's key; a secret in another format is used as it is.
 fn key(secret: &str) -> Vec<u8> {
     let encoded = secret.strip_prefix(SECRET).and_then(|text| STANDARD.decode(text).ok());
     encoded.unwrap_or_else(|| secret.as_bytes().to_vec())
@@ -62,7 +62,7 @@ pub(crate) struct Call<'a> {
     pub(crate) secrets: &'a [String],
     pub(crate) id: &'a str,
     pub(crate) body: String,
-    /// Whether what it answers is of interest; it is not read otherwise.
+    /// Whether to read the response body.
     pub(crate) is_asked: bool,
 }
 

@@ -1,11 +1,10 @@
-//! Webhooks: readers of the feed, or of a user's queue, that are called.
+//! Delivers the feed, or a user's queue, to webhooks.
 //!
-//! The leader calls, one task for each webhook, so that a slow receiver delays no other. Where a receiver is, and where
-//! the call under way ends, is in the log before the call is made: whoever leads next repeats that very call, by the
-//! same id. So each event arrives at least once, and in order. What a receiver answers in a user's name is in the entry
-//! that says how far it is, and so sent once.
+//! The leader runs one task per webhook, so a slow receiver delays no other. The cursor and the end of the next batch
+//! are committed before the call, so a new leader repeats the same call with the same ID. Delivery is ordered and at
+//! least once. A bot's replies are committed with its cursor, and so are sent once.
 //!
-//! What cannot be delivered or sent is dropped and [recorded](super::receiver), so that it holds up nothing else.
+//! What cannot be delivered or sent is dropped and [recorded](super::receiver), so that it blocks nothing else.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,12 +40,12 @@ pub(crate) use super::call::{Caller, new_secret};
 
 /// Most events of one call.
 const BATCH: usize = 100;
-/// Most of one that is answered: each may have some replies.
+/// Maximum events per call to a bot: each may get several replies.
 const ANSWERED_BATCH: usize = MAX_ANSWERS / 4;
-/// Calls that a receiver takes before they may be twice as long again, after one was too large.
+/// Successful calls before a reduced batch size doubles.
 const CALLS_TO_GROW: u32 = 32;
-/// Between two looks at which webhooks there are, and who leads.
-const LOOK: Duration = Duration::from_millis(500);
+/// Poll interval for webhooks and leadership.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Between two attempts to submit a bot's replies.
 const REPLY_PAUSE: Duration = Duration::from_millis(100);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
@@ -54,7 +53,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from
 /// How calls of a webhook went at this node, since it leads.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CallStatus {
-    /// Calls that were taken.
+    /// Successful calls.
     pub taken: u64,
     /// Calls that failed.
     pub failed: u64,
@@ -90,7 +89,7 @@ pub(crate) fn all(store: &Store) -> Vec<(WebhookId, Webhook)> {
 }
 
 pub(crate) fn start(service: &Arc<Service>, caller: Caller) {
-    let job = Job::every("webhooks", LOOK).on_leader();
+    let job = Job::every("webhooks", POLL_INTERVAL).on_leader();
     service.jobs.spawn(job, (service.clone(), caller), |(it, caller)| run(it, caller).boxed());
 }
 
@@ -121,10 +120,10 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
                 failures = 0;
                 jobs::end_step().await;
             }
-            Ok(Step::Nothing) => drop(jobs::idle(timeout(LOOK, grown.changed())).await),
+            Ok(Step::Nothing) => drop(jobs::idle(timeout(POLL_INTERVAL, grown.changed())).await),
             Err(Failure::Gone) => {
                 pause(&service, &id, hook).await;
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
             Err(why) => {
                 let delay = match why {
@@ -174,7 +173,7 @@ fn current(service: &Service, id: &WebhookId) -> Option<(Webhook, FeedStatus)> {
 async fn wait(service: &Service, id: &WebhookId, pause: Duration) {
     let (until, before) = (Instant::now() + pause, current(service, id).map(|(hook, _)| hook));
     while Instant::now() < until && current(service, id).map(|(hook, _)| hook) == before {
-        sleep(LOOK.min(pause)).await;
+        sleep(POLL_INTERVAL.min(pause)).await;
     }
 }
 
@@ -187,7 +186,7 @@ struct Turn<'a> {
 }
 
 impl Turn<'_> {
-    /// Makes the call that the log says is next, or notes there which events it has.
+    /// Makes the call that the log has as pending, or commits the next call's range.
     async fn take(mut self) -> Result<Step, Failure> {
         let Webhook { taken, next, .. } = *self.hook;
         let is_push = notify::is_wanted(self.to.settings);
@@ -326,7 +325,7 @@ impl Turn<'_> {
         Some(replies)
     }
 
-    /// Says in the log that the call was taken, and which events the next one has.
+    /// Commits the call's success and the next call's range.
     async fn go_on(&self, replies: Vec<FullAnswer>) -> Step {
         let taken = self.hook.next;
         self.deliver(taken, self.end_of_call(taken).await.unwrap_or(taken), replies).await
@@ -357,9 +356,9 @@ impl Turn<'_> {
                 Step::Done
             }
             Some(_) => Step::Done,
-            // Somebody else calls by now, or nobody can: the next look says.
+            // Leadership may be lost; the next poll finds out.
             None => {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
                 Step::Nothing
             }
         }
@@ -406,7 +405,7 @@ async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
     let called = Condition::Webhook { id: id.clone(), settings: Some(Box::new(hook.settings)) };
     let command = Command::SetWebhook { id: id.clone(), settings, after: None };
     let command = guarded(service, command, called);
-    // If that is not heard, the next call says the same.
+    // If this fails, the next call gets the same response.
     let _ = service.cluster.submit(command, service.deadline()).await;
 }
 

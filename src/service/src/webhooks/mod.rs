@@ -1,5 +1,5 @@
-//! Everything that happens, for backends: pages of the [feed](roost_storage::feed), and webhooks that are called with it
-//! ([`webhooks`]). The built-in push [`senders`] read it too.
+//! Events for backends: pages of the [feed](roost_storage::feed), and its [`delivery`] to webhooks. The built-in push
+//! [senders](crate::notifications::senders) read it too.
 
 pub(crate) mod batch;
 pub(crate) mod receiver;
@@ -28,15 +28,15 @@ use crate::errors::{bad_request, error, submit_error};
 use crate::reads::shown_ms;
 use crate::settings::change::update;
 
-/// The longest that a question may wait for something to happen.
+/// Maximum duration of a long poll.
 pub const MAX_WAIT: Duration = Duration::from_secs(60);
 
 const RESTORED: &str = "the cluster was restored from a backup that predates this cursor";
 
-/// A place in the feed, as it is handed out: opaque, and known again after a restore.
+/// An opaque feed cursor, which detects a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FeedPosition {
-    /// The cluster, as it stood when the place was given.
+    /// The resume token from when the cursor was issued.
     mark: Mark,
     /// The last event before it.
     pub seq: u64,
@@ -80,7 +80,7 @@ pub struct Filter {
 /// What a backend asks for.
 #[derive(Debug, Clone)]
 pub struct Question {
-    /// The place after which it wants events; none for where the feed ends.
+    /// The cursor to read after; `None` for the end of the feed.
     pub after: Option<FeedPosition>,
     /// Which events it wants.
     pub filter: Filter,
@@ -88,7 +88,7 @@ pub struct Question {
     pub limit: usize,
 }
 
-/// What there is of the feed after a place.
+/// A page of the feed.
 pub struct Page {
     batch: Batch,
     /// The cursor after the page.
@@ -119,7 +119,7 @@ pub async fn next(
         after = page.place;
         if !page.batch.more {
             tokio::select! {
-                // Whichever way that ends, the next look says what there is.
+                // Read again, whether it changed or timed out.
                 _ = timeout_at(deadline, grown.changed()) => {}
                 () = service.stopping() => return Ok(page),
             }
@@ -140,7 +140,7 @@ pub(crate) fn digest(parts: &[&str]) -> u64 {
     hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// Waits until this node shows all that was acknowledged to anybody.
+/// Runs a read barrier.
 pub(crate) async fn refresh(service: &Service) -> Result<(), ErrorBody> {
     service
         .cluster
@@ -150,7 +150,7 @@ pub(crate) async fn refresh(service: &Service) -> Result<(), ErrorBody> {
         .map_err(|why| submit_error(&why))
 }
 
-/// Has a feed kept from now on, unless there is one, and says where it ends.
+/// Enables the feed if needed, and returns its end.
 async fn begin(service: &Service) -> Result<Page, ErrorBody> {
     refresh(service).await?;
     if service.cluster.store().feed().kept.is_none() {
@@ -160,7 +160,7 @@ async fn begin(service: &Service) -> Result<Page, ErrorBody> {
             Ok::<_, ErrorBody>((service.cluster.store().feed().kept.is_none().then_some(write), ()))
         })
         .await?;
-        // A place of before that would be known to nodes that know no feed yet.
+        // An earlier cursor would be accepted by nodes that have no feed yet.
         refresh(service).await?;
     }
     let found =
@@ -175,7 +175,7 @@ pub fn oldest(service: &Service, queue: &UserId) -> Result<u64, ErrorBody> {
     Ok(service.reads.queue_bounds(queue)?.head - 1)
 }
 
-/// Where the cluster stands. There is no feed under rules that know no marks.
+/// The current resume token. Every state machine version with a feed has one.
 fn mark(view: &View<'_>) -> Mark {
     view.mark().unwrap_or(Mark { life: 0, at: 0 })
 }
@@ -196,7 +196,7 @@ async fn read(
     };
     let mut found = look().await?;
     if !found.0 {
-        // This node may be behind the one that gave the place.
+        // This node may be behind the one that issued the cursor.
         refresh(service).await?;
         found = look().await?;
     }
@@ -208,7 +208,7 @@ async fn read(
     }
 }
 
-/// Says how to go on where nothing leads on from a place.
+/// The error for an unusable cursor, with how to recover.
 fn gone(why: &str) -> ErrorBody {
     let message = format!("{why}: omit `after` to get a new cursor, then list the current state");
     error(ErrorCode::NotFound, message)

@@ -14,7 +14,7 @@ use super::call::{Call, Caller, Failure};
 use crate::outbound::WEBHOOK;
 use crate::{Service, settings};
 
-/// A webhook's settings that are kept as a note.
+/// The webhook settings that are stored in a metadata record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Options {
@@ -35,7 +35,7 @@ impl Options {
     }
 }
 
-/// What a webhook has dropped. It is a note, so every node shows it.
+/// What a webhook has dropped. The record is replicated, so every node reports it.
 pub(crate) async fn drops(
     service: &Service,
     id: &WebhookId,
@@ -52,7 +52,7 @@ pub(crate) struct Receiver<'a> {
 }
 
 impl Receiver<'_> {
-    /// Whether all nodes know the commands and notes of the seventh rules.
+    /// Whether state machine version 7 is active.
     pub(crate) fn is_upgraded(&self) -> bool {
         self.service.version() >= version::BOT_REPLIES
     }

@@ -42,10 +42,10 @@ const CONTENT_TYPE: &str = "application/vnd.wechat+json";
 /// WeChat retries a callback that has no response after five seconds, and no other.
 const RETRIED_AFTER: Duration = Duration::from_millis(5_500);
 /// How long a callback that the cluster turns away is submitted again.
-const PATIENCE: Duration = Duration::from_secs(4);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_millis(200);
 /// How long media may take while it cannot follow its message. It spans WeChat's retries, and ends before the last one is given up.
-const MEDIA_PATIENCE: Duration = Duration::from_secs(12);
+const MEDIA_TIMEOUT: Duration = Duration::from_secs(12);
 /// The fields that every ID covers, or that say nothing of the event.
 const COMMON_FIELDS: [&str; 7] =
     ["ToUserName", "FromUserName", "CreateTime", "MsgType", "Event", "EventKey", "Encrypt"];
@@ -55,7 +55,7 @@ struct Callback {
     device: DeviceId,
     /// The follower's user unless another is bound.
     own: UserId,
-    /// The same in each retry.
+    /// Stable across retries.
     id: [u8; 16],
     /// When it happened, in seconds by WeChat's clock.
     created_s: u64,
@@ -227,14 +227,15 @@ impl Service {
 async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Result<(), ErrorBody> {
     let mut storing =
         Storing { service, name, callback, is_fresh: false, message: None, file: None };
-    let mut patience = None;
+    let mut retry_until = None;
     let result = loop {
         match storing.attempt().await {
             Ok(Some(outcome)) => break Ok(outcome),
             Ok(None) => {}
             Err(why)
                 if why.retry
-                    && Instant::now() < *patience.get_or_insert(Instant::now() + PATIENCE) =>
+                    && Instant::now()
+                        < *retry_until.get_or_insert(Instant::now() + RETRY_TIMEOUT) =>
             {
                 sleep(PAUSE).await;
             }
@@ -430,7 +431,7 @@ impl Storing<'_> {
     /// Stores a message's media first, as long as some nodes cannot attach it later.
     async fn fetch_media(&self, owner: &UserId) -> Option<FileId> {
         let source = self.source().filter(|_| self.service.version() < version::LATE_MEDIA)?;
-        let file = timeout(MEDIA_PATIENCE, source.store(self.service, owner))
+        let file = timeout(MEDIA_TIMEOUT, source.store(self.service, owner))
             .await
             .ok()
             .and_then(Result::ok);

@@ -173,7 +173,8 @@ fn printable(text: &str) -> String {
     text.chars().filter(|it| *it >= ' ' || "\n\t".contains(*it)).collect()
 }
 
-/// The same without markup. WeChat shows `<a href>` as a link and has no escape for it, so `<` becomes its full-width form.
+/// Like [`printable`], without markup. WeChat shows `<a href>` as a link and has no escape for it, so `<` becomes its
+/// full-width form.
 fn inert(text: &str) -> String {
     printable(text).replace('<', "＜")
 }

@@ -11,7 +11,7 @@ use roost_protocol::ErrorBody;
 pub(crate) enum Failure {
     #[error("WeChat returned error {0}{meaning}", meaning = meaning(*.0).1)]
     Code(i64),
-    /// The same for the access token, so it is no follower's.
+    /// An error code from the access token request, which is not specific to a follower.
     #[error("{}", Self::Code(*.0))]
     NoToken(i64),
     /// It may work later, and not before this pause.

@@ -78,7 +78,7 @@ impl Follower {
         Self { recent: self.recent, changed_s: at_s, left_at_ms: Some(now_ms), ..Self::default() }
     }
 
-    /// The same for another user, and so for another queue.
+    /// The state after a move to another user, and so to another queue.
     pub(crate) fn moved(self) -> Self {
         Self { partial: None, is_stuck: false, left_at_ms: None, ..self }
     }

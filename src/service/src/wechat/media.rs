@@ -25,9 +25,9 @@ use crate::settings::active;
 
 /// Most downloads at a time. Retries get half of them at most, and so does one follower.
 pub(super) const DOWNLOADS: usize = 8;
-/// Between two looks at what waits.
-const LOOK: Duration = Duration::from_millis(250);
-/// Waiting messages that are read in one look.
+/// Poll interval for pending media.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Pending messages read per scan.
 const PAGE: usize = 500;
 /// How long WeChat keeps media, in milliseconds.
 const KEPT_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
@@ -164,7 +164,7 @@ struct Tried {
 /// What the leader remembers. The next one does without it.
 #[derive(Default)]
 struct Downloads {
-    /// Where the next look begins.
+    /// Where the next scan begins.
     after: Option<Place>,
     /// Whether nothing waited at the last one.
     is_idle: bool,
@@ -227,7 +227,7 @@ impl Downloads {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("wechat_media", LOOK)
+    Job::every("wechat_media", POLL_INTERVAL)
 }
 
 pub(crate) async fn run(service: &Arc<Service>) {

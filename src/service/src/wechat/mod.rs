@@ -42,7 +42,7 @@ use crate::Service;
 
 pub use self::account::pause_all;
 
-/// The rules under which all nodes know bridges.
+/// The state machine version that bridges require.
 pub(crate) const RULES: u32 = version::LINKS;
 /// Most bytes of pictures that are on their way to WeChat.
 const UPLOAD_BYTES: usize = 64 * 1024 * 1024;

@@ -20,8 +20,8 @@ use super::turn::{self, Next};
 use crate::Service;
 use crate::outbound::WECHAT;
 
-/// Between two looks at the accounts, at who leads, and at the timers.
-const LOOK: Duration = Duration::from_millis(250);
+/// Poll interval for accounts, leadership and timers.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Most turns at a time. Followers whose last turn failed get half of them at most.
 const TURNS: usize = 64;
 /// Links that are read at a time.
@@ -48,7 +48,7 @@ struct Replies {
     /// The accounts that this node replies for, and the version of the settings that they were read at.
     accounts: Vec<Arc<Account>>,
     version: Option<u64>,
-    /// The link after which the reading of all goes on.
+    /// The cursor of the scan of all links.
     sweep: Option<Option<DeviceId>>,
     known: HashMap<DeviceId, Known>,
     line: VecDeque<DeviceId>,
@@ -58,7 +58,7 @@ struct Replies {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("wechat_replies", LOOK).on_leader()
+    Job::every("wechat_replies", POLL_INTERVAL).on_leader()
 }
 
 pub(crate) async fn run(service: &Arc<Service>) {
@@ -85,7 +85,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
                 replies.end_turn(id, user, next);
             }
             () = service.hub.bridged.changed.notified() => {}
-            _ = jobs::tick_after(if is_sweeping { Duration::ZERO } else { LOOK }) => {}
+            _ = jobs::tick_after(if is_sweeping { Duration::ZERO } else { POLL_INTERVAL }) => {}
         }
     }
     drop(replies.follow_accounts());

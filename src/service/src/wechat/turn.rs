@@ -26,7 +26,7 @@ use crate::settings::active;
 
 /// How long an unsubscription is remembered, in milliseconds: longer than a callback's timestamp is accepted.
 const LEFT_MS: u64 = 10 * 60 * 1_000;
-/// Between two looks at a suspended user.
+/// Poll interval for a suspended user.
 const SUSPENDED: Duration = Duration::from_secs(10);
 /// Between two attempts to record a reply.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -1,4 +1,4 @@
-//! The hub's seats and marks.
+//! Tests of session registration and wake-ups.
 
 use std::future::poll_fn;
 use std::pin::pin;

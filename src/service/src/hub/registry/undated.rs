@@ -9,10 +9,10 @@ use tokio::time::sleep;
 
 use super::{Hub, Notifier};
 
-/// Pauses between looks whether a client gave a sign of life: the first, and the longest.
-const SIGN_PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
+/// Initial and maximum poll interval for a liveness probe.
+const PROBE_INTERVALS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(5));
 
-/// A seat that was taken before a leader could say when.
+/// A session that has no timestamp from a leader yet.
 pub(crate) struct Undated {
     pub(super) hub: Arc<Hub>,
     pub(super) user: UserId,
@@ -20,16 +20,16 @@ pub(crate) struct Undated {
 }
 
 impl Undated {
-    /// Whether somebody still sits there.
+    /// Whether the session is still registered.
     pub(crate) fn is_taken(&self) -> bool {
         let users = self.hub.users.lock();
         let mut seats = users.get(&self.user).into_iter().flatten();
         seats.any(|seat| Arc::ptr_eq(&seat.notifier, &self.notifier))
     }
 
-    /// Waits for a sign of life from who sits there; `false` if the seat is left before one comes.
+    /// Probes the client. Returns `false` if the session ends first.
     pub(crate) async fn lives(&self) -> bool {
-        let (mut pause, longest) = SIGN_PAUSES;
+        let (mut pause, longest) = PROBE_INTERVALS;
         self.notifier.want_sign();
         while self.notifier.wants_sign() {
             if !self.is_taken() {
@@ -41,7 +41,7 @@ impl Undated {
         true
     }
 
-    /// Says when it was taken; `false` if nobody sits there any more.
+    /// Sets the timestamp. Returns `false` if the session is gone.
     pub(crate) fn date(&self, time: ClaimTime) -> bool {
         self.hub.date(&self.user, &self.notifier, time)
     }

@@ -49,8 +49,8 @@ use crate::errors::bad_request;
 pub(crate) const URL: &str = "push:";
 /// The state machine version from which all nodes know senders.
 pub(crate) const RULES: u32 = version::LINKS;
-/// Between two looks at which senders there are, and who leads.
-const LOOK: Duration = Duration::from_millis(250);
+/// Poll interval for senders and leadership.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Whether a webhook is a sender's.
 pub(crate) fn is_sender(settings: &WebhookSettings) -> bool {
@@ -87,7 +87,7 @@ pub(crate) fn check_registration(service: &Service, request: &SetPush) -> Result
 }
 
 pub(crate) fn start(service: &Arc<Service>) {
-    service.spawn(Job::every("push_senders", LOOK).on_leader(), |it| run(it).boxed());
+    service.spawn(Job::every("push_senders", POLL_INTERVAL).on_leader(), |it| run(it).boxed());
 }
 
 /// Keeps a job for each active sender.
@@ -118,7 +118,7 @@ async fn serve(service: &Arc<Service>, name: &str) {
     while let Some((id, settings)) = active(service, name) {
         let changed = async {
             while active(service, name).is_some_and(|(_, now)| now == settings) {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
         tokio::select! {

@@ -48,7 +48,7 @@ impl Notification {
         self.fields.get("badge")?.as_u64()
     }
 
-    /// The same for all notifications of a user's conversation, and short enough for every service.
+    /// Shared by all notifications of a user's conversation, and short enough for every service.
     pub(super) fn collapse_key(&self) -> String {
         let names = json!([self.get("user"), self.get("conversation")]).to_string();
         URL_SAFE_NO_PAD.encode(&Sha256::digest(names)[..24])

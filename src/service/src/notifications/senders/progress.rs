@@ -1,8 +1,8 @@
-//! How far a sender has come, as the next leader needs it.
+//! A sender's replicated progress, from which the next leader resumes.
 //!
-//! The stored position stays before the oldest unfinished notification, so none is lost. That alone would repeat all that
-//! was sent since, up to an hour's worth if one device fails. So a note says how far the feed was read, and names the few
-//! notifications that are unfinished. If more are than it has space for, it says that less was read.
+//! The stored position stays before the oldest unfinished notification, so none is lost. That alone would repeat
+//! everything sent since, up to an hour's worth if one device fails. So a metadata record has the read position and the
+//! few unfinished notifications. If they do not fit, it records an earlier read position.
 
 use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::UserId;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::queue::{Queue, Subject};
 
-/// The bytes of a note that its two places may take.
+/// Bytes of the record reserved for its two positions.
 const PLACES_BYTES: usize = 512;
 
 /// Where reading goes on: at an event of the feed, after one member of its conversation.
@@ -25,7 +25,7 @@ impl Place {
         Self { seq, after: None }
     }
 
-    /// The place after a look here, which stopped at this member or came to the event's end.
+    /// The position after a scan that stopped at this member, or finished the event.
     pub(super) fn then(&self, member: Option<UserId>) -> Self {
         Self { seq: self.seq + u64::from(member.is_none()), after: member }
     }

@@ -87,7 +87,7 @@ impl Device {
     }
 }
 
-/// Every device that is in it is either flying, or in one of the three lines.
+/// Each device is either in flight or in one of the three waiting lists.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     devices: HashMap<To, Device>,

@@ -30,9 +30,9 @@ use crate::outbound::PUSH;
 use crate::settings::{self, active};
 use crate::webhooks::batch::Source;
 
-/// Between two looks at a feed that had nothing due.
-const LOOK: Duration = Duration::from_millis(100);
-/// Between two writes of the progress.
+/// Poll interval of an idle feed.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval for saving progress.
 const SAVE: Duration = Duration::from_millis(500);
 /// Most requests at a time. One that takes longer than [`SLOW`] no longer counts, up to the second limit.
 const FLYING: (usize, usize) = (128, 512);
@@ -42,8 +42,8 @@ const SLOW: Duration = Duration::from_millis(500);
 const FIRST: usize = 8;
 /// Devices that may be ready before the feed is left unread: for small conversations, and for large ones.
 const READY: (usize, usize) = (2_000, 500);
-/// Looks at the store in one reading, unless they find this many notifications first.
-const LOOKS: usize = 200;
+/// Maximum store scans per read, which also stops at this many notifications.
+const MAX_SCANS: usize = 200;
 
 /// Runs a sender until the task is aborted.
 pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, settings: Settings) {
@@ -54,7 +54,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
             return jobs::idle(sleep(RETURN)).await;
         }
     };
-    // Those who were here before this node began need time to come back and acknowledge.
+    // After a restart, clients need time to reconnect and acknowledge.
     jobs::tick_after(RETURN.saturating_sub(service.began.elapsed())).await;
     let mut task = Task {
         service: &service,
@@ -78,7 +78,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
     loop {
         // What fails here is this node's store or the cluster. Nothing is lost, and it is tried again.
         if next_look <= Instant::now() && task.read_feed().await != Ok(true) {
-            next_look = Instant::now() + LOOK;
+            next_look = Instant::now() + POLL_INTERVAL;
         }
         if next_save <= Instant::now() {
             drop(task.update_badges().await);
@@ -101,7 +101,7 @@ struct Task<'a> {
     read: Progress,
     /// No event of a large conversation lies between this one and `read.small`.
     last_large: u64,
-    /// The note, as it was last read or written.
+    /// The progress as last read or written.
     saved: Option<Progress>,
     queue: Queue,
     badges: Badges,
@@ -133,7 +133,7 @@ impl Reader {
         Ok(found)
     }
 
-    /// Looks at some events from `place` on, up to `last`; returns what each look found, and where to go on.
+    /// Scans some events from `place` up to `last`; returns each scan's result, and where to resume.
     fn read(
         &self,
         view: &View<'_>,
@@ -143,7 +143,7 @@ impl Reader {
     ) -> Result<(Vec<(Place, Notices)>, Place), Fault> {
         let style = if is_large { self.style } else { self.style.without_large() };
         let (mut looks, mut work) = (Vec::new(), 0);
-        while place.seq <= last && work < LOOKS {
+        while place.seq <= last && work < MAX_SCANS {
             work += 1;
             if is_large {
                 match push::next_large(view, place.seq..=last, self.now_ms)? {
@@ -162,7 +162,7 @@ impl Reader {
                 style,
                 self.now_ms,
             )?;
-            work += notices.found.len() + if notices.next.is_some() { LOOKS / 8 } else { 0 };
+            work += notices.found.len() + if notices.next.is_some() { MAX_SCANS / 8 } else { 0 };
             notices.found.retain(|notice| self.is_ours(&notice.event));
             let next = place.then(notices.next.take());
             looks.push((std::mem::replace(&mut place, next), notices));
@@ -201,7 +201,7 @@ impl Task<'_> {
         })
     }
 
-    /// Goes on where the last leader was.
+    /// Resumes from the previous leader's progress.
     async fn resume(&mut self) -> Result<(), ErrorBody> {
         self.service.refreshed(false).await?;
         let position = self.hook()?.next;
@@ -251,7 +251,7 @@ impl Task<'_> {
             let look = self.service.reads.view(move |view| {
                 // The feed may have been trimmed while the sender was paused.
                 let place = place.max(Place::at(view.queue_bounds(&UserId::feed())?.head));
-                let last = push::due(view, place.seq - 1, LOOKS, reader.now_ms)?;
+                let last = push::due(view, place.seq - 1, MAX_SCANS, reader.now_ms)?;
                 reader.read(view, place, last, false)
             });
             let (looks, next) = look.await?;
@@ -390,14 +390,14 @@ impl Task<'_> {
 
     /// Takes in the results of all requests that have ended; waits for the first one until this time.
     async fn collect(&mut self, until: Instant) {
-        let patience = until.saturating_duration_since(Instant::now());
+        let max_wait = until.saturating_duration_since(Instant::now());
         let mut ended = self.requests.try_join_next_with_id();
-        if ended.is_none() && !patience.is_zero() {
+        if ended.is_none() && !max_wait.is_zero() {
             match self.requests.is_empty() {
-                true => sleep(patience).await,
+                true => sleep(max_wait).await,
                 false => {
                     ended =
-                        timeout(patience, self.requests.join_next_with_id()).await.ok().flatten();
+                        timeout(max_wait, self.requests.join_next_with_id()).await.ok().flatten();
                 }
             }
         }

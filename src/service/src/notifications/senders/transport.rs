@@ -25,7 +25,7 @@ pub(crate) enum Failure {
     /// It may work later, and not before this pause.
     #[error("{0}")]
     Later(Problem, Duration),
-    /// The same, but the device may be sent other notifications meanwhile.
+    /// Like `Later`, but the device may be sent other notifications meanwhile.
     #[error("{0}")]
     Deferred(Problem, Duration),
 }

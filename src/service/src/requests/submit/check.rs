@@ -139,7 +139,7 @@ impl Check<'_> {
         }
     }
 
-    /// The same by everything that was committed before this call.
+    /// Authorizes it again after a read barrier.
     async fn authorize_again(&self) -> Result<Vec<Ground>, ErrorBody> {
         self.authorize(&*self.fresh_settings().await?).await
     }
