@@ -8,5 +8,5 @@ pub const MAX_HEADERS: usize = 100;
 pub const MAX_REQUEST_BODY_BYTES: usize = roost_protocol::limits::MAX_FRAME_BYTES;
 /// Longest `X-Request-Id`, in bytes; a longer one is replaced.
 pub const MAX_REQUEST_ID_BYTES: usize = 64;
-/// Longest message from a backend on the feed's WebSocket, in bytes. It has nothing to say but that it is there.
+/// Longest message from a backend on the feed's WebSocket, in bytes. It only needs to send keep-alives.
 pub const MAX_FEED_MESSAGE_BYTES: usize = 4 * 1024;

@@ -1,20 +1,20 @@
-//! How many may come in.
+//! Connection limits.
 //!
-//! Every connection holds a place as long as it lives, so the bounds hold whatever clients do, and
-//! the last one to leave is noticed. A client on TCP begins at the door, where it says what it wants;
-//! for a request it needs a place among HTTP's, for a session one among the WebSockets'.
+//! Every connection holds a slot for its lifetime, so the limits hold whatever clients do, and shutdown can wait for the
+//! last one. A TCP client starts in an arrival slot (`door`), and needs an HTTP slot for a request or a WebSocket slot
+//! for a session.
 
 use std::net::IpAddr;
 
 use super::places::{Origin, Place, Places};
 use crate::EdgeOptions;
 
-/// The places of this node.
+/// This node's slot pools.
 #[derive(Debug)]
 pub(crate) struct Gate {
-    /// TCP connections that have no other place (yet).
+    /// TCP connections that have no other slot yet.
     pub(crate) door: Places,
-    /// Those that have, and are no session.
+    /// HTTP connections that are not sessions.
     pub(crate) http: Places,
     websockets: Places,
     quic: Places,
@@ -24,7 +24,6 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    /// All places free.
     pub(crate) fn new(options: &EdgeOptions) -> Self {
         Self {
             door: Places::new(options.max_arrivals),
@@ -37,27 +36,27 @@ impl Gate {
         }
     }
 
-    /// Whose share a client's places count to.
+    /// The origin that a client's slots count towards.
     pub(crate) fn origin(&self, address: IpAddr) -> Origin {
         Origin::of(address, self.spare_loopback)
     }
 
-    /// A session's place; none if there are too many.
+    /// Takes a session slot, if one is free.
     pub(crate) fn session(&self, origin: Origin) -> Option<Place> {
         self.sessions.try_take(origin)
     }
 
-    /// The places of a session on a WebSocket; none if there are too many.
+    /// Takes the slots of a WebSocket session, if they are free.
     pub(crate) fn websocket(&self, origin: Origin) -> Option<(Place, Place)> {
         Some((self.websockets.try_take(origin)?, self.sessions.try_take(origin)?))
     }
 
-    /// The places of a session over QUIC; none if there are too many.
+    /// Takes the slots of a QUIC session, if they are free.
     pub(crate) fn quic(&self, origin: Origin) -> Option<(Place, Place)> {
         Some((self.quic.try_take(origin)?, self.sessions.try_take(origin)?))
     }
 
-    /// A QUIC handshake's place; none if there are too many.
+    /// Takes a QUIC handshake slot, if one is free.
     pub(crate) fn handshake(&self, origin: Origin) -> Option<Place> {
         self.handshakes.try_take(origin)
     }
@@ -67,7 +66,7 @@ impl Gate {
         self.handshakes.crowded()
     }
 
-    /// Waits until nobody has a place.
+    /// Waits until all slots are released.
     pub(crate) async fn all_gone(&self) {
         let all = [&self.handshakes, &self.door, &self.http, &self.websockets, &self.sessions];
         for places in all {

@@ -32,7 +32,7 @@ pub(crate) struct Load {
 pub(crate) struct Period(u32);
 
 impl Load {
-    /// An idle node, which so many active sessions make busy.
+    /// A tracker that reports busy from `busy_sessions` active sessions on.
     pub(crate) fn busy_from(busy_sessions: u32) -> Self {
         let (active, busy_until) = Default::default();
         Self { began: Instant::now(), busy_sessions, active, busy_until }

@@ -1,6 +1,6 @@
-//! How much clients may take of a node: connections, and bytes that wait for them.
+//! Limits on clients' connections and unsent bytes.
 //!
-//! Whoever comes too many is told so at once, and when to come back; what was let in is carried out.
+//! Excess clients are rejected at once, with a retry delay; admitted work is completed.
 
 pub(crate) mod places;
 

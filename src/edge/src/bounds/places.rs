@@ -1,8 +1,7 @@
-//! Places for connections, and how many of them one client address may have.
+//! Pools of connection slots, with a limit per client address.
 //!
-//! Whoever comes from one address may take three quarters of the places as long as nobody else needs
-//! them: behind one address there can be a whole office, or a proxy with all clients. The last quarter
-//! is for those who have less than an eighth of all.
+//! One address may be a whole office or a proxy, so it may take three quarters of the slots while nobody else needs
+//! them. The last quarter is reserved for addresses that hold less than an eighth.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -15,20 +14,20 @@ use tokio::sync::futures::OwnedNotified;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-/// How often those who could do without their place are asked for one.
-const ASK_AGAIN: Duration = Duration::from_millis(20);
+/// Interval at which idle holders are asked to release a slot.
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Whose share of the places a connection counts to.
+/// The key of the per-address limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {
-    /// One that no share holds for.
+    /// Exempt from the limit.
     Free,
     /// An IPv4 address, or the first half of an IPv6 one, which is what a single subscriber gets.
     Address(IpAddr),
 }
 
 impl Origin {
-    /// Where a client comes from. This machine's own addresses are free where `spare_loopback`.
+    /// A client's origin. With `spare_loopback`, local addresses are exempt.
     pub(crate) fn of(address: IpAddr, spare_loopback: bool) -> Self {
         match address.to_canonical() {
             local if local.is_loopback() && spare_loopback => Self::Free,
@@ -41,7 +40,7 @@ impl Origin {
     }
 }
 
-/// A number of places. Clones share them.
+/// A pool of slots. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct Places(Arc<Inner>);
 
@@ -50,11 +49,11 @@ struct Inner {
     free: Arc<Semaphore>,
     all: usize,
     taken: Mutex<HashMap<IpAddr, usize>>,
-    /// Wakes one of those who could do without their place.
+    /// Wakes one idle holder.
     wanted: Arc<Notify>,
 }
 
-/// A place, until it is dropped.
+/// A slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct Place {
     places: Places,
@@ -63,9 +62,8 @@ pub(crate) struct Place {
 }
 
 impl Places {
-    /// So many places, all free.
     pub(crate) fn new(count: usize) -> Self {
-        // As many as can be asked for at once.
+        // Capped at what one call can acquire.
         let all = count.min(Semaphore::MAX_PERMITS).min(u32::MAX as usize);
         Self(Arc::new(Inner {
             free: Arc::new(Semaphore::new(all)),
@@ -75,31 +73,31 @@ impl Places {
         }))
     }
 
-    /// A place, if there is one for this origin now.
+    /// Takes a slot, if one is available to this origin now.
     pub(crate) fn try_take(&self, origin: Origin) -> Option<Place> {
         self.give(Arc::clone(&self.0.free).try_acquire_owned().ok()?, origin)
     }
 
-    /// The same, but waits until somebody leaves: at most so long.
-    pub(crate) async fn take(&self, origin: Origin, patience: Duration) -> Option<Place> {
-        let permit = timeout(patience, self.vacancy()).await.ok()?;
+    /// Waits for a slot, with a timeout.
+    pub(crate) async fn take(&self, origin: Origin, max_wait: Duration) -> Option<Place> {
+        let permit = timeout(max_wait, self.vacancy()).await.ok()?;
         self.give(permit, origin)
     }
 
-    /// Waits for a free place, for somebody who is not known yet.
+    /// Waits for a free slot, before the client's origin is known.
     pub(crate) async fn vacancy(&self) -> OwnedSemaphorePermit {
         let mut vacancy = pin!(Arc::clone(&self.0.free).acquire_owned());
         loop {
             if self.none_free() {
                 self.0.wanted.notify_one();
             }
-            if let Ok(permit) = timeout(ASK_AGAIN, vacancy.as_mut()).await {
+            if let Ok(permit) = timeout(RETRY_INTERVAL, vacancy.as_mut()).await {
                 return permit.expect("the semaphore is never closed");
             }
         }
     }
 
-    /// Gives a free place to who came, unless that origin has its share.
+    /// Assigns a free slot, unless the origin has reached its limit.
     pub(crate) fn give(&self, permit: OwnedSemaphorePermit, origin: Origin) -> Option<Place> {
         if let Origin::Address(address) = origin {
             let scarce = self.0.free.available_permits() < self.0.all / 4;
@@ -117,12 +115,12 @@ impl Places {
         self.0.free.available_permits() == 0
     }
 
-    /// Whether more than half of the places are taken.
+    /// Whether more than half of the slots are taken.
     pub(crate) fn crowded(&self) -> bool {
         self.0.free.available_permits() * 2 < self.0.all
     }
 
-    /// Waits until all places are free, and takes them.
+    /// Waits until all slots are free, and takes them.
     pub(crate) async fn all_gone(&self) {
         let all = u32::try_from(self.0.all).expect("as many as can be asked for at once");
         let _all = self.0.free.acquire_many(all).await;
@@ -130,13 +128,13 @@ impl Places {
 }
 
 impl Place {
-    /// Ready once somebody asks for a place, and of those who listen this holder does so the longest.
-    /// One who asked may have found another meanwhile: [`Place::is_scarce`] tells.
+    /// Ready when a slot is requested and this holder has been idle the longest. The requester may have found another
+    /// since: check [`Place::is_scarce`].
     pub(crate) fn wanted(&self) -> OwnedNotified {
         Arc::clone(&self.places.0.wanted).notified_owned()
     }
 
-    /// Whether there is no other place.
+    /// Whether no other slot is free.
     pub(crate) fn is_scarce(&self) -> bool {
         self.places.none_free()
     }

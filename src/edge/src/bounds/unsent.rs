@@ -1,8 +1,7 @@
-//! How many bytes wait for clients to take them over, on the whole node.
+//! Accounts for unsent bytes across the node's connections.
 //!
-//! Each connection may leave some unsent: that is what a slow reader costs. Many slow readers at
-//! once would add up, so past a bound for the node each gets little, until the others have taken
-//! theirs over or were closed as too slow.
+//! Each connection may buffer some. Many slow readers would add up, so above a node-wide limit each gets only a small
+//! buffer, until the others drain or are closed as too slow.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -24,7 +23,7 @@ struct Total {
 }
 
 impl Unsent {
-    /// None yet, of `max` for all connections together.
+    /// An empty count, with a limit of `max` across all connections.
     pub(crate) fn within(max: usize) -> Self {
         Self(Arc::new(Total { bytes: AtomicUsize::new(0), max }))
     }
@@ -43,7 +42,7 @@ pub(crate) struct UnsentBytes {
 }
 
 impl UnsentBytes {
-    /// So many wait now.
+    /// Updates the connection's count.
     pub(crate) fn set(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.own, bytes);
         if bytes != before {

@@ -9,7 +9,7 @@ use roost_cluster::SubmitError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_service::errors::{error, submit_error};
 
-/// An answer that is an error.
+/// An error response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ApiError {
     status: StatusCode,
@@ -22,7 +22,7 @@ impl ApiError {
         error(code, message).into()
     }
 
-    /// The same, with another status.
+    /// Overrides the status.
     pub(crate) fn with_status(self, status: StatusCode) -> Self {
         Self { status, ..self }
     }
@@ -75,12 +75,12 @@ pub fn status(code: ErrorCode) -> StatusCode {
     }
 }
 
-/// For a path that there is not.
+/// The fallback for an unknown path.
 pub(crate) async fn no_such_route() -> ApiError {
     ApiError::new(ErrorCode::NotFound, "unknown path; see /openapi.json")
 }
 
-/// For a path that there is, but not with this method.
+/// The fallback for an unsupported method.
 pub(crate) async fn no_such_method() -> ApiError {
     ApiError::new(ErrorCode::BadRequest, "method not allowed for this path; see /openapi.json")
         .with_status(StatusCode::METHOD_NOT_ALLOWED)

@@ -1,5 +1,4 @@
-//! What stands before the handlers: the token and its rights, the time that a request has, and the
-//! count of what was answered.
+//! Middleware: authentication, CORS, timeouts and response metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,13 +28,13 @@ use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
 use crate::listeners::origin;
 
-/// How long a browser may remember that a page of another node may ask.
+/// How long a browser may cache a CORS preflight.
 const PREFLIGHT: Duration = Duration::from_secs(600);
 
-/// Names a request, in both directions.
+/// The request ID header, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";
 
-/// Lets those through whose token has the rights that the route needs, and tells the handler whose it is.
+/// Checks that the token has the route's rights, and passes the caller to the handler.
 pub(super) async fn require(
     State((context, needed)): State<(Arc<Context>, Rights)>,
     mut request: Request,
@@ -91,7 +90,7 @@ fn bearer(value: &str) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// Lets web pages speak to this node that came from another one, or from where the settings allow.
+/// CORS for the pages of other nodes and for the allowed origins.
 pub(super) fn pages_of_other_nodes(context: &Arc<Context>) -> CorsLayer {
     let context = Arc::clone(context);
     let is_allowed =
@@ -122,15 +121,15 @@ pub(super) async fn in_time(
     }
     // More than a command's own time, so that its answer comes first.
     let waits = request.uri().path() == EVENTS_PATH;
-    let patience =
+    let time_limit =
         context.options.request_timeout * 3 / 2 + if waits { MAX_WAIT } else { Duration::ZERO };
-    timeout(patience, next.run(request)).await.unwrap_or_else(|_| {
+    timeout(time_limit, next.run(request)).await.unwrap_or_else(|_| {
         ApiError::new(ErrorCode::DeadlineExceeded, "the request timed out; the outcome is unknown")
             .into_response()
     })
 }
 
-/// What a request is called in the log and in its answer: as its client or a proxy says, else a new name.
+/// The request ID from the client or a proxy, or else a new one.
 fn request_id(request: &Request) -> HeaderValue {
     let given = request.headers().get(REQUEST_ID).filter(|id| {
         let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.".contains(byte);
@@ -140,7 +139,7 @@ fn request_id(request: &Request) -> HeaderValue {
     given.cloned().or_else(|| new().ok()).unwrap_or(HeaderValue::from_static("-"))
 }
 
-/// Counts the answer, and gives the request its name.
+/// Counts the response, and assigns the request ID.
 pub(super) async fn count(
     State(context): State<Arc<Context>>,
     request: Request,

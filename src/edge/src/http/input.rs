@@ -1,4 +1,4 @@
-//! What a request says: JSON bodies and query parameters, with errors that name the field and quote nothing of it.
+//! Extractors for JSON bodies and parameters. Their errors name the field and never quote its value.
 
 use axum::extract::rejection::BytesRejection;
 use axum::extract::{FromRequest, FromRequestParts, RawPathParams, Request};

@@ -1,4 +1,4 @@
-//! The feed over a WebSocket: the answers that a back end would get by asking again and again.
+//! Streams the feed over a WebSocket, in the same pages as polling.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,15 +25,14 @@ use crate::limits::MAX_FEED_MESSAGE_BYTES;
 use crate::listeners::wire::Wire;
 use crate::listeners::ws::{shake_hands, taken_over};
 
-/// How long nothing may come before it is said where the feed is.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(20);
-/// Time for the last words.
-const FAREWELL: Duration = Duration::from_secs(1);
+/// Idle time after which the current cursor is sent as a heartbeat.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
+/// Timeout of the closing handshake.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Socket = WebSocketStream<Wire>;
 
-/// Answers a handshake, and sends all that comes after a place from then on. What is wrong with the question is
-/// answered instead.
+/// Upgrades the connection and streams the events after a cursor. An invalid query gets an HTTP error instead.
 pub(crate) async fn follow(
     context: Arc<Context>,
     mut request: Request,
@@ -72,17 +71,17 @@ async fn serve(
         () = context.stopping() => Some(close(CloseCode::Away, "this node is shutting down")),
     };
     if let Some(goodbye) = goodbye {
-        // Who closes before the other side has read all may take the last words back.
+        // Closing before the peer has read everything may discard the last frames.
         let last = async {
             to.send(Message::Close(Some(goodbye))).await?;
             while from.next().await.transpose()?.is_some() {}
             Ok::<_, Error>(())
         };
-        let _ = timeout(FAREWELL, last).await;
+        let _ = timeout(CLOSE_TIMEOUT, last).await;
     }
 }
 
-/// Sends page after page, until there is none any more; returns why.
+/// Sends pages until the stream ends; returns why.
 async fn tell(
     context: &Context,
     to: &mut SplitSink<Socket, Message>,
@@ -92,9 +91,9 @@ async fn tell(
     let mut page = first;
     loop {
         to.feed(json(&page)).await?;
-        // Its answer shows that somebody is there.
+        // The pong shows that the peer is alive.
         to.send(Message::Ping(Bytes::new())).await?;
-        let wait = SIGN_OF_LIFE.min(context.options.idle_timeout / 3);
+        let wait = HEARTBEAT_INTERVAL.min(context.options.idle_timeout / 3);
         page = match context.read_feed(&mut reader, wait).await {
             Ok(page) => page,
             Err(why) => return refuse(to, &why).await,
@@ -116,9 +115,9 @@ fn close(code: CloseCode, reason: &'static str) -> CloseFrame {
     CloseFrame { code, reason: reason.into() }
 }
 
-/// Hears whether the back end is there, until it is not.
-async fn listen(from: &mut SplitStream<Socket>, patience: Duration) {
-    while let Ok(Some(Ok(heard))) = timeout(patience, from.next()).await {
+/// Reads from the backend until it disconnects or times out.
+async fn listen(from: &mut SplitStream<Socket>, max_silence: Duration) {
+    while let Ok(Some(Ok(heard))) = timeout(max_silence, from.next()).await {
         if heard.is_close() {
             return;
         }

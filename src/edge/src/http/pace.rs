@@ -1,8 +1,7 @@
-//! What a connection's client and this node are doing, and since when.
+//! Tracks an HTTP connection's phase, for timeouts.
 //!
-//! hyper limits the time for a request's head alone. So the stream below it notes when bytes come, and
-//! when an answer was taken over whole; the service above it notes the rest. All of them run on the
-//! connection's one task.
+//! hyper times only the request head. So the stream below it records when bytes arrive and when a response is fully
+//! written, and the service above it records the rest. All run on the connection's task.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -17,38 +16,36 @@ use tokio::time::Instant;
 
 use crate::listeners::wire::Wire;
 
-/// A long answer, such as a backup on a narrow link, gets its time anew for each part of this size.
+/// Each part of this size restarts the write timeout of a long response, such as a backup on a slow link.
 const PART_BYTES: usize = 1024 * 1024;
 
-/// What is going on between the two.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Nothing: the client may ask again.
+    /// Between requests.
     Idle,
-    /// The client says what it wants.
+    /// Reading the request head.
     Asking,
-    /// The node works on it. That has a time limit of its own, which covers the request's body.
+    /// Running the handler, whose own timeout covers the request body.
     Working,
-    /// The client takes the answer over.
+    /// Writing the response.
     Answering,
 }
 
-/// The phase, and since when it lasts. Clones share it.
+/// The phase and its start time. Clones share them.
 #[derive(Debug, Clone)]
 pub(super) struct Pace(Arc<Mutex<(Phase, Instant)>>, Arc<AtomicBool>);
 
 impl Pace {
-    /// A new connection's. Proxies and browsers connect ahead of what they will ask.
+    /// The initial state. Proxies and browsers connect before they have a request.
     pub(super) fn begin() -> Self {
         Self(Arc::new(Mutex::new((Phase::Idle, Instant::now()))), Arc::default())
     }
 
-    /// The phase, and since when it lasts.
+    /// The phase and its start time.
     pub(super) fn now(&self) -> (Phase, Instant) {
         *self.0.lock()
     }
 
-    /// Another phase begins.
     pub(super) fn enter(&self, phase: Phase) {
         *self.0.lock() = (phase, Instant::now());
     }
@@ -70,7 +67,7 @@ impl Pace {
     }
 }
 
-/// A client's stream, which keeps the pace.
+/// A stream that updates its connection's [`Pace`].
 pub(crate) struct Paced {
     stream: Wire,
     pace: Pace,
@@ -116,7 +113,7 @@ impl AsyncWrite for Paced {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        // The rest of an answer whose beginning was taken over before there was more.
+        // A streamed response continues after a flush.
         self.pace.step(Phase::Idle, Phase::Answering);
         Pin::new(&mut self.stream).poll_write(cx, bytes).map_ok(|bytes| self.wrote(bytes))
     }

@@ -1,5 +1,4 @@
-//! The TCP listener: HTTP/1.1, with a bound on connections and on how long each may take for
-//! whatever it does.
+//! The TCP listener: HTTP/1.1, with connection limits and a timeout for each phase.
 
 use std::future::{Future as _, poll_fn};
 use std::net::IpAddr;
@@ -36,7 +35,7 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
     let mut refused = false;
     loop {
         let arriving = async {
-            // A place before the accept: who has to wait, waits in the operating system's queue.
+            // Reserve a slot before accepting, so that excess clients wait in the listen backlog.
             let place = context.gate.door.vacancy().await;
             (place, listener.accept().await)
         };
@@ -88,7 +87,7 @@ async fn connection(visit: Arc<Visit>, stream: Paced) {
     let context = Arc::clone(visit.context());
     let service = service_fn(move |request| Arc::clone(&visit).answer(request));
     let serving = http1::Builder::new()
-        // The watch has an eye on that, and tells it from silence between requests.
+        // `Watch` enforces this, separately from the idle timeout.
         .header_read_timeout(None)
         .max_buf_size(MAX_HEAD_BYTES)
         .max_headers(MAX_HEADERS)
@@ -101,7 +100,7 @@ async fn connection(visit: Arc<Visit>, stream: Paced) {
             stopped = true;
             serving.as_mut().graceful_shutdown();
         }
-        // How a connection ended is its client's affair.
+        // Connection errors are the client's concern.
         if serving.as_mut().poll(cx).is_ready() { Poll::Ready(()) } else { watch.poll_end(cx) }
     })
     .await;

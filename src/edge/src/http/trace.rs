@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::Context;
 
-/// Answers a request of somebody with these rights, in a span if it is traced.
+/// Handles a request, in a span if it is sampled.
 pub(crate) async fn answer(
     context: &Context,
     by: Rights,

@@ -1,5 +1,4 @@
-//! What a request says and nobody here understands. It is carried out without it, and the answer names it:
-//! a misspelt field would otherwise be a wish that nobody hears.
+//! Unknown fields and parameters. They are ignored, but listed in the response, so that a typo does not go unnoticed.
 
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use serde_json::{Map, Value, json};
 
-/// Most names that are told, and the most characters of each.
+/// Limits on the number of reported names, and on the characters of each.
 const MAX_NAMES: usize = 16;
 const MAX_NAME_CHARS: usize = 64;
 
@@ -29,7 +28,7 @@ struct Found {
 }
 
 impl Unknown {
-    /// The request's own; nobody hears of what is noted where there is none.
+    /// The request's collector, or a detached one if it has none.
     pub(super) fn of(request: &axum::http::Extensions) -> Self {
         request.get::<Self>().cloned().unwrap_or_default()
     }
@@ -42,13 +41,13 @@ impl Unknown {
         }
     }
 
-    /// The query is read, and what it says that is not known noted.
+    /// Records that the query was parsed and its unknown parameters collected.
     pub(super) fn query_read(&self) {
         self.0.lock().query_read = true;
     }
 }
 
-/// Adds `warnings` to the answer of a request that said what is not known.
+/// Adds `warnings` to the response if the request had unknown names.
 pub(super) async fn report(mut request: Request, next: Next) -> Response {
     let unknown = Unknown::default();
     request.extensions_mut().insert(unknown.clone());

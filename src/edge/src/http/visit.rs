@@ -1,9 +1,8 @@
-//! One client's stay on the HTTP port: which place it has, and how long it may go on.
+//! The slot and timeouts of one HTTP connection.
 //!
-//! Everybody begins at the door, and goes on to a place among HTTP's for the first request that costs
-//! something. So those who only hold connections keep nobody from being heard, and whether the node
-//! lives is answered also when all places are taken. Whoever could do without a place is let go once
-//! others wait for one.
+//! A connection starts in an arrival slot, and moves to an HTTP slot for its first costly request. So idle connections
+//! cannot starve others, and health checks work even when all HTTP slots are taken. Idle connections are evicted once
+//! others wait.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -34,19 +33,19 @@ use crate::limits::MAX_HEAD_BYTES;
 use crate::listeners::origin::{FORWARDED_PROTO, asked_for};
 use crate::listeners::wire::Secured;
 
-/// How long a request waits for a place.
-const PLACE_PATIENCE: Duration = Duration::from_secs(1);
-/// How long a client may stand at the door when others want to come in.
-const DOOR_PATIENCE: Duration = Duration::from_secs(1);
-/// When to try again, for whoever got no place.
+/// How long a request waits for a slot.
+const SLOT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a client may hold an arrival slot while others wait.
+const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// The retry delay for a client that got no slot.
 const RETRY_AFTER_MS: u64 = 1_000;
-/// What is answered at the door: it takes no time, and a WebSocket has a place of its own.
-const AT_THE_DOOR: [&str; 3] = [LIVENESS_PATH, READINESS_PATH, WEBSOCKET_PATH];
+/// Paths served from an arrival slot: they are cheap, and a WebSocket takes its own slot.
+const ARRIVAL_PATHS: [&str; 3] = [LIVENESS_PATH, READINESS_PATH, WEBSOCKET_PATH];
 
 /// Answers requests.
 pub(super) type Routes = TowerToHyperService<axum::Router>;
 
-/// Who comes, and by which way.
+/// A client's origin and transport security.
 pub(super) struct Visitor {
     pub(super) origin: Origin,
     pub(super) secured: Secured,
@@ -63,7 +62,7 @@ pub(super) struct Visit {
     stand: Mutex<Stand>,
 }
 
-/// Where a client is.
+/// The slot that a client holds.
 struct Stand {
     place: Place,
     at_door: bool,
@@ -93,7 +92,7 @@ impl Visit {
         self.pace.enter(Phase::Working);
         request.extensions_mut().insert(self.visitor.origin);
         if self.visitor.secured.is() {
-            // As a proxy before the node would say it.
+            // Set the header as a reverse proxy would.
             let headers = request.headers_mut();
             headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("https"));
         } else if !self.visitor.may_be_plain {
@@ -112,9 +111,9 @@ impl Visit {
         let seated = self.seat(Duration::ZERO).await;
         // WeChat does not repeat a callback that is turned away.
         let at_door = !seated
-            && (AT_THE_DOOR.contains(&request.uri().path())
+            && (ARRIVAL_PATHS.contains(&request.uri().path())
                 || super::wechat::is_signed(&self.context, request.uri()));
-        let seated = seated || !at_door && self.seat(PLACE_PATIENCE).await;
+        let seated = seated || !at_door && self.seat(SLOT_TIMEOUT).await;
         let mut response = if seated || at_door {
             self.routes.call(request).await?
         } else {
@@ -129,14 +128,14 @@ impl Visit {
         Ok(response)
     }
 
-    /// Whether the client has a place, now or after so much time.
-    async fn seat(&self, patience: Duration) -> bool {
+    /// Acquires an HTTP slot, with a timeout. Returns whether the client has one.
+    async fn seat(&self, max_wait: Duration) -> bool {
         if !self.stand.lock().at_door {
             return true;
         }
         let http = &self.context.gate.http;
         let place = match http.try_take(self.visitor.origin) {
-            None if !patience.is_zero() => http.take(self.visitor.origin, patience).await,
+            None if !max_wait.is_zero() => http.take(self.visitor.origin, max_wait).await,
             place => place,
         };
         let Some(place) = place else { return false };
@@ -144,7 +143,7 @@ impl Visit {
         true
     }
 
-    /// When the client may be let go for others, and when it is in any case.
+    /// When the connection becomes evictable, and when it times out.
     fn limits(&self) -> (Option<Instant>, Option<Instant>) {
         let options = &self.context.options;
         let (phase, since) = self.pace.now();
@@ -156,7 +155,7 @@ impl Visit {
             Phase::Answering => options.write_timeout,
         };
         let spare = match phase {
-            _ if self.stand.lock().at_door => Some(since + DOOR_PATIENCE),
+            _ if self.stand.lock().at_door => Some(since + ARRIVAL_TIMEOUT),
             Phase::Idle => Some(since),
             _ => None,
         };
@@ -171,7 +170,7 @@ fn head_bytes(request: &Request<Incoming>) -> usize {
     target + headers.map(|(name, value)| name.as_str().len() + value.len()).sum::<usize>()
 }
 
-/// Sends a browser to the same place by HTTPS, and tells all others to go there.
+/// Redirects browsers to HTTPS, and tells other clients to use it.
 fn in_tls_only<B>(request: &Request<B>) -> Response {
     let headers = request.headers();
     let wants_page = headers
@@ -188,17 +187,17 @@ fn in_tls_only<B>(request: &Request<B>) -> Response {
     ([(CONNECTION, "close")], response).into_response()
 }
 
-/// Tells a client that there is no room for it now.
+/// An `overloaded` error with a retry delay.
 pub(crate) fn overloaded(message: &str) -> ApiError {
     let body = ErrorBody::new(ErrorCode::Overloaded, message);
     ErrorBody { retry_after_ms: Some(RETRY_AFTER_MS), ..body }.into()
 }
 
-/// Watches over the time of a visit.
+/// Enforces a connection's timeouts.
 pub(super) struct Watch {
     visit: Arc<Visit>,
     timer: Pin<Box<Sleep>>,
-    /// Ready when somebody else wants the place; there while the client could do without it.
+    /// Ready when another client needs the slot. Set only while the connection is evictable.
     wanted: Option<Pin<Box<OwnedNotified>>>,
 }
 
@@ -207,7 +206,7 @@ impl Watch {
         Self { visit, timer: Box::pin(sleep_until(Instant::now())), wanted: None }
     }
 
-    /// Ready when the connection is to end. To be asked after whatever may have changed the phase.
+    /// Ready when the connection must close. Poll it after anything that may change the phase.
     pub(super) fn poll_end(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
         loop {
             let (spare, end) = self.visit.limits();

@@ -72,7 +72,7 @@ impl LocalEdge {
     }
 }
 
-/// A permit to send to the client, on its way.
+/// A pending reservation in the client's channel.
 type Room = Pin<Box<dyn Future<Output = Result<OwnedPermit<Bytes>, SendError<()>>> + Send>>;
 
 struct Local {
@@ -104,7 +104,7 @@ impl Link for Local {
             let permit = ready!(room.as_mut().poll(cx));
             self.room = None;
             let permit = permit.map_err(io::Error::other)?;
-            // An empty frame asks for an empty frame.
+            // An empty frame serves as both ping and pong.
             let mut frame = [Bytes::new()];
             if !std::mem::take(&mut self.probe) {
                 outbox.shared(&mut frame);

@@ -1,7 +1,7 @@
-//! The doors: each listener takes connections and hands them to sessions or to HTTP.
+//! Listeners, which accept connections and hand them to sessions or to HTTP.
 //!
-//! A session knows its transport by [`transport::Link`] only, so that QUIC, WebSocket and the simulation's pairs of
-//! channels ([`local`]) carry the same.
+//! A session sees only a [`transport::Link`], so the same code serves QUIC, WebSocket and the simulation's channels
+//! ([`local`]).
 
 pub(crate) mod transport;
 
@@ -24,25 +24,25 @@ use tracing::Span;
 
 use super::EdgeError;
 
-/// Tries to find one port number that is free on both TCP and UDP, if any may be taken.
+/// Attempts to find an ephemeral port that is free on both TCP and UDP.
 const PORT_ATTEMPTS: usize = 20;
 
 /// TCP connections that the operating system holds for this node until they are accepted.
 const BACKLOG: u32 = 4_096;
 
-/// Listens on TCP, with room for many clients that come at once.
+/// Listens on TCP, with a large backlog.
 fn listen_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4(),
         SocketAddr::V6(_) => TcpSocket::new_v6(),
     }?;
-    // A node that comes back must not wait for its old connections' last packets.
+    // A restart must not wait for connections in `TIME_WAIT`.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }
 
-/// What log lines about one client say of it.
+/// The logging span of one client.
 pub(crate) fn client_span() -> Span {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     tracing::info_span!("client", connection = NEXT.fetch_add(1, Ordering::Relaxed))

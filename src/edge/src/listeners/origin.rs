@@ -1,4 +1,4 @@
-//! Which web pages may connect. What is no browser says nothing of a page, and may.
+//! Origin checks for browsers. Other clients send no `Origin`, and are allowed.
 
 use std::net::SocketAddr;
 
@@ -9,14 +9,13 @@ pub(crate) use roost_config::is_local;
 
 use crate::Context;
 
-/// What proxies say the browser asked for, where they ask the node for another name. No page can make a browser send
-/// it with a WebSocket.
+/// The original host, from proxies that rewrite `Host`. A page cannot set it on a WebSocket request.
 const FORWARDED_HOST: &str = "x-forwarded-host";
 
-/// What proxies say the browser asked by, `http` or `https`.
+/// The original scheme, from proxies: `http` or `https`.
 pub(crate) const FORWARDED_PROTO: &str = "x-forwarded-proto";
 
-/// Whether a web page may speak to this node: one of a node of this cluster, or of an origin that is allowed.
+/// Whether the origin is a node of this cluster, or is allowed by the settings.
 pub(crate) fn may_speak(headers: &HeaderMap, context: &Context) -> bool {
     allowed(headers, &context.options.allowed_origins)
         || origin(headers).is_some_and(|(_, page)| {
@@ -24,8 +23,7 @@ pub(crate) fn may_speak(headers: &HeaderMap, context: &Context) -> bool {
         })
 }
 
-/// Whether the page is from the address that it connects to, or from one of those that are allowed, as browsers write
-/// them.
+/// Whether the request is same-origin, or its origin is in the normalized `allowed` list.
 fn allowed(headers: &HeaderMap, allowed: &[String]) -> bool {
     let Some(origin) = headers.get(ORIGIN) else { return true };
     let Ok(text) = origin.to_str() else { return false };
@@ -37,23 +35,23 @@ fn allowed(headers: &HeaderMap, allowed: &[String]) -> bool {
     hosts(headers).any(|host| without_default_port(scheme, host).eq_ignore_ascii_case(page))
 }
 
-/// Scheme and address of the page that asks, if it is on the web.
+/// The scheme and host of a web origin.
 fn origin(headers: &HeaderMap) -> Option<(&str, &str)> {
     let (scheme, page) = headers.get(ORIGIN)?.to_str().ok()?.split_once("://")?;
     matches!(scheme, "http" | "https").then_some((scheme, page))
 }
 
-/// What the request says that the browser asked for.
+/// The requested hosts, according to the headers.
 fn hosts(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     [FORWARDED_HOST, HOST.as_str()].into_iter().filter_map(|name| first(headers, name))
 }
 
-/// What stands first in a header: what the proxy nearest to the browser wrote.
+/// A header's first value, which the proxy nearest to the browser wrote.
 fn first<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     Some(headers.get(name)?.to_str().ok()?.split(',').next()?.trim())
 }
 
-/// The address that a browser, or whoever asks, knows this node by.
+/// The address by which the client reached this node.
 pub(crate) fn asked_for(headers: &HeaderMap) -> Option<&str> {
     hosts(headers).find(|host| is_address(host))
 }
@@ -69,7 +67,7 @@ pub(crate) fn members(context: &Context) -> Vec<String> {
     addresses(context, |_| true)
 }
 
-/// The same, without this node's.
+/// [`members`] without this node.
 pub(crate) fn others(context: &Context) -> Vec<String> {
     let own = context.node_id();
     addresses(context, |node| node != own)
@@ -80,24 +78,24 @@ fn addresses(context: &Context, wanted: impl Fn(NodeId) -> bool) -> Vec<String> 
     addresses.filter(|address| is_address(address) && !is_everywhere(address)).collect()
 }
 
-/// Whether a text can be nothing but an address, wherever it is written.
+/// Whether a string has only address characters, and so is safe to embed.
 fn is_address(text: &str) -> bool {
     !text.is_empty()
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._:[]".contains(&byte))
 }
 
-/// Whether it says that a node listens on every interface, which is no place to connect to.
+/// Whether it is a wildcard address, which clients cannot connect to.
 fn is_everywhere(address: &str) -> bool {
     address.parse().is_ok_and(|address: SocketAddr| address.ip().is_unspecified())
 }
 
-/// Whether two addresses are one place: this machine has several names for itself.
+/// Compares addresses, treating loopback names as equal.
 fn is_same_place(one: &str, other: &str) -> bool {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
     one.eq_ignore_ascii_case(other) || is_local(one) && is_local(other) && port(one) == port(other)
 }
 
-/// Browsers leave out the port that a scheme has anyway; not all proxies do.
+/// Browsers omit a scheme's default port; not all proxies do.
 fn without_default_port<'a>(scheme: &str, host: &'a str) -> &'a str {
     let port = if scheme == "https" { ":443" } else { ":80" };
     host.strip_suffix(port).unwrap_or(host)

@@ -1,8 +1,7 @@
-//! The QUIC listener: TLS 1.3, ALPN `roost/1`, one bidirectional stream a connection.
+//! The QUIC listener: TLS 1.3, ALPN `roost/1`, one bidirectional stream per connection.
 //!
-//! What costs before a client is known is bounded: handshakes at a time, their time, and the bytes
-//! that wait for them; when many come, clients must prove their address first. There is no 0-RTT:
-//! a request that is replayed would be carried out twice.
+//! Handshakes are limited in number, duration and buffered bytes; under load, clients must validate their address first.
+//! 0-RTT is off, since a replayed request would execute twice.
 
 use std::future::Future as _;
 use std::io;
@@ -33,15 +32,14 @@ const RECEIVE_WINDOW: u32 = MAX_FRAME_BYTES as u32 + 256 * 1024;
 /// Bytes of one connection that may wait to be acknowledged by the client, at first and at most.
 const MIN_SEND_WINDOW: u64 = 2 * BURST_BYTES as u64;
 const MAX_SEND_WINDOW: u64 = 1024 * 1024;
-/// Connections whose first packet was seen, and that wait to be looked at.
+/// Maximum incoming connections that wait to be accepted.
 const MAX_INCOMING: usize = 1_024;
 /// Bytes that those may have sent already, each and all together.
 const INCOMING_BYTES: u64 = 64 * 1024;
 const INCOMING_BYTES_TOTAL: u64 = 4 * 1024 * 1024;
 /// Bytes that are taken from a stream at a time.
 const CHUNK: usize = 64 * 1024;
-/// What the system is asked to keep of datagrams until the node reads them, and until they leave: those of all
-/// clients together.
+/// The requested size of the UDP receive and send buffers, which all clients share.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// Frames that are handed to the transport at a time.
 const WRITE_CHUNKS: usize = 16;
@@ -125,7 +123,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
     let Ok(connecting) = incoming.accept() else { return };
     let Ok(Ok(connection)) = timeout(patience, connecting).await else { return };
     let permit = context.gate.quic(origin);
-    // Who gets no place among the sessions keeps the handshake's until it has been told.
+    // A client without a session slot keeps its handshake slot until the rejection is sent.
     let (refused, _place) = if permit.is_some() {
         drop(handshake);
         (None, None)
@@ -155,14 +153,14 @@ pub(crate) struct Quic {
     connection: Connection,
     send: SendStream,
     recv: RecvStream,
-    /// What the transport gave last, as far as no frame was taken out of it.
+    /// The unparsed rest of the last chunk.
     chunk: Bytes,
-    /// The beginning of a frame whose end has not come.
+    /// An incomplete frame.
     buffer: BytesMut,
     unfinished: Unfinished,
     /// Time for each part of a frame.
     patience: Duration,
-    /// Datagrams that had come when a sign of life was asked for.
+    /// The count of received datagrams at the last liveness probe.
     asked: Option<u64>,
 }
 
@@ -196,7 +194,7 @@ impl Quic {
 }
 
 impl Link for Quic {
-    // The keep-alive is below the stream, and so is the watch over it.
+    // QUIC has its own keep-alive and idle timeout.
     const WATCH_SILENCE: bool = false;
 
     fn poll_next(&mut self, cx: &mut TaskContext<'_>) -> Poll<Inbound> {
@@ -219,7 +217,7 @@ impl Link for Quic {
             if self.buffer.is_empty() {
                 self.buffer = BytesMut::new();
             }
-            // The future holds nothing: dropped before it is ready, it has taken nothing.
+            // This future is cancel-safe.
             match ready!(pin!(self.recv.read_chunk(CHUNK, true)).poll(cx)) {
                 Ok(Some(chunk)) => {
                     self.unfinished.advance(chunk.bytes.len());
@@ -241,7 +239,7 @@ impl Link for Quic {
         while !outbox.is_empty() {
             let mut chunks: [Bytes; WRITE_CHUNKS] = std::array::from_fn(|_| Bytes::new());
             let count = outbox.shared(&mut chunks);
-            // Like reading: it takes what it can at once, or nothing.
+            // Cancel-safe, like the read.
             let written = pin!(self.send.write_chunks(&mut chunks[..count])).poll(cx);
             let Poll::Ready(written) = written else {
                 self.fit_send_window();
@@ -253,14 +251,14 @@ impl Link for Quic {
     }
 
     fn probe(&mut self) {
-        // The transport asks by itself, now and then; it only has to be noticed.
+        // QUIC sends its own keep-alives; only the reply has to be noticed.
         self.asked = self.asked.or_else(|| Some(self.came()));
     }
 
     async fn close(mut self, farewell: Farewell, linger: Duration) {
         let Some((code, message)) = farewell else { return };
         if self.send.finish().is_ok() {
-            // The closing frame must be there before the connection is not.
+            // Let the closing frame arrive before the connection closes.
             let _ = timeout(linger, self.send.stopped()).await;
         }
         self.connection.close(number(code), message.as_bytes());

@@ -1,8 +1,7 @@
-//! What a session needs of a transport, and what waits to be written to it.
+//! The transport interface of a session, and its write queue.
 //!
-//! One task carries a connection, and polls its link in both directions: a client that reads slowly
-//! holds up neither what it sends nor what others get. How much may wait is the session's to bound;
-//! how long, the driver's.
+//! One task per connection polls both directions, so a slow reader delays neither its own requests nor other clients.
+//! The session limits the queue's size, and the driver its waiting time.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -15,7 +14,7 @@ use roost_protocol::CloseCode;
 use roost_protocol::limits::MAX_FRAME_BYTES;
 use tokio::time::Instant;
 
-/// Room that an empty outbox keeps.
+/// Capacity that an empty outbox retains.
 const KEPT_CHUNKS: usize = 16;
 
 /// Unsent bytes from which on a buffer on the way to a client takes no more. A response waits behind them, for about four
@@ -28,15 +27,14 @@ const PART_BYTES: usize = 16 * 1024;
 /// What a link read.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Inbound {
-    /// A frame.
     Frame(Bytes),
-    /// A sign of life that is no frame.
+    /// Traffic other than a frame, which shows that the peer is alive.
     Alive,
     /// The answer to a ping: the client has read all that came before it.
     Pong,
-    /// Something that is no frame of this connection, or one that is too long.
+    /// An invalid or oversized frame.
     Unreadable(CloseCode),
-    /// The end.
+    /// The connection has closed.
     Ended,
 }
 
@@ -66,34 +64,32 @@ impl Unfinished {
         is_complete
     }
 
-    /// Notes whether one has `begun` whose end is not here. Whether a part takes longer than `patience`: to
-    /// be asked whenever the link is polled, which its session does every few seconds.
-    pub(crate) fn is_late(&mut self, begun: bool, patience: Duration) -> bool {
+    /// Records whether a frame is incomplete, and returns whether its current part has timed out. Call it on every poll
+    /// of the link, which happens every few seconds.
+    pub(crate) fn is_late(&mut self, begun: bool, max_wait: Duration) -> bool {
         if !begun {
             self.done();
             return false;
         }
-        self.since.get_or_insert_with(Instant::now).elapsed() > patience
+        self.since.get_or_insert_with(Instant::now).elapsed() > max_wait
     }
 }
 
-/// Why a connection ends: a code for the peer and its text for people, or nothing if the peer is
-/// gone.
+/// The close code and reason; `None` if the peer is gone.
 pub(crate) type Farewell = Option<(CloseCode, &'static str)>;
 
-/// One connection, as its session sees it. Holds no memory for what is not under way.
+/// A session's transport. It holds no buffers while idle.
 pub(crate) trait Link: Send + 'static {
-    /// Whether the session must watch for silence, and ask for signs of life; not if the transport
-    /// does.
+    /// Whether the session must send pings and enforce the idle timeout, because the transport does not.
     const WATCH_SILENCE: bool;
 
-    /// The next thing that comes.
+    /// Polls for the next input.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Inbound>;
 
-    /// Writes what waits, as far as the peer takes it; ready when nothing waits any more.
+    /// Writes queued data; ready once the outbox is empty.
     fn poll_write(&mut self, outbox: &mut Outbox, cx: &mut Context<'_>) -> Poll<io::Result<()>>;
 
-    /// Asks the peer for a sign of life with the next write.
+    /// Sends a liveness probe with the next write.
     fn probe(&mut self);
 
     /// Ends the connection with a code, after all that was sent, so that the peer can still read
@@ -115,7 +111,7 @@ pub(crate) struct Outbox {
     chunks: VecDeque<Chunk>,
     /// Whether the first chunk is on its way already.
     begun: bool,
-    /// Chunks that are no frames of the session.
+    /// The number of transport control chunks.
     urgent: usize,
     /// The session's frames, and their bytes, that were written and not reported yet.
     written: (usize, usize),
@@ -130,35 +126,34 @@ impl Outbox {
         self.chunks.push_back(Chunk { rest: frame, frame: Some(len) });
     }
 
-    /// Adds bytes of the transport's own, before all frames that are not begun.
+    /// Queues a control frame ahead of all frames that have not started.
     pub(crate) fn push_urgent(&mut self, bytes: Bytes) {
         self.chunks.insert(usize::from(self.begun), Chunk { rest: bytes, frame: None });
         self.urgent += 1;
     }
 
-    /// Whether bytes of the transport's own wait.
+    /// Whether a control frame is queued.
     pub(crate) fn has_urgent(&self) -> bool {
         self.urgent > 0
     }
 
-    /// Whether nothing waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }
 
-    /// The first chunks, as many as there is room for; how many these are.
+    /// Fills the slice with the first chunks, and returns their count.
     pub(crate) fn slices<'a>(&'a self, room: &mut [IoSlice<'a>]) -> usize {
         let chunks = self.chunks.iter().zip(room);
         chunks.map(|(chunk, slot)| *slot = IoSlice::new(&chunk.rest)).count()
     }
 
-    /// The same, without borrowing and without copying.
+    /// Like [`Self::slices`], with reference-counted chunks.
     pub(crate) fn shared(&self, room: &mut [Bytes]) -> usize {
         let chunks = self.chunks.iter().zip(room);
         chunks.map(|(chunk, slot)| *slot = chunk.rest.clone()).count()
     }
 
-    /// So many bytes from the front are written.
+    /// Consumes written bytes from the front.
     pub(crate) fn advance(&mut self, mut bytes: usize) {
         self.has_advanced |= bytes > 0;
         while let Some(first) = self.chunks.front_mut() {

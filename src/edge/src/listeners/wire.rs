@@ -1,4 +1,4 @@
-//! A client's stream on TCP, plain or in TLS: its first byte tells.
+//! A TCP stream that detects TLS from its first byte.
 
 use std::future::Future as _;
 use std::io::{self, IoSlice};
@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 
-/// What every TLS connection begins with: a record of the handshake. No method of HTTP does.
+/// The TLS handshake record type. No HTTP method starts with this byte.
 const HANDSHAKE: u8 = 22;
 
 /// Whether a connection turned out to be in TLS. Clones share it.
@@ -20,13 +20,12 @@ const HANDSHAKE: u8 = 22;
 pub(crate) struct Secured(Arc<AtomicBool>);
 
 impl Secured {
-    /// What is known by now; all that there is to know once something was read.
+    /// Whether TLS was detected. Final after the first read.
     pub(crate) fn is(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-/// The stream.
 pub(crate) struct Wire {
     state: State,
     secured: Secured,
@@ -38,7 +37,7 @@ enum State {
     Plain(TcpStream),
     Greeting(Box<Accept<TcpStream>>),
     Tls(Box<TlsStream<TcpStream>>),
-    /// The greeting failed.
+    /// The handshake failed.
     Over,
 }
 
@@ -67,7 +66,7 @@ impl Wire {
         }
     }
 
-    /// Finds out what the client speaks.
+    /// Detects the protocol.
     fn poll_known(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if let State::New(stream, _) = &self.state {
             let mut first = [0];
@@ -102,7 +101,7 @@ fn limit_socket(stream: &TcpStream, bytes: usize) {
 #[cfg(not(target_os = "linux"))]
 fn limit_socket(_: &TcpStream, _: usize) {}
 
-/// Passes a call on to the stream that there is; `$else` where there is none.
+/// Delegates to the inner stream, or evaluates `$else` if there is none.
 macro_rules! pass_on {
     ($self:ident, $else:expr, $stream:ident => $call:expr) => {
         match &mut $self.get_mut().state {

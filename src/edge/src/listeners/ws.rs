@@ -1,8 +1,7 @@
 //! The WebSocket transport: `GET /v1/ws` on the client port.
 //!
-//! The upgrade is refused to browsers of foreign origins and to clients that offer subprotocols
-//! only which this node does not speak. Compression is never offered. A message's length is looked
-//! at before room is made for it.
+//! The upgrade is refused for foreign origins, and if no offered subprotocol is supported. Compression is never offered.
+//! A message's length is checked before allocation.
 
 use std::cell::RefCell;
 use std::future::Future as _;
@@ -45,7 +44,7 @@ const READ_BYTES: usize = 16 * 1024;
 const WRITE_SLICES: usize = 32;
 
 thread_local! {
-    /// Where what comes is read to first.
+    /// The thread's shared read buffer.
     static READ_ROOM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -92,7 +91,7 @@ async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> R
     response
 }
 
-/// The answer to a handshake, with places for the connection that it begins; else a refusal.
+/// Validates a handshake; returns its response and the connection's slots.
 #[expect(clippy::result_large_err, reason = "either is answered at once")]
 pub(crate) fn shake_hands(
     context: &Context,
@@ -100,7 +99,7 @@ pub(crate) fn shake_hands(
 ) -> Result<(Response, (Place, Place)), Response> {
     let response = create_response_with_body(request, Body::empty).map_err(|_| no_handshake())?;
     let origin = request.extensions().get().copied().unwrap_or(Origin::Free);
-    // Refused before the upgrade: what is no WebSocket yet is gone with its answer.
+    // Reject before the upgrade, so that the connection ends with the response.
     let places = context.gate.websocket(origin).ok_or_else(|| {
         context.metrics.refused.inc();
         overloaded("this node has too many clients").into_response()
@@ -108,14 +107,14 @@ pub(crate) fn shake_hands(
     Ok((response, places))
 }
 
-/// The connection without what HTTP needed for it, and what was read of it already.
+/// The upgraded stream without its HTTP state, and any bytes already read.
 pub(crate) async fn taken_over(context: &Context, upgraded: OnUpgrade) -> Option<(Wire, Bytes)> {
     let upgraded = timeout(context.options.connect_timeout, upgraded).await.ok()?.ok()?;
     let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<Paced>>().ok()?;
     Some((io.into_inner().into_inner(), read_buf))
 }
 
-/// Answers what is no handshake, or one of another version: with what would be.
+/// The response to a missing or unsupported handshake, naming the supported one.
 fn no_handshake() -> Response {
     let refusal = ApiError::new(ErrorCode::BadRequest, "not a WebSocket handshake")
         .with_status(StatusCode::UPGRADE_REQUIRED);
@@ -162,11 +161,11 @@ pub(crate) struct WebSocket {
     stream: Wire,
     encoding: Encoding,
     decoder: WebSocketDecoder,
-    /// The beginning of a frame whose end has not come.
+    /// An incomplete frame.
     buffer: BytesMut,
     /// The newest ping's answer.
     pong: Option<Bytes>,
-    /// Whether to ask for a sign of life.
+    /// Whether a ping is due.
     ping: bool,
     /// What answers the client's close frame.
     goodbye: Vec<u8>,
@@ -183,14 +182,13 @@ impl WebSocket {
         Self { stream, encoding, decoder, buffer, pong, ping, goodbye, unfinished, patience }
     }
 
-    /// Takes bytes from the connection: through the thread's own room while nothing waits here for
-    /// its end, so that an idle connection has none.
+    /// Reads through the thread's shared buffer unless a frame is incomplete, so that idle connections hold no buffer.
     fn poll_read(&mut self, cx: &mut TaskContext<'_>) -> Poll<io::Result<usize>> {
         if !self.buffer.is_empty() {
             if self.buffer.len() == self.buffer.capacity() {
                 self.buffer.reserve(READ_BYTES);
             }
-            // The future holds nothing: dropped before it is ready, it has taken nothing.
+            // This future is cancel-safe.
             return pin!(self.stream.read_buf(&mut self.buffer)).poll(cx);
         }
         READ_ROOM.with_borrow_mut(|room| {
@@ -207,7 +205,7 @@ impl WebSocket {
             self.unfinished.done();
         }
         match (incoming, self.encoding) {
-            // JSON that is no UTF-8 is no JSON: its decoder tells.
+            // The JSON decoder validates UTF-8.
             (Incoming::Text(bytes), Encoding::Json)
             | (Incoming::Binary(bytes), Encoding::MessagePack) => Inbound::Frame(bytes),
             (Incoming::Text(_) | Incoming::Binary(_), _) => {
@@ -262,7 +260,7 @@ impl Link for WebSocket {
         cx: &mut TaskContext<'_>,
     ) -> Poll<io::Result<()>> {
         loop {
-            // One at a time: who asks without reading is owed the newest answer only.
+            // One at a time: a peer that pings without reading gets only the latest pong.
             if !outbox.has_urgent() {
                 if let Some(bytes) = self.pong.take() {
                     outbox.push_urgent(websocket::frame(Opcode::Pong, &bytes));
@@ -271,7 +269,7 @@ impl Link for WebSocket {
                 }
             }
             if outbox.is_empty() {
-                // What TLS took over may still be here.
+                // TLS may still have buffered data.
                 return Pin::new(&mut self.stream).poll_flush(cx);
             }
             let mut slices = [IoSlice::new(b""); WRITE_SLICES];
@@ -302,9 +300,8 @@ impl Link for WebSocket {
     }
 }
 
-/// Says that nothing more comes, then reads what the peer still sends and throws it away: data that
-/// nobody read would make the operating system reset the connection, and the peer might lose the
-/// closing frame with it.
+/// Shuts down the write half and discards further input. Unread data would cause a TCP reset, and the peer might lose
+/// the closing frame.
 async fn drain(stream: &mut Wire) -> io::Result<()> {
     stream.shutdown().await?;
     let mut scratch = [0; 1024];

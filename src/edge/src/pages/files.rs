@@ -1,4 +1,4 @@
-//! The pages' files, and what a browser may do with them.
+//! Static files and their security headers.
 
 use std::sync::Arc;
 
@@ -128,7 +128,7 @@ fn content_type(path: &str) -> &'static str {
     }
 }
 
-/// What a page may do: run and show the node's own files, and speak to the cluster's nodes. No text becomes markup.
+/// The Content Security Policy: only the node's own files, connections only to the cluster, and no markup from strings.
 fn policy(context: &Context) -> String {
     let (mut nodes, mut media) = (String::new(), String::new());
     for address in origin::members(context) {

@@ -85,8 +85,7 @@ fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
     own.into_iter().chain(origin::others(context)).collect()
 }
 
-/// Where a phone reaches this node: as the browser did or as the node is told to others, else at an address of this
-/// machine's.
+/// The address for a phone: the one that the browser used or the advertised one, or else a local interface's.
 fn on_the_network(context: &Context, headers: &HeaderMap) -> Option<String> {
     let told = context.client_addresses().find(|(id, _)| *id == context.node_id());
     let known = origin::asked_for(headers).map(str::to_owned);
@@ -107,7 +106,7 @@ fn on_the_network(context: &Context, headers: &HeaderMap) -> Option<String> {
             IpAddr::V6(ip) => !ip.is_loopback() && !ip.is_unicast_link_local(),
         })
         .collect();
-    // What a phone's camera reads is short.
+    // Prefer IPv4, for a smaller QR code.
     addresses.sort_by_key(IpAddr::is_ipv6);
     Some(SocketAddr::new(*addresses.first()?, listen.port()).to_string())
 }

@@ -1,11 +1,11 @@
-//! Acknowledgements on their way: cumulative, so the newest of several stands for all of them.
+//! Coalesces cumulative acknowledgements.
 //!
-//! One acknowledgement of a connection is proposed at a time. Those that come meanwhile wait, and
-//! the newest of them is proposed next: a device that acknowledges every item of a busy queue costs
-//! the log one entry a round trip. Each request is still answered, with the cursor after its own.
+//! A connection proposes one at a time, and then the highest of those that arrived meanwhile. So a device that
+//! acknowledges every item costs one log entry per round trip. Each request still gets a response with the resulting
+//! cursor.
 //!
-//! One that names more than this node knows of may be wrong, or this node may be behind: the store
-//! decides. It travels alone, so that its refusal refuses no other.
+//! An acknowledgement beyond the known tail may be invalid, or this node may be behind; the store decides. It is
+//! proposed alone, so that its rejection affects no other.
 
 use std::collections::VecDeque;
 

@@ -1,8 +1,7 @@
-//! The task that carries one session: it feeds the state machine what happens, and carries out
-//! what it wants done.
+//! A session's task: it feeds events to the state machine and executes its actions.
 //!
-//! A connection has this one task and one timer. Whenever it wakes, it takes in all that is ready,
-//! then writes all that came of it at once. While nothing happens, it holds no buffer.
+//! Each connection has one task and one timer. On each wake-up it handles all ready events, then writes their output
+//! together. It holds no buffer while idle.
 
 mod clock;
 
@@ -39,11 +38,11 @@ use crate::bounds::unsent::UnsentBytes;
 use crate::listeners::transport::{Farewell, Inbound, Link, Outbox};
 use crate::session::spans::Spans;
 
-/// Events that are taken in before what came of them is written.
+/// Maximum events handled between writes.
 const MAX_EVENTS: usize = 64;
 /// Time that requests in flight have to finish when the node stops.
-const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(1);
-/// The farewell to a client that does not read. It may still see the code.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+/// The close reason for a slow reader, which may still see the code.
 const TOO_SLOW: (CloseCode, &str) = (CloseCode::TooSlow, "the client did not read");
 
 thread_local! {
@@ -51,7 +50,7 @@ thread_local! {
     static ACTIONS: Cell<Vec<Action>> = const { Cell::new(Vec::new()) };
 }
 
-/// What work under way gave.
+/// The result of a background operation.
 enum Done {
     Event(Event),
     Admitted(Box<Admitted>),
@@ -86,7 +85,7 @@ struct Driver<L> {
     spans: Spans,
 }
 
-/// Carries a session until its connection has ended. `refused` ends it at once, with a word.
+/// Runs a session until its connection ends. `refused` closes it at once, with a reason.
 pub(crate) async fn serve<L: Link>(
     context: Arc<Context>,
     link: L,
@@ -155,7 +154,7 @@ impl<L: Link> Driver<L> {
         self.session.set_busy(load.is_busy(load.period(self.now)));
         if !self.stopping && self.shutdown.poll(|cx| stopping.poll(cx)).is_ready() {
             self.stopping = true;
-            self.due.alarm = self.now + SHUTDOWN_PATIENCE;
+            self.due.alarm = self.now + SHUTDOWN_TIMEOUT;
             if let ControlFlow::Break(farewell) = self.step(Event::ShuttingDown) {
                 return Poll::Ready(farewell);
             }
@@ -177,7 +176,7 @@ impl<L: Link> Driver<L> {
             }
             let written = self.write(cx)?;
             if left == 0 {
-                // Others have their turn before what else is ready here.
+                // Yield to other tasks.
                 cx.waker().wake_by_ref();
                 return ControlFlow::Continue(());
             }
@@ -441,11 +440,11 @@ impl<L: Link> Driver<L> {
         self.now + self.context.options.request_timeout
     }
 
-    /// Writes what is left, unless that takes too long, and says goodbye.
+    /// Flushes the outbox, with a timeout, and closes the link.
     async fn finish(mut self: Box<Self>, farewell: Farewell, linger: Duration) {
         let _ = self.step(Event::Gone);
         let Self { mut link, mut outbox, seat, running, .. } = *self;
-        // The seat goes first: a client that comes back at once must not meet its own shadow.
+        // Unregister first, so that a client that reconnects at once does not collide with its old session.
         drop((seat, running));
         let rest: io::Result<()> =
             match timeout(linger, poll_fn(|cx| link.poll_write(&mut outbox, cx))).await {

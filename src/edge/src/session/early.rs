@@ -1,7 +1,7 @@
-//! What comes while `connect` is being looked at.
+//! Buffers the frames that arrive during admission.
 //!
-//! The link is read all the same, for only so is it seen that a client has left: one that gave up
-//! waiting must not be let in, for it would take the seat of its own next connection.
+//! The link is still read, to detect a disconnect: admitting a client that gave up would replace its own next
+//! connection.
 
 use std::collections::VecDeque;
 
@@ -25,7 +25,7 @@ impl Early {
         self.bytes < MAX_BYTES
     }
 
-    /// Keeps what was read. After what is no frame, nothing can be read.
+    /// Buffers an input. Nothing can be read after an invalid frame.
     pub(super) fn push(&mut self, inbound: Inbound) {
         self.bytes += match &inbound {
             Inbound::Frame(bytes) => bytes.len() + FRAME_BYTES,
@@ -34,7 +34,7 @@ impl Early {
         self.waiting.push_back(inbound);
     }
 
-    /// What came first.
+    /// Takes the oldest input.
     #[inline]
     pub(super) fn next(&mut self) -> Option<Inbound> {
         let next = self.waiting.pop_front()?;

@@ -1,5 +1,4 @@
-//! What happens to a session, and what it wants done: the whole language between the state machine
-//! and the task that carries it.
+//! Events and actions: the interface between a session's state machine and its driver.
 
 use std::sync::Arc;
 
@@ -13,54 +12,45 @@ use roost_service::queues::encoded::EncodedPage;
 use roost_service::requests::submit::Failure;
 use roost_storage::command::Attempt;
 
-/// Something that happened.
+/// An input to the state machine.
 #[derive(Debug)]
 pub(crate) enum Event {
     /// A frame came from the client.
     Frame(Bytes),
-    /// The transport read something that is no frame of this connection.
+    /// The transport read an invalid frame.
     Unreadable(CloseCode),
     /// A `connect` was accepted.
     Admitted(Box<Admission>),
     /// A `connect` was refused.
     Refused {
-        /// Its request.
+        /// The request ID.
         id: u64,
         /// Why. A refusal with `unauthorized` ends the connection.
         error: ErrorBody,
     },
     /// A command is done.
-    Committed {
-        /// What it was for.
-        job: Job,
-        /// What came of it.
-        result: Result<Committed, SubmitError>,
-    },
+    Committed { job: Job, result: Result<Committed, SubmitError> },
     /// A read is done.
     Answered {
-        /// Its request.
+        /// The request ID.
         id: u64,
-        /// Which operation it was.
         operation: RequestKind,
-        /// What came of it.
         result: Result<Response, ErrorBody>,
     },
     /// A request was refused before it became a command of the log.
     Denied {
-        /// Its request.
+        /// The request ID.
         id: u64,
-        /// Which operation it was.
         operation: RequestKind,
-        /// Why.
         error: ErrorBody,
     },
     /// A page of the queue was read for pushing.
     Page(Result<PushPage, ErrorBody>),
-    /// The same, as a frame.
+    /// A page of the queue was read and encoded as a frame.
     EncodedPage(EncodedPage),
-    /// The queue is said to have grown up to here.
+    /// A hint that the queue grew to this sequence.
     Grew(u64),
-    /// The queue is said to have grown by an unknown amount.
+    /// A hint that the queue grew by an unknown amount.
     Longer,
     /// What the session holds back has waited long enough.
     Release,
@@ -70,13 +60,8 @@ pub(crate) enum Event {
     Mail,
     /// What was in the mailbox.
     Pushes(Vec<Arc<Push>>),
-    /// The transport took over so much of what was sent.
-    Written {
-        /// Frames.
-        frames: usize,
-        /// Their bytes.
-        bytes: usize,
-    },
+    /// The transport wrote this much.
+    Written { frames: usize, bytes: usize },
     /// The connection is to end for this reason.
     End(CloseCode),
     /// The connection is gone.
@@ -93,13 +78,8 @@ pub(crate) enum Event {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Job {
     /// One request.
-    Request {
-        /// Its id.
-        id: u64,
-        /// Which operation it was.
-        operation: RequestKind,
-    },
-    /// Acknowledgements that travel together.
+    Request { id: u64, operation: RequestKind },
+    /// Coalesced acknowledgements.
     Acks {
         /// The requests.
         ids: Vec<u64>,
@@ -125,24 +105,23 @@ impl Job {
     }
 }
 
-/// Something to do.
+/// An output of the state machine.
 #[derive(Debug, PartialEq, Eq)]
 
 pub(crate) enum Action {
-    /// See whether the client may come in; [`Event::Admitted`] or [`Event::Refused`] follows.
+    /// Admit the client; [`Event::Admitted`] or [`Event::Refused`] follows.
     Admit {
-        /// Its request.
+        /// The request ID.
         id: u64,
-        /// What it says.
         connect: Connect,
     },
     /// Submit a write, in the order of these actions; [`Event::Committed`] or [`Event::Denied`] follows.
     Submit { id: u64, request: Request, attempt: Attempt },
-    /// The same for the acknowledgements of these requests.
+    /// Submit the coalesced acknowledgement of these requests.
     Acknowledge { ids: Vec<u64>, seq: u64 },
     /// Answer a query; [`Event::Answered`] follows.
     Read {
-        /// Its request.
+        /// The request ID.
         id: u64,
         request: Request,
         /// The log index that the answer must reflect at least.
@@ -152,7 +131,6 @@ pub(crate) enum Action {
     ReadQueue {
         /// Items above this sequence.
         after: u64,
-        /// At most so many.
         limit: usize,
     },
     /// Take out what is in the mailbox; [`Event::Pushes`] follows.
@@ -170,9 +148,8 @@ pub(crate) enum Action {
     CountPushed(usize),
     /// Close the connection, once what was sent is out. Nothing follows.
     Close {
-        /// Why.
         code: CloseCode,
-        /// The same for people.
+        /// The human-readable reason.
         message: &'static str,
     },
 }

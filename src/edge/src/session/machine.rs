@@ -56,7 +56,7 @@ pub(crate) struct Session {
     queued_bytes: usize,
     /// Unsent bytes past which nothing more is read for this connection now.
     room: usize,
-    /// The next attempt's name.
+    /// The next attempt's ID.
     attempt: u64,
     /// Whether to close once nothing is in flight.
     shutting_down: bool,
@@ -65,7 +65,7 @@ pub(crate) struct Session {
     /// Whether its user has used up the share of the write path. No request is read then, unless it has no write in flight.
     pub(super) is_throttled: bool,
 
-    /// By which the client knows the sequences of its queue; inside, they are the queue's own.
+    /// The client's sequence offset. Internally, sequences are the queue's own.
     numbers: Numbers,
 }
 
@@ -73,7 +73,7 @@ pub(crate) struct Session {
 enum Phase {
     /// `connect` has not come.
     Waiting,
-    /// `connect` is being looked at; nothing is read meanwhile.
+    /// Admission is in progress; nothing is read meanwhile.
     Admitting,
     /// The client is connected.
     Open(Box<Open>),
@@ -101,8 +101,7 @@ struct Open {
 }
 
 impl Session {
-    /// A session that waits for `connect`. `attempts` is a random number: the names of this
-    /// connection's attempts are counted up from it.
+    /// A session that waits for `connect`. Its attempt IDs count up from the random `attempts`.
     pub(crate) fn new(framing: Framing, attempts: u64) -> Self {
         Self {
             framing,
@@ -120,8 +119,7 @@ impl Session {
         }
     }
 
-    /// Says how many unsent bytes the node bears of this connection now; never more than
-    /// [`MAX_QUEUED_BYTES`].
+    /// Sets the connection's limit of unsent bytes, capped at [`MAX_QUEUED_BYTES`].
     pub(crate) fn set_room(&mut self, bytes: usize) {
         self.room = bytes.min(MAX_QUEUED_BYTES);
     }
@@ -147,12 +145,12 @@ impl Session {
         matches!(self.phase, Phase::Open(_))
     }
 
-    /// Whether `connect` is being looked at.
+    /// Whether admission is in progress.
     pub(crate) fn is_admitting(&self) -> bool {
         matches!(self.phase, Phase::Admitting)
     }
 
-    /// Takes an event in; appends what is to be done. Only `ping` reads the clock.
+    /// Handles an event, and appends the resulting actions. Only `ping` reads the clock.
     pub(crate) fn step(&mut self, clock: Clock<'_>, event: Event, out: &mut Vec<Action>) {
         if matches!(self.phase, Phase::Closed) {
             return;
@@ -235,7 +233,7 @@ impl Session {
         let Phase::Open(open) = &mut self.phase else { return };
         open.submit_acks(may_hold, out);
         while room && open.reading < MAX_READS {
-            // What tells others something must not overtake an earlier request.
+            // A query that notifies others must not overtake an earlier request.
             let is_due = |(_, request): &(u64, Request)| {
                 open.reading == 0 || request.kind().effect() != Effect::Relayed
             };

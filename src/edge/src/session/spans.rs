@@ -1,4 +1,4 @@
-//! The spans of a session's requests, read off what its state machine wants done and is told.
+//! Request spans, derived from the state machine's actions and events.
 
 use std::time::SystemTime;
 
@@ -16,7 +16,7 @@ use crate::session::event::{Action, Event, Job};
 pub(crate) struct Spans(Vec<(u64, Span)>);
 
 impl Spans {
-    /// Begins one, perhaps, if this is the work of a request, whose frame was taken at `came`.
+    /// Starts a span if the action belongs to a sampled request, which arrived at `came`.
     pub(crate) fn begin(&mut self, context: &Context, action: &Action, came: Instant) {
         let Some(traces) = &context.traces else { return };
         let (id, operation) = match action {

@@ -1,7 +1,7 @@
-//! When a session is to do something although nothing happens: one timer for all of its reasons.
+//! One timer for all of a session's deadlines.
 //!
-//! What a timer is set for is mostly put off before it comes. So it is set again only where
-//! something comes sooner; one that fires too early is set to what is first by then.
+//! Most deadlines are postponed before they expire, so the timer is reset only for an earlier one. If it fires early, it
+//! is rearmed for the next.
 
 use std::future::Future as _;
 use std::pin::Pin;
@@ -11,25 +11,25 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::sources::Source;
 
-/// When something is due.
+/// A session's deadlines.
 #[derive(Debug)]
 pub(super) struct Due {
     /// When `connect` must have come, the token ends, or shutting down takes too long.
     pub(super) alarm: Instant,
-    /// The next look at the queue without a hint.
+    /// The next queue poll.
     pub(super) look: Instant,
-    /// The next question for a sign of life.
+    /// The next liveness probe.
     pub(super) probe: Instant,
-    /// When silence is too long.
+    /// The idle timeout.
     pub(super) idle: Option<Instant>,
-    /// When the client must have taken over a frame.
+    /// The write timeout.
     pub(super) write: Option<Instant>,
     /// When the session must release what it holds.
     pub(super) release: Option<Instant>,
 }
 
 impl Due {
-    /// What comes first.
+    /// The earliest deadline.
     pub(super) fn first(&self) -> Instant {
         let fixed = self.alarm.min(self.look).min(self.probe);
         self.idle.into_iter().chain(self.write).chain(self.release).fold(fixed, Instant::min)
@@ -45,7 +45,6 @@ pub(super) struct Timer {
 }
 
 impl Timer {
-    /// A timer that fires then.
     pub(super) fn at(armed: Instant, task: &Waker) -> Self {
         Self { sleep: Box::pin(sleep_until(armed)), armed, source: Source::new(task) }
     }

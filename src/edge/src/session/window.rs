@@ -1,14 +1,12 @@
-//! Which items of the queue are pushed next, and when the queue is read for them.
+//! Flow control for pushes.
 //!
-//! A device is pushed to in sequence order, each item once a connection, at most `window` items
-//! ahead of what it has acknowledged. The queue itself is what waits: nothing is read before there
-//! is room for it, so a device that acknowledges nothing costs no memory. Hints that the queue
-//! grew may come late, twice or never; they decide when to read, never what is pushed.
+//! Items are pushed in order, once per connection, and at most `window` ahead of the acknowledgements. Nothing is read
+//! from the queue until the window has space, so a device that acknowledges nothing costs no memory. Growth hints may be
+//! late, duplicated or lost; they decide when to read, never what is pushed.
 //!
-//! A client may begin anew far below its device's cursor. Its window counts from where it begins, and
-//! goes on with what it acknowledges on this connection. There are clients that acknowledge nothing
-//! a second time: the one whose window is still full at a look without any acknowledgement gets all
-//! up to the cursor.
+//! A client may resume far below its device's cursor. Its window then starts there, and advances with this connection's
+//! acknowledgements. Some clients never acknowledge an item twice, so if a poll finds the window full and no
+//! acknowledgement, everything up to the cursor is pushed.
 
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::planted::{self, Bug};
@@ -63,12 +61,12 @@ impl PushWindow {
         self.acknowledged.saturating_add(window).saturating_sub(self.pushed)
     }
 
-    /// The queue is said to have grown up to `tail`.
+    /// Records a hint that the queue grew to `tail`.
     pub(crate) fn grew(&mut self, tail: u64) {
         self.tail = self.tail.max(tail);
     }
 
-    /// The queue is said to have grown by an unknown amount.
+    /// Records a hint that the queue grew by an unknown amount.
     pub(crate) fn grew_longer(&mut self) {
         self.longer = true;
     }

@@ -117,7 +117,7 @@ async fn respond(request: &Parts, mut download: Download) -> Result<Response, Ap
     let mut body = Body::empty();
     if request.method != Method::HEAD {
         let mut bytes = download.read(range);
-        // While an error can still be said in words. A later one cuts the response short.
+        // Read before the headers are sent, so that a failure gets an error response. A later one truncates the body.
         let first = bytes.try_next().await?;
         let bytes = stream::iter(first.map(Ok)).chain(bytes);
         body = Body::from_stream(bytes.map_err(|why| io::Error::other(why.message)));

@@ -13,7 +13,7 @@ use crate::listeners::transport::{Farewell, Link};
 use crate::session::event::Event;
 use crate::session::machine::Held;
 
-/// A token's longest life as far as the timer is concerned; it is set again when it fires.
+/// Caps the token expiry timer, which is rearmed when it fires.
 const LONGEST_TIMER: Duration = Duration::from_secs(24 * 60 * 60);
 /// The longest that a push waits for the next command of a client that has just sent a message.
 const ECHO_HOLD: Duration = Duration::from_millis(10);
@@ -61,7 +61,7 @@ impl<L: Link> Driver<L> {
             self.step(event)?;
         }
         if self.due.idle.is_some_and(|at| at <= now) {
-            // While nothing is read, silence says nothing.
+            // The idle timeout does not apply while reading is paused.
             if self.session.wants_input() {
                 self.step(Event::End(CloseCode::Idle))?;
             }
@@ -84,11 +84,11 @@ impl<L: Link> Driver<L> {
         ControlFlow::Continue(())
     }
 
-    /// A look at the queue; before it one at the device, if the state was replaced since the last.
+    /// Polls the queue. After a snapshot, first checks that the device is still valid.
     pub(super) fn look(&mut self) -> Event {
         if self.doubted
             && let Some(device_session) = &self.device_session
-            // Where the store can't be asked now, the next look does.
+            // If the store is unavailable, the next poll retries.
             && let Ok(removed) = device_session.has_ended(&self.context)
         {
             self.doubted = false;
