@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::replace;
 
-/// What such a file holds: addresses by number.
+/// The file's content: addresses by node ID.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Addresses {
     nodes: BTreeMap<String, String>,
@@ -33,7 +33,7 @@ pub(crate) fn read(data: &Path, name: &str) -> anyhow::Result<BTreeMap<u64, Stri
     numbered.collect::<anyhow::Result<_>>().with_context(unreadable)
 }
 
-/// Writes a file, as a whole and durably.
+/// Writes a file atomically and durably.
 pub(crate) fn write(
     disk: &dyn Disk,
     name: &str,

@@ -1,7 +1,7 @@
-//! Corrupt stores and logs that a repair replaced, kept so that somebody can find the cause.
+//! Corrupt stores and logs that a repair replaced, kept for diagnosis.
 //!
-//! They are the first thing to give way. The node calls [`give_way`] before each measurement of its disk, so they never cause
-//! a refused write or an eviction.
+//! They are deleted first when space is short. The node calls [`give_way`] before each disk measurement, so they never
+//! cause a refused write or an eviction.
 
 use std::fs::{self, File};
 use std::io;

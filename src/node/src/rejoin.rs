@@ -1,8 +1,8 @@
-//! With the setting `rejoin`, a node whose data folder is empty takes the place of the member at its peer address.
+//! With `rejoin`, a node with an empty data directory replaces the member at its peer address.
 //!
-//! It asks the nodes that it knows of for the members, and then goes on as that member's [successor](super::successor),
-//! like a node that lost only its log. The address decides and not the number: the settings name the first number of a node
-//! that may have been replaced several times.
+//! It asks known peers for the membership and becomes that member's [successor](super::successor), like a node that lost
+//! only its log. It matches by address, since the settings have the original ID of a node that may have been replaced
+//! several times.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,8 +18,8 @@ use tokio::time::sleep;
 use super::successor::{Renumbered, certificate_request};
 use super::{IDENTITY_FILE, Node, bootstrap, cluster_options, peer_tls, read_identity};
 
-/// Between two rounds of questions.
-const ASK_AGAIN: Duration = Duration::from_secs(1);
+/// Retry interval for querying peers.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Node {
     /// Returns once this node has been given a lost member's place, and is to be started again; never, for a node that has
@@ -41,7 +41,7 @@ impl Node {
                     Ok(None) | Err(_) => {}
                 }
             }
-            sleep(ASK_AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
         }
         std::future::pending().await
     }
@@ -60,7 +60,7 @@ fn lost_member(
     members: &BTreeMap<u64, MemberNode>,
 ) -> Option<u64> {
     let is_member = members.values().any(|member| member.store_id == store_id);
-    // A number that was never given is that of a node which waits to be added.
+    // An ID that was never assigned belongs to a node that waits to be added.
     let is_new = members.keys().all(|node| *node < config.node_id);
     let address = config.peer_address();
     let mut here = members.iter().filter(|(_, it)| it.peer_addr.eq_ignore_ascii_case(&address));

@@ -1,11 +1,11 @@
-//! A node whose store is damaged, or does not open, takes the state of a peer and goes on by itself.
+//! Self-repair: a node whose store is corrupt, or does not open, fetches a peer's state.
 //!
-//! Before its replica starts, it [replaces](super::replacement) its store, whose files go into
-//! [quarantine](super::quarantine). Its log and its vote stay, and with them all that it had promised. From the first sign of
-//! damage on a note in the data folder says so: wherever a crash breaks this off, the next start begins it again.
+//! Before Raft starts, it [replaces](super::replacement) its store, whose files go into [quarantine](super::quarantine).
+//! It keeps its log and vote, and so its promises. A marker file is written at the first sign of corruption, so a repair
+//! restarts after any crash.
 //!
-//! Without a whole log, or on an older copy of its folder, it [goes on under a new number](super::successor). Neither is tried again once
-//! [earlier repairs](super::repair_history) have not helped.
+//! Without an intact log, or on an older copy of its directory, the node [takes a new ID](super::successor). Neither is
+//! tried again once [earlier repairs](super::repair_history) have not helped.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -30,29 +30,29 @@ use super::repair_history::{Incident, Repairs};
 use super::replacement::{self, Replacement};
 use super::{addresses, bootstrap, open_storage, replace, shard_folder, successor};
 
-/// Says that the store is damaged, and how.
+/// Marks the store as corrupt, with the fault.
 const NOTE_FILE: &str = "damaged";
 /// Says why peers refuse the folder as an older copy.
 const OUTDATED_FILE: &str = "outdated";
-/// Where the other nodes are: a store that does not open can't say it. It is there only once the log has a vote.
+/// Peer addresses, for when the store does not open. Written only once the log has a vote.
 const PEERS_FILE: &str = "neighbours.toml";
 /// Where an earlier release downloaded a peer's state.
 const STATE_FILE: &str = "shards/0/neighbour.snap";
-/// What is wrong with a log that has none.
+/// The fault of a log without files.
 const LOG_GONE: &str = "the files of the log are gone";
-/// How often it is looked whether the peers are still the same.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Poll interval for membership changes.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long peers are asked until one helps: they may be starting too.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Between two rounds of questions.
-const ASK_AGAIN: Duration = Duration::from_secs(1);
+/// Retry interval for querying peers.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The node did not start since it met damage while it applied its log again. Its next start repairs that.
+/// Startup found corruption while replaying the log. The next start repairs it.
 #[derive(Debug, thiserror::Error)]
 #[error("this node found corruption while replaying its log")]
 pub struct MetDamage;
 
-/// Notes it if a node stopped since it is outdated, or since its store is damaged and it has peers.
+/// Writes a marker if the node stopped because it is outdated, or because its store is corrupt and it has peers.
 pub(crate) async fn look(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>, reason: &str) {
     if let Some(why) = cluster.outdated() {
         if let Err(error) = replace(disk.as_ref(), OUTDATED_FILE, why) {
@@ -63,7 +63,7 @@ pub(crate) async fn look(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>, r
     }
 }
 
-/// The same for a replica that did not start; then its failure becomes [`MetDamage`].
+/// Checks for corruption after Raft failed to start; if found, the failure becomes [`MetDamage`].
 pub(crate) async fn look_at_start(
     config: &NodeConfig,
     store: Arc<Store>,
@@ -79,7 +79,7 @@ pub(crate) async fn look_at_start(
     }
 }
 
-/// Whether the store stopped at damage, and that is noted now.
+/// Writes the marker if the store stopped on corruption; returns whether it did.
 async fn note_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
     let looked = host::apart(move || {
         store.damage().map(|damage| note(&data, disk.as_ref(), &Incident::now(&damage)))
@@ -88,7 +88,7 @@ async fn note_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool
     noted.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
 }
 
-/// Notes that the store is damaged.
+/// Marks the store as corrupt.
 fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()> {
     let mut repairs = Repairs::read(data);
     repairs.pending = Some(incident.clone());
@@ -97,12 +97,12 @@ fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()>
         .with_context(|| format!("{NOTE_FILE} can't be written"))
 }
 
-/// Whether that is noted.
+/// Whether a repair is pending.
 pub fn is_due(data: &Path) -> bool {
     [NOTE_FILE, OUTDATED_FILE, replacement::MARKER].iter().any(|name| data.join(name).exists())
 }
 
-/// Takes the note back, and drops what a repair had fetched.
+/// Removes the marker, and what a repair had fetched.
 pub(crate) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
     remove(disk, STATE_FILE)?;
     for name in disk.list(replacement::FOLDER.as_ref()).unwrap_or_default() {
@@ -135,7 +135,7 @@ fn known_peers(data: &Path) -> BTreeMap<u64, String> {
     })
 }
 
-/// Whom a node that does not run can ask: those, and whom its settings name.
+/// The peers that a stopped node can ask: `peers` and the configured ones.
 fn helpers(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap<u64, String> {
     let mut helpers = config.peers.clone();
     helpers.extend(peers);
@@ -144,10 +144,10 @@ fn helpers(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap<u64, S
 }
 
 pub(crate) fn peers_job() -> Job {
-    Job::every("peer_addresses", LOOK_EVERY)
+    Job::every("peer_addresses", POLL_INTERVAL)
 }
 
-/// Writes down where the peers are, whenever that changes.
+/// Saves the peer addresses whenever they change.
 pub(crate) async fn record_peers(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>) {
     let (mut known, mut recorded) = (known_peers(&config.data), BTreeMap::new());
     loop {
@@ -167,7 +167,7 @@ pub(crate) async fn record_peers(cluster: &Cluster, config: &NodeConfig, disk: &
     }
 }
 
-/// Opens log and store; with a peer's state in the place of a damaged one.
+/// Opens the log and the store, replacing a corrupt store with a peer's state.
 pub(crate) async fn open(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
@@ -265,7 +265,7 @@ pub(crate) async fn open(
     Ok(opened)
 }
 
-/// Gets a new number for a node whose folder is an older copy: it has forgotten what it promised, as with a lost log.
+/// Gets a new ID for a node on an older copy of its directory: as with a lost log, it has forgotten its promises.
 async fn give_up_copy(
     config: &NodeConfig,
     disk: &dyn Disk,
@@ -318,6 +318,6 @@ pub(crate) async fn with_retries<'a, T>(
                 told = Some(why);
             }
         }
-        sleep(ASK_AGAIN).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }

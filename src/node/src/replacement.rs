@@ -149,7 +149,7 @@ impl Replacement<'_> {
         lacked_bytes: &mut u64,
     ) -> anyhow::Result<Option<(u64, u64)>> {
         if given_up(&self.config.data).is_none() {
-            // Measured first, so that the leader's word is the last thing before the deletion.
+            // Measured first, so that the leader's confirmation immediately precedes the deletion.
             let files = allocated_bytes(&self.config.data.join(parts::FOLDER));
             self.make_space(files).await?;
         }

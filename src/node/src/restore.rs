@@ -1,7 +1,7 @@
-//! A new cluster of one node, out of a backup.
+//! Restores a backup as a new single-node cluster.
 //!
-//! Its identity is written last: a folder that a crash left half-made is refused, and is to be emptied. A backup is verified by
-//! restoring it into a temporary folder, so the two cannot disagree.
+//! The identity is written last, so a directory left incomplete by a crash is refused and must be emptied. A backup is
+//! verified by restoring it into a temporary directory, so the two cannot disagree.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -39,19 +39,19 @@ use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder,
 /// More IDs than the lost history has assigned.
 const MIN_SKIPPED_IDS: u64 = 1 << 36;
 
-/// A backup, and what came after it.
+/// A full backup and the log saved after it.
 #[derive(Debug)]
 pub struct Saved {
     /// The backup.
     pub file: Source,
-    /// Parts of the log, the oldest first. What the backup has of them is passed over.
+    /// Log parts, oldest first. Entries that the backup has are skipped.
     pub log: Vec<Source>,
-    /// Up to which moment they are taken, in milliseconds since the Unix epoch.
+    /// The point in time to restore to, in milliseconds since the Unix epoch.
     pub until_ms: u64,
 }
 
 impl Saved {
-    /// Reads all of it, and looks whether anything is missing in between. Gives what [`check_part`] says of each part.
+    /// Verifies all files and checks for gaps. Returns the result of [`check_part`] for each part.
     fn check(&self) -> anyhow::Result<Vec<(PartEnds, Option<Lineage>)>> {
         let mut reached = check_backup(&self.file)?.applied.map_or(0, |applied| applied.index);
         let mut parts = Vec::new();
@@ -90,10 +90,10 @@ pub struct Restored {
     pub missing_files: BTreeSet<FileId>,
 }
 
-/// Refuses a data folder that belongs to a node.
+/// Checks that a data directory is unused.
 ///
 /// # Errors
-/// That it does.
+/// If it belongs to a node.
 pub fn check_empty(data: &Path) -> anyhow::Result<()> {
     if data.join(IDENTITY_FILE).exists() || data.join(shard_folder()).exists() {
         let hint = if data.join(IDENTITY_FILE).exists() {
@@ -109,10 +109,10 @@ pub fn check_empty(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes the data folder of the settings, which must not be there or be empty, from a backup. Everything is counted anew.
+/// Restores a backup into the configured data directory, which must be absent or empty. All counts are recomputed.
 ///
 /// # Errors
-/// What is wrong with the backup or with the folder, which is left as it was.
+/// If the backup or the directory is unusable. The directory is left as it was.
 pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
     restore_with_files(config, saved, &|_, _| Ok(None))
 }
@@ -120,7 +120,7 @@ pub fn restore(config: &NodeConfig, saved: &Saved) -> anyhow::Result<Restored> {
 /// [`restore`], with the bytes of uploaded files.
 ///
 /// # Errors
-/// The same, and those of `part`.
+/// Those of [`restore`] and of `part`.
 pub fn restore_with_files(
     config: &NodeConfig,
     saved: &Saved,
@@ -132,7 +132,7 @@ pub fn restore_with_files(
 /// [`restore_with_files`], which asks for several parts at a time.
 ///
 /// # Errors
-/// The same.
+/// Those of [`restore_with_files`].
 pub fn restore_in_batches(
     config: &NodeConfig,
     saved: &Saved,
@@ -144,7 +144,7 @@ pub fn restore_in_batches(
 /// [`restore_in_batches`], which gives the files that had moved to `bucket`, with its address.
 ///
 /// # Errors
-/// The same, and those of `bucket`.
+/// Those of [`restore_in_batches`] and of `bucket`.
 pub fn restore_to_bucket(
     config: &NodeConfig,
     saved: &Saved,
@@ -352,8 +352,8 @@ fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
     ])
 }
 
-/// Commands that pause all webhooks, push senders and bridges which are not, and the cluster's own backups: two clusters would
-/// tell the same receivers.
+/// Commands that pause all active webhooks, push senders, bridges and scheduled backups, so that two clusters do not
+/// call the same receivers.
 fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
     let hooks = store.feed().webhooks.into_iter();
     let active = hooks.filter(|(_, hook)| hook.settings.paused.is_none());

@@ -19,7 +19,7 @@ use super::{lock, open_disk, open_storage};
 
 const PAGE: usize = 256;
 const AT_ONCE: usize = 16;
-/// Of a page that fails. After them, the operator resumes.
+/// Retries of a failed page, after which the operator has to resume.
 const RETRIES: u64 = 5;
 
 /// Gives the bytes of several parts, which match them; `None` for each that the backups lack.
@@ -48,7 +48,7 @@ pub(crate) enum Scope<'a> {
     Disk,
 }
 
-/// What became of them.
+/// The result of a pass.
 #[derive(Default)]
 pub(crate) struct RestoredFiles {
     pub(crate) count: u64,

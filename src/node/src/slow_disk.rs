@@ -22,9 +22,9 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// From this sync time on, a stall comes near the shortest election timeout. Faster disks avoid the cost of a handover.
 const SLOW_SYNC: Duration = Duration::from_millis(25);
-/// Between two looks at the measured sync time.
+/// Poll interval of the measured sync time.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Between two probes of an idle disk.
+/// Probe interval of an idle disk.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 
 /// Whether syncs are slow. Like the runtime that it protects, it belongs to the process.
@@ -57,7 +57,7 @@ async fn probe(writes: &Activity, file: &Path) {
     }
 }
 
-/// The same engine, whose reads stall no other task while syncs are slow.
+/// Wraps an engine so that its reads stall no other task while syncs are slow.
 pub(crate) fn guard(engine: Arc<dyn Engine>) -> Arc<dyn Engine> {
     Arc::new(Guarded { engine, is_slow: &IS_SLOW })
 }

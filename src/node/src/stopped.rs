@@ -1,4 +1,4 @@
-//! A node that does not run, as `roost recover` finds it; and the addresses that this leaves behind.
+//! Offline access to a node for `roost recover`, and the record of its lost peers.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -14,17 +14,15 @@ use roost_storage::store::{Inspection, Store};
 
 use super::{IDENTITY_FILE, addresses, lock, open_disk, open_storage, read_identity, repair};
 
-/// Where the nodes were that are lost. They are called there, should they be back.
+/// The addresses of lost peers, which are contacted in case they return.
 const LOST_FILE: &str = "lost.toml";
 
-/// The nodes that were lost when this one went on alone, with their peer addresses. Whether they belong to the
-/// cluster is the log's to say.
+/// The peers that were lost at a recovery, with their addresses. The log decides whether they are members.
 pub(crate) fn lost_nodes(data: &Path) -> anyhow::Result<BTreeMap<u64, String>> {
     addresses::read(data, LOST_FILE)
 }
 
-/// Log and state of a node that does not run, opened as the node does. No other process gets on the folder
-/// meanwhile.
+/// A stopped node's log and store, opened as at startup. It holds the directory's lock.
 pub struct StoppedNode {
     node_id: u64,
     data: PathBuf,
@@ -35,7 +33,7 @@ pub struct StoppedNode {
 }
 
 impl StoppedNode {
-    /// Opens a data folder, which must be one already.
+    /// Opens an existing data directory.
     pub async fn open(data: &Path) -> anyhow::Result<Self> {
         let identity = data.join(IDENTITY_FILE);
         if !identity.exists() {
@@ -55,28 +53,28 @@ impl StoppedNode {
         Ok(Self { node_id, data: data.to_owned(), disk, log, store, _lock: lock })
     }
 
-    /// Its number.
+    /// The node's ID.
     pub fn id(&self) -> u64 {
         self.node_id
     }
 
-    /// All that it holds, read and held against what it says.
+    /// Reads and verifies all data.
     pub fn inspect(&self) -> anyhow::Result<Inspection> {
         Ok(self.store.inspect()?)
     }
 
-    /// What it has, and whom it knows.
+    /// Summarizes its state and membership.
     pub fn survey(&self) -> anyhow::Result<Survey> {
         Ok(recovery::survey(self.node_id, &self.log, &self.store)?)
     }
 
-    /// Makes it a cluster of its own from its next start on. May be repeated.
+    /// Makes it a single-node cluster from its next start. Idempotent.
     pub fn stand_alone(&self, survey: &Survey) -> anyhow::Result<()> {
         // Addresses first: without the entries they do nothing.
         let mut lost = lost_nodes(&self.data)?;
         lost.extend(survey.others.iter().map(|(id, node)| (*id, node.peer_addr.clone())));
         addresses::write(self.disk.as_ref(), LOST_FILE, &lost)?;
-        // There is nobody left who could give it another state.
+        // No peer is left to repair from.
         repair::forget(self.disk.as_ref())?;
         Ok(recovery::stand_alone(&self.log, survey)?)
     }

@@ -18,12 +18,12 @@ use super::repair::{self, with_retries};
 use super::repair_history::{Incident, Repairs};
 use super::{IDENTITY_FILE, quarantine, read_identity, shard_folder, write_identity};
 
-/// The node did not start since it has another number now: its settings are to be loaded again.
+/// Startup ended because the node has a new ID; its settings must be reloaded.
 #[derive(Debug, thiserror::Error)]
 #[error("this node continues as node {0}, with its peers' state")]
 pub struct Renumbered(pub(crate) u64);
 
-/// What a successor has certified.
+/// The successor's certificate request.
 pub(crate) fn certificate_request(config: &NodeConfig) -> anyhow::Result<CertificateRequest> {
     Ok(CertificateRequest {
         public_key: successor_public_pem(&config.data)?,
@@ -31,7 +31,7 @@ pub(crate) fn certificate_request(config: &NodeConfig) -> anyhow::Result<Certifi
     })
 }
 
-/// Asks the peers for a new number, and writes it down.
+/// Gets a new node ID from the peers, and saves it.
 pub(crate) async fn renumber(
     config: &NodeConfig,
     options: &ClusterOptions,
