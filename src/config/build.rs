@@ -1,8 +1,7 @@
-//! Finds out which commit is being built, for `roost --version`.
+//! Determines the commit for `roost --version`.
 //!
-//! A packager may say it (`ROOST_COMMIT`); `git archive` writes it into `.commit`; a clone is asked.
-//! Where nobody knows, the version stands alone; so it does in debug builds, which would compile the crates anew after
-//! each commit.
+//! It comes from a packager's `ROOST_COMMIT`, from the `.commit` that `git archive` fills in, or from Git. It is omitted
+//! if unknown, and in debug builds, which would otherwise recompile after each commit.
 
 #![allow(clippy::print_stdout, reason = "this is how a build script speaks to Cargo")]
 
@@ -10,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
-/// As many digits of a commit as tell it from all others.
+/// Length of the abbreviated commit hash.
 const DIGITS: usize = 10;
 /// The repository's root, from this crate's folder.
 const ROOT: &str = "../..";
@@ -39,7 +38,7 @@ fn archived() -> Option<String> {
 
 /// The commit of the clone that this folder is, marked if files differ from it.
 fn cloned() -> Option<String> {
-    // Sources that were unpacked inside another repository are none of its commits.
+    // Ignore an unrelated repository that the sources were unpacked in.
     let top = git(&["rev-parse", "--show-toplevel"])?;
     if fs::canonicalize(top).ok()? != fs::canonicalize(ROOT).ok()? {
         return None;
@@ -58,7 +57,7 @@ fn cloned() -> Option<String> {
         "storage",
     ];
     for path in of_git.iter().flatten().map(String::as_str).chain(sources) {
-        // A missing one would have this run at each build.
+        // A missing path would rerun this script on every build.
         let path = Path::new(ROOT).join(path);
         if path.exists() {
             println!("cargo::rerun-if-changed={}", path.display());

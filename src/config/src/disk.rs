@@ -1,4 +1,4 @@
-//! How much a data folder takes of its disk, and how much it may take.
+//! Disk usage and limits of a data directory.
 
 use std::fs;
 use std::io;
@@ -15,21 +15,21 @@ use crate::NodeConfig;
 
 /// What `st_blocks` counts in.
 const BLOCK_BYTES: u64 = 512;
-/// Unless said otherwise, so much of a disk stays free; of a small one, a twentieth.
+/// Default free space reserve; on a small disk, a twentieth of it.
 const MIN_FREE: u64 = 512 << 20;
 /// Beside a large store, this share of it stays free: what a step of compaction may write.
 const RESERVE_SHARE: u64 = 32;
 /// With less free space, a node that a full disk stopped does not try to start.
 const START_BYTES: u64 = 8 << 20;
 
-/// What was said of a node's disk.
+/// A node's configured disk limits.
 #[derive(Debug, Clone)]
 pub struct DiskLimits {
     /// The data folder.
     pub data: PathBuf,
-    /// What it may take, if that is limited.
+    /// The directory's maximum size, if any.
     pub max_disk: Option<u64>,
-    /// What stays free on its disk.
+    /// The disk's minimum free space.
     pub min_free: Option<u64>,
 }
 
@@ -66,7 +66,7 @@ impl DiskLimits {
     pub fn measure(&self) -> DiskUsage {
         let other = allocated_without(&self.data, &self.data.join(parts::FOLDER));
         let limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
-        // A disk that can't be asked says so when it is written to.
+        // If `statvfs` fails, writes will report the problem.
         let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
             let taken = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
@@ -83,11 +83,11 @@ impl DiskLimits {
 pub fn is_full_disk(failure: &anyhow::Error) -> bool {
     let said = format!("{failure:#}");
     let full = [Errno::NOSPC, Errno::DQUOT].map(|errno| io::Error::from(errno).to_string());
-    // Engines pass on the system's words, and not its number in the same way.
+    // Engines keep the system's error text, but differ in how they pass on its code.
     full.iter().filter_map(|full| full.split(" (").next()).any(|full| said.contains(full))
 }
 
-/// Removes a folder with all that is in it; one that is not there is no matter.
+/// Removes a directory recursively, if it exists.
 pub fn remove_folder(folder: &Path) -> io::Result<()> {
     match fs::remove_dir_all(folder) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),

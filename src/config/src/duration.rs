@@ -22,7 +22,7 @@ pub fn parse(text: &str) -> anyhow::Result<Duration> {
     })
 }
 
-/// The same in milliseconds.
+/// Parses a duration into milliseconds.
 pub fn millis(text: &str) -> anyhow::Result<u64> {
     u64::try_from(parse(text)?.as_millis())
         .map_err(|_| anyhow!("{} is too long", excerpt(text.trim())))

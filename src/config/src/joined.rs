@@ -1,5 +1,5 @@
-//! What a node that joined a cluster was told of it. `joined.toml` in its data folder keeps that, so that it starts again
-//! without any settings, and goes on with its joining wherever that was broken off.
+//! `joined.toml`: what a node learned when it joined. It lets the node restart without settings, and resume an
+//! interrupted join.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,19 +15,19 @@ pub const FILE_NAME: &str = "joined.toml";
 /// What the file holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Joined {
-    /// The node's number.
+    /// The node's ID.
     pub node_id: u64,
     /// Where clients connect.
     pub listen: SocketAddr,
     /// Where peers connect.
     pub peer_listen: SocketAddr,
-    /// What is left to do: how to ask for a place among the others. Without it, the node has one.
+    /// The pending join request; `None` once the node is a member.
     pub pending: Option<Pending>,
     /// The nodes, this one among them, with their peer addresses.
     peers: BTreeMap<String, String>,
 }
 
-/// How a node asks for its place.
+/// A pending join request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pending {
     /// The invitation, as it was given.
@@ -40,7 +40,7 @@ pub struct Pending {
 }
 
 impl Joined {
-    /// What is to be kept.
+    /// A record of a join.
     pub fn new(
         node_id: u64,
         (listen, peer_listen): (SocketAddr, SocketAddr),
@@ -51,13 +51,12 @@ impl Joined {
         Self { node_id, listen, peer_listen, pending: Some(pending), peers }
     }
 
-    /// The same, once the node has its place.
+    /// Marks the join as complete.
     pub fn placed(self) -> Self {
         Self { pending: None, ..self }
     }
 
-    /// The same for a node that was told since where its peers connect: the others find it there, unless that is
-    /// everywhere.
+    /// Applies a changed peer listen address, and advertises it unless it is a wildcard.
     #[must_use]
     pub fn listening(mut self, peer_listen: Option<SocketAddr>) -> Self {
         if let Some(now) = peer_listen
@@ -90,10 +89,10 @@ impl Joined {
         }
     }
 
-    /// Writes it: a reader sees all of it or none.
+    /// Writes the file atomically.
     ///
     /// # Errors
-    /// It can't be written.
+    /// If it cannot be written.
     pub fn write(&self, data: &Path) -> anyhow::Result<()> {
         let path = data.join(FILE_NAME);
         let text = format!(

@@ -1,4 +1,4 @@
-//! Which log lines are written, and words in it that would silence the node without saying so.
+//! Parses the log filter, and catches typos that would silently disable logging.
 
 use tracing_subscriber::EnvFilter;
 
@@ -54,11 +54,10 @@ pub fn with_crate_names(filter: &str) -> String {
     directives.join(",")
 }
 
-/// The filter without what people write around it.
+/// Trims and validates a filter.
 ///
 /// # Errors
-/// What is no filter, and a single word that is no level: it would be taken for a part of the program, and
-/// everything else would be silent.
+/// If it is invalid, or a single word that is not a level: that would be read as a target and silence all others.
 pub(crate) fn filter(text: &str) -> Result<String, String> {
     let directives: Vec<&str> =
         plain(text).split(',').map(str::trim).filter(|directive| !directive.is_empty()).collect();
@@ -76,7 +75,7 @@ pub(crate) fn filter(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parts that a filter names and that write no lines, for a word in the log.
+/// The filter's unknown targets, for a warning.
 pub fn unknown_parts(filter: &str) -> impl Iterator<Item = &str> {
     let named = filter.split(',').filter_map(|directive| directive.split_once('='));
     named.map(|(part, _)| part).filter(|part| !part.contains('[') && !is_part(part))

@@ -1,4 +1,4 @@
-//! A node's configuration once all sources are merged, and what of it must fit together.
+//! A node's merged configuration, and its validation.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -23,21 +23,21 @@ const MOST_CONNECTIONS: usize = 10_000_000;
 pub struct NodeConfig {
     /// The data folder.
     pub data: PathBuf,
-    /// This node's number in its cluster.
+    /// This node's ID.
     pub node_id: u64,
     /// Where clients connect: HTTP and WebSocket on TCP, QUIC on UDP, the same port.
     pub listen: SocketAddr,
     /// Where peers connect (TCP, mutual TLS).
     pub peer_listen: SocketAddr,
-    /// The client address that others are told, `host:port`; the listen address by default.
+    /// The advertised client address, `host:port`; the listen address by default.
     pub advertise: Option<String>,
     /// The PEM file with the certificate for HTTPS; without it, clients see the one that the cluster's authority signed.
     pub tls_certificate: Option<PathBuf>,
     /// The PEM file with its key; by default, that is in the same file.
     pub tls_key: Option<PathBuf>,
-    /// Names for which the cluster gets a certificate itself.
+    /// Domains for which the cluster obtains a certificate by ACME.
     pub acme_domains: Vec<String>,
-    /// The directory of the authority that gives it.
+    /// The ACME directory URL.
     pub acme_directory: String,
     /// From where HTTP and WebSocket may come without TLS.
     pub plain_http: PlainHttp,
@@ -55,10 +55,9 @@ pub struct NodeConfig {
     /// The folder with the cluster's shared keys (certificate authority, token key); inside the data
     /// folder by default.
     pub keys: Option<PathBuf>,
-    /// The cold tier's engine; unless said, the one that the folder has, fjall for a new one.
+    /// The cold tier's engine; by default the existing one, or fjall for a new directory.
     pub engine: Option<EngineKind>,
-    /// Whether the store is counted anew before it serves; unless said, where the engine may have lost
-    /// something since the last start.
+    /// Whether to verify the store at startup; by default only if the engine may have lost data.
     pub verify_store: Option<bool>,
     /// The memory that the node should stay within.
     pub memory: MemoryBudget,
@@ -86,7 +85,7 @@ pub struct NodeConfig {
     pub token_issuers: Vec<String>,
     /// The most that tokens signed by those key sets may do.
     pub token_provider_rights: Rights,
-    /// What else than `roost` a token's `aud` may name.
+    /// Accepted `aud` values besides `roost`.
     pub token_audiences: Vec<String>,
     /// The most that tokens of the application's own keys may do.
     pub token_rights: Rights,
@@ -112,12 +111,12 @@ impl NodeConfig {
         self.keys.clone().unwrap_or_else(|| self.data.join("keys"))
     }
 
-    /// The client address that others are told, `host:port`.
+    /// The advertised client address, `host:port`.
     pub fn client_address(&self) -> String {
         self.advertise.clone().unwrap_or_else(|| self.listen.to_string())
     }
 
-    /// The peer address that others are told: as they were configured, else where it listens.
+    /// The advertised peer address: its entry in `peers`, or else the listen address.
     pub fn peer_address(&self) -> String {
         self.peers.get(&self.node_id).cloned().unwrap_or_else(|| self.peer_listen.to_string())
     }

@@ -1,9 +1,8 @@
-//! How many files and sockets this process may have open.
+//! The file descriptor budget.
 //!
-//! One budget for all: what the log and the engine need is set aside first, since a node without a file
-//! for its log stands still; then peers; clients share the rest. Most systems start a process with a low limit that it may raise by itself
-//! up to a second one; what lies beyond is the administrator's to grant (`ulimit -n`,
-//! `LimitNOFILE=`).
+//! The log and the engine are reserved for first, since a node stalls if it cannot open its log; then peers. Clients
+//! share the rest. The process raises its soft limit to the hard limit, which only an administrator can raise (`ulimit
+//! -n`, `LimitNOFILE=`).
 
 use roost_cluster::PEER_FILES;
 use roost_storage::fs::real::engine_files;
@@ -22,16 +21,16 @@ pub fn for_clients() -> usize {
     limit().saturating_sub(OWN_FILES + engine_files() + PEER_FILES)
 }
 
-/// How many this process may have open now.
+/// The current soft limit.
 pub fn limit() -> usize {
     let most = getrlimit(Resource::Nofile).current;
     most.map_or(usize::MAX, |most| usize::try_from(most).unwrap_or(usize::MAX))
 }
 
-/// Raises the limit as far as the process may, and says how far that is.
+/// Raises the soft limit as far as allowed, and returns it.
 pub fn raise_limit() -> usize {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    // A system that refuses leaves the limit as it was, which is what the answer tells.
+    // On failure, the unchanged limit is returned.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     limit()
 }

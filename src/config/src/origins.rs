@@ -1,4 +1,4 @@
-//! Origins of web pages, as people write them: as the address bar shows them, or only the host.
+//! Parses allowed origins, given as URLs or bare hosts.
 
 use url::Url;
 

@@ -1,8 +1,8 @@
-//! Where traces go, as people write it.
+//! Trace export settings.
 
 use url::Url;
 
-/// Traces that a node begins in a minute, unless the settings say how many.
+/// Default traces per minute and node.
 const DEFAULT_RATE: u32 = 1_200;
 /// Where a collector takes traces, below its address.
 const TRACES_PATH: &str = "/v1/traces";
@@ -10,7 +10,7 @@ const TRACES_PATH: &str = "/v1/traces";
 /// Where a node sends traces, and how many.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Otlp {
-    /// What takes them, by OTLP over HTTP.
+    /// The OTLP/HTTP endpoint.
     pub url: Url,
     /// Traces that the node begins in a minute, at most.
     pub rate: u32,

@@ -1,4 +1,4 @@
-//! Paths as people write them: `~` where no shell has replaced it, and what `.env` files leave around them.
+//! Normalizes paths: expands `~`, and strips what `.env` files leave around them.
 
 use std::path::{Path, PathBuf};
 
@@ -12,11 +12,10 @@ pub fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(path)
 }
 
-/// The path that was meant: `~/x` is in the home of whoever runs this. A file or folder that has just this name
-/// is itself.
+/// Expands `~/x` to the current user's home, unless the literal path exists.
 ///
 /// # Errors
-/// Another user's home, or one that is not known: what to write in its place.
+/// If the home is another user's or unknown; the message suggests a replacement.
 pub fn path(written: PathBuf) -> Result<PathBuf, String> {
     if written.exists() {
         return Ok(written);

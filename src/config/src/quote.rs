@@ -37,7 +37,7 @@ pub fn escape(text: &str) -> Cow<'_, str> {
     escape_except(text, &[])
 }
 
-/// The same JSON value, with the controls escaped that JSON writers leave as they are.
+/// Escapes the control characters that JSON writers leave unescaped, without changing the value.
 pub fn escape_json(json: String) -> String {
     let is_escaped = |character: char| is_control(character) && character != '\n';
     if !json.contains(is_escaped) {

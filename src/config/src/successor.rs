@@ -1,5 +1,5 @@
-//! The number under which a node goes on that lost its log. `successor.toml` in its data folder has it, and goes before
-//! the settings: these name the old number, and nobody is there to change them.
+//! `successor.toml`: the new ID of a node that lost its log. It overrides the settings, which still have the old ID
+//! after an unattended repair.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -17,9 +17,9 @@ const VERSION: u32 = 1;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Successor {
     version: u32,
-    /// The node's number.
+    /// The node's ID.
     pub node_id: u64,
-    /// Those that it had before.
+    /// Its former IDs.
     pub formerly: Vec<u64>,
     /// Of the key beside the file, in PEM. The key folder may be shared, or read-only.
     pub certificate: String,
@@ -32,14 +32,14 @@ pub struct Successor {
 /// How a node began that took a lost member's place with an empty data folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Emptied {
-    /// The number in its settings, which need not be the lost member's.
+    /// The ID in its settings, which need not be the lost member's.
     pub node_id: u64,
     /// The store id that the cluster expects of it, in hexadecimal.
     pub store_id: String,
 }
 
 impl Successor {
-    /// Writes down that a node has another number from now on: a reader sees all of it or none.
+    /// Atomically records a node's new ID.
     pub fn appoint(
         old: &NodeConfig,
         (node_id, certificate): (u64, String),
@@ -56,7 +56,7 @@ impl Successor {
         Ok(crate::keys::replace(&old.data.join(FILE_NAME), text.as_bytes())?)
     }
 
-    /// Reads the file of a data folder; `None` if the node has the number that it began with.
+    /// Reads the file; `None` if the node has its original ID.
     pub fn read(data: &Path) -> anyhow::Result<Option<Self>> {
         let path = data.join(FILE_NAME);
         let text = match crate::read_text(&path) {
@@ -74,7 +74,7 @@ impl Successor {
         Ok(Some(read))
     }
 
-    /// Puts the new number in the place of an old one. Settings for a stranger stay, and are refused by the folder.
+    /// Replaces a former ID in the settings. An unrelated ID stays, and fails the directory's identity check.
     pub(crate) fn renumber(self, config: &mut NodeConfig) {
         let is_first = self.emptied.as_ref().is_some_and(|it| it.node_id == config.node_id);
         if config.node_id != self.node_id && !self.formerly.contains(&config.node_id) && !is_first {

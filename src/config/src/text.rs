@@ -1,4 +1,4 @@
-//! Text files as people save them: with a byte-order mark, in Windows' UTF-16, with other line ends.
+//! Reads text files, tolerating byte-order marks, UTF-16 and any line endings.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -69,7 +69,7 @@ pub fn read_text(path: &Path) -> io::Result<Zeroizing<String>> {
     })
 }
 
-/// Bytes as text, by their mark if they have one, else as UTF-8.
+/// Decodes by the byte-order mark, or else as UTF-8.
 pub(crate) fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
     let text = match bytes {
         [0xFF, 0xFE, units @ ..] => utf16(units, u16::from_le_bytes)?,
@@ -77,7 +77,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<Zeroizing<String>> {
         [0xEF, 0xBB, 0xBF, text @ ..] | text => String::from_utf8(text.to_vec()).ok()?,
     };
     let text = Zeroizing::new(text);
-    // Every other character of UTF-16 without a mark is one.
+    // NULs indicate UTF-16 without a byte-order mark.
     if text.contains('\0') {
         return None;
     }

@@ -18,7 +18,7 @@ pub(crate) fn plain(text: &str) -> &str {
     unquoted('"').or_else(|| unquoted('\'')).unwrap_or(text)
 }
 
-/// Parses a value without what is around it.
+/// Parses a value after trimming spaces and quotes.
 pub(crate) fn plainly<T: FromStr>(text: &str) -> Result<T, T::Err> {
     plain(text).parse()
 }
@@ -65,7 +65,7 @@ pub fn host_of(address: &str) -> Option<&str> {
         .then_some(host)
 }
 
-/// Whether an address, with or without a port, names no other machine than the one that uses it.
+/// Whether an address, with or without a port, refers only to the local machine.
 pub fn is_local(address: &str) -> bool {
     let host = host_of(address).unwrap_or(address);
     let ip = host.trim_matches(['[', ']']).parse();

@@ -8,7 +8,7 @@ use clap::{Arg, Command};
 /// What Roost's variables begin with.
 const PREFIX: &str = "ROOST_";
 
-/// The command line without the variables that are set to nothing: those are not set.
+/// Makes the command treat empty variables as unset.
 pub fn without_empty(command: Command) -> Command {
     let set = |argument: &Arg| {
         let value = argument.get_env().and_then(env::var_os);

@@ -1,8 +1,7 @@
-//! Tokens of back ends and administrators whose signature was found right before.
+//! A cache of verified backend and administrator tokens.
 //!
-//! An application's back end shows the same token with each of thousands of requests a second, and
-//! checking an Ed25519 signature takes longer than storing a message. Users' tokens are shown once a
-//! connection, so they are not kept: nothing that a user does can push another one out.
+//! A backend sends the same token thousands of times a second, and verifying an Ed25519 signature takes longer than
+//! storing a message. User tokens are checked once per connection and not cached, so users cannot evict entries.
 
 use std::sync::Arc;
 
@@ -11,10 +10,10 @@ use sha2::{Digest as _, Sha256};
 
 use super::{Claims, Rights};
 
-/// Tokens kept, about; those that are seldom shown make room.
+/// Approximate capacity; rarely used tokens are evicted.
 const MAX_KEPT: usize = 1_024;
 
-/// A token's SHA-256: who reads the memory of a node finds no token there.
+/// A token's SHA-256, so that the cache holds no usable token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct Fingerprint([u8; 32]);
 
@@ -24,12 +23,11 @@ impl Fingerprint {
     }
 }
 
-/// A token whose signature was found right.
+/// A token with a verified signature.
 #[derive(Debug)]
 pub(super) struct Proven {
-    /// What it says.
     pub(super) claims: Claims,
-    /// What it may do: not more than its key may allow.
+    /// Its rights, capped by its key's.
     pub(super) rights: Rights,
 }
 

@@ -1,4 +1,4 @@
-//! What a token says, and what it may say it for.
+//! Token claims and rights.
 
 use clap::ValueEnum;
 use serde::de::{Error as _, IgnoredAny};
@@ -68,12 +68,12 @@ impl Claims {
 pub(super) enum Audience {
     One(String),
     Many(Vec<String>),
-    /// Nobody who could be told: such a token is for nobody.
+    /// A malformed audience, which matches nothing.
     Malformed(IgnoredAny),
 }
 
 impl Audience {
-    /// Whether one of those who are accepted is among them.
+    /// Whether it includes an accepted audience.
     pub(super) fn includes(&self, accepted: &[String]) -> bool {
         match self {
             Self::One(name) => accepted.contains(name),
@@ -83,7 +83,7 @@ impl Audience {
     }
 }
 
-/// A claim that is there, whatever it says: `null` too.
+/// Treats any value as present, including `null`.
 fn present<'de, D: Deserializer<'de>>(claim: D) -> Result<Option<Audience>, D::Error> {
     Audience::deserialize(claim).map(Some)
 }

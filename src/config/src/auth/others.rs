@@ -1,5 +1,4 @@
-//! Keys that come and go while a node runs: those of the cluster's other nodes, and of identity providers, which publish
-//! them as sets (RFC 7517).
+//! Verification keys that change at runtime: those of other nodes, and identity providers' JWK sets (RFC 7517).
 
 use std::collections::BTreeMap;
 
@@ -22,12 +21,12 @@ pub(super) enum Owner {
     Provider(String),
 }
 
-/// All of them.
+/// The keys by owner.
 #[derive(Default)]
 pub(super) struct Others(RwLock<BTreeMap<Owner, Vec<VerifyingKey>>>);
 
 impl Others {
-    /// Replaces an owner's keys; whether they are others than before.
+    /// Replaces an owner's keys; returns whether they changed.
     pub(super) fn set(&self, owner: Owner, keys: Vec<VerifyingKey>) -> bool {
         let names = |keys: &[VerifyingKey]| -> Vec<_> {
             keys.iter().map(|key| (key.kids.clone(), key.algorithm)).collect()
@@ -39,7 +38,7 @@ impl Others {
         changed
     }
 
-    /// What `check` says of the first key for which it has an answer.
+    /// The first `Some` that `check` returns.
     pub(super) fn find<T>(&self, check: impl FnMut(&VerifyingKey) -> Option<T>) -> Option<T> {
         self.0.read().values().flatten().find_map(check)
     }
@@ -65,10 +64,10 @@ pub(super) fn of_nodes<'a>(
     keys.filter_map(key).collect()
 }
 
-/// The keys of a set that sign tokens.
+/// Parses the signature keys of a JWK set.
 ///
 /// # Errors
-/// There is none, in words that follow the set's name.
+/// If there is none. The message is worded to follow the set's name.
 pub(super) fn of_set(text: &str) -> Result<Vec<VerifyingKey>, String> {
     let set: JwkSet =
         serde_json::from_str(text).map_err(|_| "is not a JSON Web Key Set".to_owned())?;
@@ -94,11 +93,11 @@ fn of_set_member(jwk: &Jwk) -> Option<VerifyingKey> {
         (AlgorithmParameters::OctetKeyPair(key), _) if key.curve == EllipticCurve::Ed25519 => {
             Algorithm::EdDSA
         }
-        // A secret has no place in what is published.
+        // A published set must not have symmetric keys.
         _ => return None,
     };
     let decoding = DecodingKey::from_jwk(jwk).ok().filter(|_| !is_for_secrets)?;
-    // Without a name it serves tokens that name none.
+    // A key without `kid` verifies tokens without one.
     let kids = jwk.common.key_id.iter().cloned().collect();
     Some(VerifyingKey {
         kids,

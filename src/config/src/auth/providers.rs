@@ -45,7 +45,7 @@ impl Verifier {
         self.may_need_provider_key_at(token, why, has_all_sets, unix_ms())
     }
 
-    /// The same at a given time, in milliseconds since the Unix epoch.
+    /// [`Self::may_need_provider_key`] at a given time, in milliseconds since the Unix epoch.
     pub fn may_need_provider_key_at(
         &self,
         token: &str,

@@ -173,7 +173,7 @@ impl ClusterKeys {
         let _lock = lock(&self.writable)?;
         if let Some(key) = self.key_of(signer)?.filter(|_| signer != self.ca()) {
             let usual = self.writable.join("ca.key");
-            // Somebody's key of something else stays.
+            // An unrelated key is not overwritten.
             if !usual.exists() || is_key_of(&read_key(&usual)?, self.ca()) {
                 replace(&usual, Zeroizing::new(key.serialize_pem()).as_bytes())?;
                 remove_if_there(&self.spare_key_path(signer))?;

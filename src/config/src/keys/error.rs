@@ -13,7 +13,7 @@ pub enum KeyError {
         action: &'static str,
         /// With which file or folder.
         path: PathBuf,
-        /// What came of it.
+        /// The underlying error.
         source: io::Error,
     },
     /// The folder has some of the cluster's files, but not all.

@@ -1,8 +1,8 @@
-//! Invitations: secrets that new nodes exchange for a certificate, each for one node.
+//! Invitations: single-use secrets that new nodes exchange for a certificate.
 //!
-//! They lie beside `ca.key`, since only who has that key can let a node in. A node takes two steps: it *claims* the
-//! invitation with a key pair of its own, which it may repeat, and is *admitted* once it votes. One node at a time is
-//! between the two, because numbers only grow: whoever comes second with a lower one would be refused.
+//! They are stored beside `ca.key`, which is needed to admit a node. A node first *claims* the invitation with its own
+//! key pair, which is idempotent, and is *admitted* once it votes. Only one node at a time may be between these steps:
+//! node IDs only increase, so a lower one that finished second would be refused.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -28,10 +28,10 @@ const CLAIM_LASTS: Duration = Duration::from_secs(10 * 60);
 const JOIN_LASTS: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_INVITATIONS: usize = 100;
 
-/// Why nobody is let in.
+/// Why an invitation is refused.
 #[derive(Debug, thiserror::Error)]
 pub enum InvitationError {
-    /// The secret is none, or was exchanged, or is too old.
+    /// The secret is unknown, redeemed or expired.
     #[error(
         "this invitation is not valid or has expired; create a new one with `roost node invite`"
     )]
@@ -42,7 +42,7 @@ pub enum InvitationError {
     /// Another node is joining.
     #[error("node {0} is joining; only one node can join at a time")]
     Busy(u64),
-    /// What is to be signed is no public key.
+    /// The public key is invalid.
     #[error("not a public key in PEM format")]
     NoKey,
     /// The key folder.
@@ -79,7 +79,7 @@ struct Claim {
 }
 
 impl Invitation {
-    /// When it is good for nothing any more, in milliseconds since the Unix epoch.
+    /// Its final expiry, in milliseconds since the Unix epoch.
     fn ends_ms(&self) -> u64 {
         self.claim.as_ref().map_or(self.expires_ms, |claim| after(claim.at_ms, JOIN_LASTS))
     }
@@ -92,18 +92,18 @@ fn after(at_ms: u64, time: Duration) -> u64 {
 /// What a new node gets.
 #[derive(Debug)]
 pub struct Claimed {
-    /// Its number.
+    /// Its node ID.
     pub node: u64,
     /// Its certificate, in PEM.
     pub certificate: String,
 }
 
-/// Who is to be let in.
+/// The node to admit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Admission {
-    /// Its number.
+    /// Its node ID.
     pub node: u64,
-    /// The node that leaves for it.
+    /// The node that it replaces.
     pub replaces: Option<u64>,
 }
 
@@ -167,8 +167,8 @@ impl ClusterKeys {
         found?.ok_or(InvitationError::Unknown)
     }
 
-    /// Exchanges a secret for a certificate of a node's public key. `next` is the lowest number that may be given to
-    /// a new node, above those of all `members`. The same key gets the same again.
+    /// Exchanges a secret for a certificate of a node's public key. `next` is the lowest assignable node ID, above those
+    /// of all `members`. Idempotent for the same key.
     ///
     /// # Errors
     /// [`InvitationError`].
@@ -209,7 +209,7 @@ impl ClusterKeys {
         Ok(Claimed { node, certificate })
     }
 
-    /// Who was promised a place for a secret and this key.
+    /// The node that claimed this invitation with this key.
     ///
     /// # Errors
     /// [`InvitationError`].
@@ -225,7 +225,7 @@ impl ClusterKeys {
         })?
     }
 
-    /// The node that a secret belongs to is a member: it has served.
+    /// Consumes an invitation once its node is a member.
     ///
     /// # Errors
     /// [`KeyError::Io`].
@@ -234,7 +234,7 @@ impl ClusterKeys {
         self.change_invitations(|all| all.retain(|one| one.secret != secret))
     }
 
-    /// Forgets what is too old, lets the rest be changed, and writes it down.
+    /// Drops expired invitations, applies a change, and saves the result.
     fn change_invitations<T>(
         &self,
         change: impl FnOnce(&mut Vec<Invitation>) -> T,

@@ -13,7 +13,7 @@ use super::{
 /// The node's private key, as long as nobody has certified it.
 const KEY: &str = "joining.key";
 
-/// A node without a number yet.
+/// A node without an ID yet.
 #[derive(Debug)]
 pub struct Newcomer {
     folder: PathBuf,
@@ -34,7 +34,7 @@ impl Newcomer {
         Ok(Self { folder: folder.to_owned(), key: own_key(&folder.join(KEY))? })
     }
 
-    /// What is to be certified, in PEM.
+    /// The public key to certify, in PEM.
     pub fn public_pem(&self) -> String {
         self.key.public_key_pem()
     }

@@ -1,5 +1,5 @@
-//! The keys of a node that goes on under a new number. It makes a key in its data folder, and has it certified by whichever
-//! node has `ca.key`.
+//! The keys of a node that takes a new ID. It generates a key in its data directory, which any node with `ca.key`
+//! certifies.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ use super::{
 
 const KEY: &str = "successor.key";
 
-/// What is to be certified, in PEM.
+/// The public key to certify, in PEM.
 pub fn successor_public_pem(data: &Path) -> Result<String, KeyError> {
     Ok(own_key(&data.join(KEY))?.public_key_pem())
 }

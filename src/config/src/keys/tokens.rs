@@ -59,7 +59,7 @@ impl TokenKeys {
     }
 }
 
-/// Notes in a node's data folder that tokens of this key are refused: who signs there takes the node's own.
+/// Records in a data directory that this key is retired, so that local signers use the node's own.
 ///
 /// # Errors
 /// [`KeyError`].
@@ -67,7 +67,7 @@ pub fn note_retired(data: &Path, kid: &str) -> Result<(), KeyError> {
     replace(&data.join(RETIRED), kid.as_bytes())
 }
 
-/// Whether that was noted.
+/// Whether the key is recorded as retired.
 pub fn is_retired(data: &Path, kid: &str) -> bool {
     crate::read_start(&data.join(RETIRED)).is_ok_and(|retired| retired == kid)
 }
