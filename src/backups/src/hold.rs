@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// How long the end of a hold may delay the backup's result. It expires anyway.
-const END_PATIENCE: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs a backup under a hold, which the backup narrows through `needed` once it knows its entries. `set` sets the hold with an
 /// ID, or ends it. If that fails, the backup goes on: it finds out whether a file is missing.
@@ -30,6 +30,6 @@ pub async fn while_holding<T, F: Future>(
         result = backup => result,
         never = renewals => never,
     };
-    drop(timeout(END_PATIENCE, set(id, None)).await);
+    drop(timeout(RELEASE_TIMEOUT, set(id, None)).await);
     result
 }

@@ -1,7 +1,7 @@
-//! Backups: files with all that a cluster holds, in a folder or a bucket.
+//! Backup files, in a directory or a bucket.
 //!
-//! A file's [name] says when it was made and by which cluster, and the [catalog] of a [place] groups files into chains. Beside
-//! a sealed backup may lie the keys of its cluster, sealed as well.
+//! A file's [name] says when it was made and by which cluster, and the [catalog] of a [destination](place) groups files
+//! into chains. An encrypted backup may have its cluster's keys beside it, also encrypted.
 
 mod name;
 mod catalog;
@@ -51,14 +51,14 @@ pub use sealed::{KEY_FILE, Key, Writer};
 pub use source::Source;
 pub use state::{ChannelWriter, NewBackup, SavedState};
 
-/// What came of the last one that was tried; the cluster keeps this too.
+/// The replicated result of the last backup attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     /// When, in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// By which node.
+    /// The node that made it.
     pub node: u64,
-    /// Where to.
+    /// The destination.
     pub to: String,
     /// The file, if there is one.
     pub name: Option<String>,
@@ -69,18 +69,18 @@ pub struct Outcome {
     pub upto: Option<LogPosition>,
 }
 
-/// Where the cluster keeps the [`Schedule`].
+/// The metadata key of the [`Schedule`].
 pub fn about_schedule() -> About {
     About::Setting(SettingId::new("backups").expect("a short name"))
 }
 
 impl Outcome {
-    /// Where the cluster keeps it.
+    /// The metadata key of the last full backup's outcome.
     pub fn about() -> About {
         About::Setting(SettingId::new("last-backup").expect("a short name"))
     }
 
-    /// Where it keeps that of the last part of the log.
+    /// The metadata key of the last log part's outcome.
     pub fn about_part() -> About {
         About::Setting(SettingId::new("last-backup-log").expect("a short name"))
     }
@@ -112,7 +112,7 @@ pub struct Tip {
 }
 
 impl Record {
-    /// Where the cluster keeps it.
+    /// The record's metadata key.
     pub fn about() -> About {
         About::Setting(SettingId::new("backup-record").expect("a short name"))
     }
@@ -123,7 +123,7 @@ impl Record {
     }
 }
 
-/// Seals the files of a key folder into one, but for the key that seals.
+/// Encrypts a key directory into one file, omitting the backup key.
 pub fn seal_keys(folder: &Path, key: &Key, to: &Path) -> anyhow::Result<()> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(folder)? {
@@ -142,7 +142,7 @@ pub fn seal_keys(folder: &Path, key: &Key, to: &Path) -> anyhow::Result<()> {
     Ok(file.finish()?)
 }
 
-/// Reads saved keys, if the key folder has room for them: it holds nothing, or only the key that seals.
+/// Reads saved keys, if the key directory is empty or has only the backup key.
 pub fn open_keys(from: &Source, folder: &Path) -> anyhow::Result<BTreeMap<String, String>> {
     if fs::read_dir(folder).into_iter().flatten().flatten().any(|it| it.file_name() != KEY_FILE) {
         bail!("{} already contains keys", folder.display());
@@ -159,7 +159,7 @@ fn check_saved_keys(text: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Puts them into the key folder.
+/// Writes restored keys to the key directory.
 pub fn write_keys(files: &BTreeMap<String, String>, folder: &Path) -> anyhow::Result<()> {
     fs::create_dir_all(folder)?;
     for (name, content) in files {

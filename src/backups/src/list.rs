@@ -150,7 +150,7 @@ impl List {
         read.with_context(|| format!("cannot read {}", place.address(list)))
     }
 
-    /// [`Self::read`] for who needs no checksums, and so can take the list that has replaced a pending one.
+    /// [`Self::read`] for callers that need no checksums, and so accept the list that has replaced a pending one.
     pub(crate) async fn read_either(
         place: &Place,
         list: &str,

@@ -16,7 +16,7 @@ use super::{Catalog, Scratch};
 
 /// How a bucket's address begins.
 const BUCKET: &str = "s3://";
-/// The ending that a file has until all of it is there.
+/// The suffix of an incomplete file.
 pub const DRAFT: &str = ".part";
 
 /// A folder or a bucket.
@@ -97,7 +97,7 @@ impl Place {
         self.upload(content.boxed(), name, stop).await
     }
 
-    /// It leaves the space that a node needs, if it shares the disk of that node's data directory.
+    /// Reserves the space that a node needs, if the destination shares its disk.
     #[doc(hidden)]
     #[must_use]
     pub fn beside_node(self, data: &Path, usage: DiskUsage) -> Self {
@@ -194,7 +194,7 @@ impl Place {
         Ok(file)
     }
 
-    /// Removes a file; one that is gone is no matter.
+    /// Removes a file, if it exists.
     pub async fn remove(&self, name: &str) -> anyhow::Result<()> {
         let removed = match &self.bucket {
             Some(bucket) => bucket.remove(name).await,
@@ -237,7 +237,7 @@ pub(crate) fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Resul
         File::open(folder)?.sync_all()
     };
     moved().with_context(|| {
-        // What there is of it helps nobody.
+        // A partial copy is useless.
         let _ = fs::remove_file(&draft);
         format!("{} can't be written", to.display())
     })

@@ -38,7 +38,7 @@ pub const KEY_FILE: &str = "backup.key";
 
 const DIRECTORY_KEY: &str = "files.key";
 
-/// What backups are sealed with: 32 bytes, in a file as hexadecimal digits.
+/// The backup encryption key: 32 bytes, stored as hexadecimal.
 #[derive(Clone)]
 pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
 
@@ -69,7 +69,7 @@ impl Key {
         Ok(Self(key))
     }
 
-    /// That of a key folder, which is made if there is none.
+    /// Reads a key directory's backup key, creating it if missing.
     pub fn open_or_make(folder: &Path) -> anyhow::Result<Self> {
         Self::read_or_make(&folder.join(KEY_FILE))
     }
@@ -121,7 +121,7 @@ impl Key {
     }
 }
 
-/// Whether a file is sealed, by its first bytes.
+/// Whether a file is encrypted, by its first bytes.
 pub(crate) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
     let mut first = [0; MAGIC.len()];
     match File::open(file).and_then(|file| file.read_exact_at(&mut first, 0)) {

@@ -1,4 +1,4 @@
-//! A service's refusal, in words.
+//! Readable messages for S3 errors.
 
 use object_store::Error;
 use roost_config::quote::{excerpt, remote_error};

@@ -42,7 +42,7 @@ use super::sealed::create;
 
 pub use self::transport::reach_buckets;
 
-/// How long no byte may move, unless `AWS_TIMEOUT` says otherwise.
+/// The stall timeout, unless `AWS_TIMEOUT` is set.
 const STALL: Duration = Duration::from_secs(30);
 /// A transfer is given up after this many stall limits without progress.
 const STALLS: u32 = 4;

@@ -20,11 +20,11 @@ use super::errors::{ARCHIVED, explain};
 use super::transport::Connector;
 
 const SCHEME: &str = "s3://";
-/// How long no byte may move, unless `AWS_TIMEOUT` says otherwise.
+/// The stall timeout, unless `AWS_TIMEOUT` is set.
 const STALL: Duration = Duration::from_secs(20);
 const REMEDY: &str = "Check that the service runs, the nodes' AWS_* variables, and their permissions; `roost files status` shows each node's errors";
 
-/// Checks `s3://BUCKET/PREFIX` as somebody typed it, and gives its one spelling.
+/// Validates and normalizes `s3://BUCKET/PREFIX`.
 pub fn bucket_url(text: &str) -> anyhow::Result<String> {
     let text = text.trim();
     ensure!(

@@ -28,12 +28,12 @@ const MAX_FILE_WAIT: Duration = Duration::from_secs(60);
 
 static NETWORK: Mutex<Option<(Network, Arc<Monitor>)>> = Mutex::new(None);
 
-/// Says how buckets are reached, and who is told of failures. Like the `AWS_*` variables, it holds for the whole process.
+/// Sets the network options and health monitor for buckets. Like the `AWS_*` variables, they are process-wide.
 pub fn reach_buckets(network: Network, monitor: Arc<Monitor>) {
     *NETWORK.lock() = Some((network, monitor));
 }
 
-/// A failure that another attempt may not have.
+/// A retryable failure.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(super) enum Transient {
     #[error("the connection failed: {0}")]
@@ -70,7 +70,7 @@ pub(super) fn is_true(value: &str) -> bool {
 /// Makes clients.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Connector {
-    /// How long no byte may move.
+    /// The stall timeout.
     pub(super) stall: Duration,
     /// Whether the backups' monitor is told of each request.
     pub(super) is_for_backups: bool,
