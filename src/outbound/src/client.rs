@@ -29,14 +29,14 @@ use crate::retry::retry_after;
 const STALLS: u32 = 3;
 /// An upload reports progress after each piece of this size.
 const PIECE_BYTES: usize = 16 * 1024;
-/// The slowest link that is told from a stall, in bytes a second.
+/// The lowest throughput that does not count as a stall, in bytes per second.
 const SLOWEST: u64 = 8 * 1024;
 /// How long the choice between the proxy and a direct connection holds for a host.
 const ROUTE: Duration = Duration::from_secs(10);
 /// Most hosts that a client remembers.
 const MAX_HOSTS: usize = 1_024;
 
-/// The container image has no authorities, so it needs those that come with this program.
+/// The container image has no root certificates, so it needs the bundled ones.
 static LACKS_AUTHORITIES: LazyLock<bool> =
     LazyLock::new(|| rustls_native_certs::load_native_certs().certs.is_empty());
 /// Only builds requests.
@@ -320,7 +320,7 @@ impl Client {
         Ok(Response { head: head?, stall })
     }
 
-    /// The same for a request that a library has built.
+    /// Sends a request that a library has built.
     ///
     /// # Errors
     /// Why there is no response.

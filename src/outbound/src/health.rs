@@ -20,7 +20,7 @@ const KEPT: Duration = Duration::from_secs(65 * 60);
 /// Most outcomes of a destination.
 const MAX_OUTCOMES: usize = 2_048;
 
-/// Whose fault an error is. The number is how many must fail in a row to tell.
+/// An error's likely cause. The value is the number of consecutive failures needed to report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Scope {
@@ -50,7 +50,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// One that is no rejection of credentials.
+    /// A problem other than rejected credentials.
     pub fn new(scope: Scope, why: impl Into<String>, remedy: &'static str) -> Self {
         Self { scope, why: why.into(), remedy, is_rejection: false }
     }
@@ -128,7 +128,7 @@ impl Destination {
             scope.is_some_and(|it| in_a_row + usize::from(served.is_none()) >= it as usize);
         let is_failing = is_total || failed >= 3 && failed * 10 >= all;
         self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
-        // Requests that failed for a moment, and succeed since, are history.
+        // Ignore a brief failure that successes have followed.
         let until = newest.filter(|_| !is_total && self.requests > 0).unwrap_or(now);
         if scope != Some(Scope::Settings)
             && self.failing_since.is_none_or(|at| until - at < LASTING)
@@ -231,12 +231,12 @@ impl Health {
         Arc::clone(self.0.lock().entry((caller, name.to_owned())).or_default())
     }
 
-    /// The same for reading, which adds none.
+    /// Like [`Self::of`], without registering a new monitor.
     pub fn get(&self, caller: &'static str, name: &str) -> Arc<Monitor> {
         self.0.lock().get(&(caller, name.to_owned())).cloned().unwrap_or_default()
     }
 
-    /// Removes it.
+    /// Removes a caller's monitor.
     pub fn forget(&self, caller: &'static str, name: &str) {
         self.0.lock().remove(&(caller, name.to_owned()));
     }

@@ -96,7 +96,7 @@ pub(crate) fn host(url: &Url) -> &str {
 /// Filters a name's addresses, so the one that is checked is the one that is connected to.
 pub(crate) struct Resolver {
     pub(crate) reach: Reach,
-    /// It may be anywhere.
+    /// The proxy, which is exempt from the filter.
     pub(crate) proxy: Option<Url>,
     pub(crate) is_shuffled: bool,
 }

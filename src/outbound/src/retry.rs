@@ -22,7 +22,7 @@ impl Backoff {
 
     /// The pause after a failure that follows so many others. `least` is what the service asks for.
     pub fn pause(self, earlier: u32, least: Duration) -> Duration {
-        // A simulation must repeat itself.
+        // Simulations must be deterministic.
         let jitter = if host::is_simulated() { 1.0 } else { rand::random_range(1.0..1.25) };
         let own = self.0.saturating_mul(1 << earlier.min(24)).min(self.1.div_f64(1.25));
         own.max(least.min(MAX_RETRY_AFTER)) + own.mul_f64(jitter - 1.0)
