@@ -1,4 +1,4 @@
-//! `roost backup`: all that a cluster holds, in a file.
+//! `roost backup`: saves the cluster's state to a file.
 
 mod list;
 mod save;
@@ -165,7 +165,7 @@ pub(super) fn interruption() -> anyhow::Result<impl Future<Output = anyhow::Erro
     })
 }
 
-/// Has buckets reached as the node's settings say. A folder needs none of that, so a missing file only warns.
+/// Applies the node's network settings to buckets. Directories need none, so a missing file only warns.
 pub(super) fn reach_buckets(proxy: Option<reqwest::Url>, authorities: &[PathBuf]) {
     roost_backups::ignored_variable().inspect(|why| note!("warning: {why}"));
     let network = Network::new(proxy.clone(), authorities).or_else(|why| {
@@ -176,7 +176,7 @@ pub(super) fn reach_buckets(proxy: Option<reqwest::Url>, authorities: &[PathBuf]
 }
 
 impl Backup {
-    /// Saves, lists, verifies, or sees to the cluster's own ones.
+    /// Makes, lists, verifies or schedules backups.
     pub(crate) async fn run(mut self) -> anyhow::Result<()> {
         // As for a node that is started here.
         let file = Settings::default().merged(None).unwrap_or_default();

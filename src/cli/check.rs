@@ -1,4 +1,4 @@
-//! `roost check`: whether a node holds what it says, and where its space goes.
+//! `roost check`: verifies a node's data, and reports its disk usage.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use roost_tools::target::Target;
 use serde::{Deserialize as _, Serialize};
 use tokio::time::sleep;
 
-/// Between two questions whether the node is done.
+/// Poll interval for the result.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Verify a node's data, and show what uses its disk space
@@ -92,7 +92,7 @@ impl Check {
     }
 }
 
-/// Looks into the folder of a node that does not run.
+/// Inspects a stopped node's data directory.
 async fn look(data: &Path) -> anyhow::Result<Report> {
     let node = StoppedNode::open(data).await?;
     let Inspection { applied, wrong, kinds, conversations, users, .. } = node.inspect()?;

@@ -1,4 +1,4 @@
-//! `roost completion`: what a shell needs to complete commands and flags.
+//! `roost completion`: shell completion scripts.
 
 use clap::{Args, CommandFactory as _};
 use clap_complete::{Shell, generate};

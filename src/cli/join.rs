@@ -1,7 +1,7 @@
-//! `roost join`: a new node that comes into a cluster by itself, with what one of its nodes printed.
+//! `roost join`: joins a cluster with an invitation.
 //!
-//! The invitation names a node, a secret, and the digest of the cluster's authority. So the new node knows whom it speaks
-//! to before it says the secret, and gets its certificate for that. Then it runs, and asks for its place until it has one.
+//! The invitation has a node's address, a secret and the CA's fingerprint. The new node authenticates the server before
+//! it exchanges the secret for a certificate. Then it starts, and requests membership until that is granted.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::Path;
@@ -28,11 +28,11 @@ use tokio::time::{Instant, sleep};
 
 use super::serve::Serve;
 
-/// Time for the node that invited to answer.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// Time for one request for a place: as long as a node gives an HTTP request.
-const PLACING: Duration = Duration::from_secs(15);
-/// Between two requests for a place.
+/// Timeout of a request to the inviting node.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout of a membership request: the server's own HTTP timeout.
+const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(15);
+/// Interval between membership requests.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Join a cluster as a new node, and run it
@@ -77,7 +77,7 @@ impl Join {
             if self.node.is_check() {
                 return self.node.run().await;
             }
-            // What was broken off goes on at the same addresses.
+            // An interrupted join resumes with the same addresses.
             let settings = settings.or(begun.map(Settings::from).unwrap_or_default());
             prepare(&self.invitation, self.replica, &settings, &data, &keys).await?;
         } else if self.replica
@@ -102,12 +102,12 @@ impl Join {
     }
 }
 
-/// Whether a key folder is whole.
+/// Whether a key directory is complete.
 fn has_keys(folder: &Path) -> bool {
     ClusterKeys::open(folder).is_ok()
 }
 
-/// Refuses to start a node whose joining was broken off before it had keys: it would make some of its own.
+/// Refuses to start a node whose join was interrupted before it had keys: it would generate its own.
 pub(super) fn refuse_unfinished(config: &NodeConfig) -> anyhow::Result<()> {
     let pending = Joined::read(&config.data)?.is_some_and(|joined| joined.pending.is_some());
     if pending && !has_keys(&config.keys_folder()) {
@@ -116,7 +116,7 @@ pub(super) fn refuse_unfinished(config: &NodeConfig) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Gets keys, number and addresses, and writes them down.
+/// Fetches and saves the keys, the node ID and the peer addresses.
 async fn prepare(
     invitation: &Invitation,
     replica: bool,
@@ -139,7 +139,7 @@ async fn prepare(
         JoinRequest { secret, public_key: public_key.clone(), peer_addr, runs: false, replica };
     let wish = Bytes::from(serde_json::to_vec(&wish)?);
     let api = api(invitation, authority.to_vec())?;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let certified: NodeCertificate =
         api.ask(0, Method::POST, JOIN_PATH, Some(wish), deadline).await?;
     // Older nodes ignore the request, and would add a voter.
@@ -157,7 +157,7 @@ async fn prepare(
     Ok(())
 }
 
-/// By which of its addresses this machine reaches that node, and so the others.
+/// The local address that routes to that node.
 async fn own_address(node: &str) -> anyhow::Result<IpAddr> {
     let unknown = || format!("cannot resolve {node}");
     let address = tokio::net::lookup_host(node).await.with_context(unknown)?.next();
@@ -169,12 +169,12 @@ async fn own_address(node: &str) -> anyhow::Result<IpAddr> {
     Ok(socket.local_addr()?.ip())
 }
 
-/// The cluster's authority, which the invitation names: whoever answers.
+/// Fetches the CA certificate from an unauthenticated server, and checks it against the invitation.
 async fn authority(invitation: &Invitation) -> anyhow::Result<CertificateDer<'static>> {
     let anybody = reqwest::Client::builder()
         .no_proxy()
         .danger_accept_invalid_certs(true)
-        .timeout(PATIENCE)
+        .timeout(TIMEOUT)
         .build()?;
     let url = format!("https://{}{CA_CERTIFICATES_PATH}", invitation.address);
     let answer = anybody.get(url).send().await.and_then(reqwest::Response::error_for_status);
@@ -198,7 +198,7 @@ fn api(invitation: &Invitation, authorities: Vec<CertificateDer<'static>>) -> an
     Api::new(&[format!("https://{}", invitation.address)], &access)
 }
 
-/// Asks for this node's place among the others until it has that, if it still has none. `is_placed` is what it knows itself.
+/// Requests membership until it is granted, if the join is pending. `is_placed` checks the node's local view.
 pub(super) async fn finish(
     data: &Path,
     peer_addr: &str,
@@ -211,7 +211,7 @@ pub(super) async fn finish(
     let Ok(invitation) = invitation.parse::<Invitation>() else { return };
     let Ok(api) = api(&invitation, authorities) else { return };
     // The answer comes when this node has caught up, or the request's time is over.
-    let api = api.waiting(timing.scale(PLACING));
+    let api = api.waiting(timing.scale(MEMBERSHIP_TIMEOUT));
     let wish = JoinRequest {
         secret: invitation.secret,
         public_key: public_key.clone(),
@@ -222,11 +222,11 @@ pub(super) async fn finish(
     let Ok(wish) = serde_json::to_vec(&wish).map(Bytes::from) else { return };
     let mut told = None;
     loop {
-        let deadline = Instant::now() + timing.scale(PATIENCE);
+        let deadline = Instant::now() + timing.scale(TIMEOUT);
         match api.ask(0, Method::POST, JOIN_PATH, Some(wish.clone()), deadline).await {
             Ok(added) if NodeAdded::is_done(added) => break,
             Ok(_) => {}
-            // All was done, and this node died before it heard so.
+            // The join succeeded, but this node crashed before the response.
             Err(ApiError::Refused { .. }) if is_placed() => break,
             Err(why) => {
                 let why = why.to_string();

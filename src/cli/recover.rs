@@ -17,8 +17,8 @@ use tokio::time::timeout;
 
 /// What must be typed to go on.
 const CONSENT: &str = "yes";
-/// How long a node that is said to be lost may take to be found alive.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// Timeout for probing a supposedly lost node.
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Recover from quorum loss by making a surviving node a single-node cluster
 ///
@@ -40,7 +40,7 @@ pub(crate) struct Recover {
 }
 
 impl Recover {
-    /// Tells, asks, and does it.
+    /// Explains the recovery, asks for confirmation, and performs it.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let data = Folders { data: self.data, keys: None }.data()?;
         let node = StoppedNode::open(&data).await?;
@@ -107,7 +107,7 @@ fn explain(id: u64, survey: &Survey) {
 /// Those of the lost nodes at whose address something answers.
 async fn alive(survey: &Survey) -> Vec<String> {
     let tried = survey.others.values().map(async |node| {
-        let connected = timeout(PATIENCE, TcpStream::connect(&node.peer_addr)).await;
+        let connected = timeout(TIMEOUT, TcpStream::connect(&node.peer_addr)).await;
         matches!(connected, Ok(Ok(_))).then(|| node.peer_addr.clone())
     });
     join_all(tried).await.into_iter().flatten().collect()
@@ -116,7 +116,7 @@ async fn alive(survey: &Survey) -> Vec<String> {
 /// How much of the answer on the terminal is read.
 const MAX_ANSWER_BYTES: u64 = 4_096;
 
-/// Asks on the terminal. Where there is none, nobody is there to agree.
+/// Asks for confirmation, which requires a terminal.
 fn is_wanted() -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
         bail!(

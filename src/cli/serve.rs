@@ -36,13 +36,13 @@ mod check;
 
 /// A limit of open files that is worth a warning.
 const FEW_FILES: usize = 16_384;
-/// How often a starting node looks whether it knows a leader.
+/// Readiness poll interval at startup.
 const READY_INTERVAL: Duration = Duration::from_millis(20);
-/// How often a node that its disk stopped looks whether there is room.
+/// Poll interval for free space after a full disk stopped the node.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
 /// The longest pause between two starts that the disk stops.
 const MAX_FULL_PAUSE: Duration = Duration::from_secs(60);
-/// Time for a look at how far the leader is.
+/// Timeout of the readiness read barrier.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
 /// Run a node
@@ -116,7 +116,7 @@ impl Serve {
             let began = Instant::now();
             let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
                 Ok(None) => return Ok(()),
-                // At its next start it takes a neighbour's state.
+                // The next start repairs it from a peer.
                 Ok(Some(_)) if is_repair_due(&config.data) => continue,
                 Ok(Some(reason)) => anyhow!("the node stopped: {reason}"),
                 Err(damage) if damage.is::<MetDamage>() => {
@@ -171,7 +171,7 @@ async fn run_node(
     join::refuse_unfinished(config)?;
     let keys = node::keys(config)?;
     let authority = keys.trusted.clone();
-    // Recovery may take a while, and may be broken off: it can always begin again.
+    // Recovery may be slow, and is safe to interrupt.
     let mut edge = EdgeOptions::from(config);
     edge.supervisor = supervised.then(supervisor);
     let node = tokio::select! {
@@ -231,7 +231,7 @@ async fn run_node(
     failure
 }
 
-/// Tells systemd how the node is, if that started it and waits to hear.
+/// Notifies systemd, if it supervises this process.
 fn tell_systemd(state: &[NotifyState<'_>]) {
     if let Err(why) = sd_notify::notify(state) {
         tracing::warn!(%why, "cannot notify systemd of the node's status");
@@ -275,7 +275,7 @@ fn start_logging(config: &NodeConfig, node: Arc<AtomicU64>) {
     }
 }
 
-/// Whether stderr is the journal's, which has its own clock and wants each line's urgency.
+/// Whether stderr goes to journald, which adds timestamps and expects a priority on each line.
 fn is_journal() -> bool {
     // systemd names the device and the inode of what it opened: a shell below it may have opened something else.
     let journal = std::env::var("JOURNAL_STREAM").ok();
@@ -285,7 +285,7 @@ fn is_journal() -> bool {
         .is_some_and(|(named, own)| named == format!("{}:{}", own.st_dev, own.st_ino))
 }
 
-/// Says what was set and does nothing.
+/// Warns of settings that have no effect.
 fn report_ignored(filter: &str) {
     let variables = variables::unknown(&super::Cli::command());
     if !variables.is_empty() {

@@ -1,7 +1,7 @@
-//! `roost serve --check`: settings on trial, before a node depends on them.
+//! `roost serve --check`: validates the settings without starting.
 //!
-//! It reads what a start reads, and writes nothing. A node may run on the same folder and ports: it is
-//! the one that is to be started anew.
+//! It reads what startup reads, and writes nothing. The node that is about to be restarted may still be using the
+//! directory and ports.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
@@ -15,7 +15,7 @@ use roost_tools::exit::{Cause, Failure};
 use roost_tools::folder::refuse_cluster_folder;
 use roost_tools::output::{name, note, say};
 
-/// Says what the settings are, if a node can use them.
+/// Validates and prints the settings.
 pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     tried(config).map_err(|error| Failure::new(Cause::Settings, format!("{error:#}")))?;
     let path = |path: &Path| name(&path.display().to_string()).into_owned();
