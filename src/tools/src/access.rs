@@ -1,4 +1,4 @@
-//! What commands show to nodes, and which nodes they believe by HTTPS.
+//! The credentials that commands present, and the HTTPS certificates that they trust.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,14 +14,14 @@ use rustls::{
 /// A token, and the authority of the cluster that it is for, where that is known.
 #[derive(Clone, Default)]
 pub struct Access {
-    /// Empty for questions that anybody may ask.
+    /// Empty for unauthenticated requests.
     pub token: Arc<str>,
     /// Two during a rotation.
     pub authorities: Vec<CertificateDer<'static>>,
 }
 
 impl Access {
-    /// TLS that believes the cluster's nodes, by whichever address, and whoever the system believes.
+    /// A TLS configuration that trusts the cluster's nodes at any address, and the system's CAs.
     pub(crate) fn tls(&self) -> anyhow::Result<ClientConfig> {
         let provider = Arc::new(ring::default_provider());
         let mut roots = RootCertStore::empty();

@@ -1,7 +1,6 @@
-//! The administrators' HTTP API, as commands use it: any node will do, and what may succeed later
-//! is tried again until a deadline.
+//! The commands' HTTP client. It fails over between nodes, and retries temporary errors until a deadline.
 //!
-//! A call that is repeated must be one that may be: a read, or a change with a `client_id`.
+//! Calls must be idempotent: reads, or changes with a `client_id`.
 
 mod state;
 
@@ -25,17 +24,16 @@ use super::limits::{append_response, read_response};
 
 /// Time for one attempt.
 const ATTEMPT: Duration = Duration::from_secs(5);
-/// Time for a question that a node answers without the others, or within a second.
-const LOOK: Duration = Duration::from_secs(3);
+/// Timeout of a health probe, which a node answers within a second.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The first pause between attempts; it doubles up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 
-/// Whether a node says yes to one of the questions that anybody may ask, `/healthz` or `/readyz`;
-/// else why not.
+/// Probes `/healthz` or `/readyz`; the error says why the probe failed.
 pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Result<(), String> {
     let api = Api::new(&[address.to_owned()], access).map_err(|error| error.to_string())?;
-    match api.attempt(0, Method::GET, path, None, Instant::now() + LOOK).await {
+    match api.attempt(0, Method::GET, path, None, Instant::now() + PROBE_TIMEOUT).await {
         Attempt::Answered(..) => Ok(()),
         Attempt::Later { reason, .. } => Err(reason),
         Attempt::Refused(error) => Err(format!("{address}: {error}")),
@@ -151,22 +149,22 @@ impl Api {
         })
     }
 
-    /// The same nodes, for a change that holds only if the setting still has this `ETag`. Older nodes give none.
+    /// A handle whose changes are conditional on this `ETag`. Older nodes give none.
     pub(crate) fn if_match(&self, tag: Option<HeaderValue>) -> Self {
         self.with_headers(tag.map(|tag| (IF_MATCH, tag)).into_iter().collect())
     }
 
-    /// The same nodes, with these headers in each call. They may name another type of body than JSON.
+    /// A handle that adds these headers to each call. They may override the content type.
     pub(crate) fn with_headers(&self, headers: HeaderMap) -> Self {
         Self { headers, ..self.clone() }
     }
 
-    /// The same nodes, for a call that fails at once if a node asks for a pause of seconds, as with a full disk.
+    /// A handle whose calls fail at once if a node asks for a delay of seconds, as with a full disk.
     pub(crate) fn impatient(&self) -> Self {
         Self { longest_wait: Duration::from_secs(2), ..self.clone() }
     }
 
-    /// The same nodes, each of which may take this long to answer.
+    /// Sets the timeout of each attempt.
     #[must_use]
     pub fn waiting(self, patience: Duration) -> Self {
         Self { patience, ..self }
@@ -209,7 +207,7 @@ impl Api {
             // The other nodes first, then a pause before the next round.
             let round_is_over = (attempts as usize).is_multiple_of(self.addresses.len());
             let wait = after.unwrap_or(if round_is_over { pause } else { Duration::ZERO });
-            // Nodes that answered before come back; where nothing ever did, there is none.
+            // Nodes that answered before may return; if none ever did, give up early.
             let hopeless =
                 all_down && !self.met.load(Ordering::Relaxed) && started.elapsed() >= DOWN_FOR;
             if hopeless || wait > self.longest_wait || Instant::now() + wait >= deadline {
@@ -333,8 +331,8 @@ impl Api {
         Err(reason.into())
     }
 
-    /// Sends a request to a node: to one elsewhere by HTTPS if its certificate can be judged, unless a proxy or an
-    /// older node there knows HTTP alone.
+    /// Sends a request. A remote node is called by HTTPS if its certificate can be verified, unless it or its proxy
+    /// supports only HTTP.
     async fn send(
         &self,
         address: &str,
@@ -406,13 +404,13 @@ pub(crate) fn is_loopback(address: &str) -> bool {
     })
 }
 
-/// Whether somebody answered the greeting of TLS with something else.
+/// Whether the server answered the TLS handshake in another protocol.
 fn knows_no_tls(error: &reqwest::Error) -> bool {
     let cause = root_cause(error);
     cause.contains("corrupt message") || cause.contains("handshake eof")
 }
 
-/// Sorts an answer that is not a success.
+/// Classifies an error response.
 fn refusal(address: &str, status: StatusCode, body: &[u8]) -> Attempt {
     match serde_json::from_slice::<ErrorAnswer>(body) {
         Ok(ErrorAnswer { error }) if error.retry => Attempt::Later {

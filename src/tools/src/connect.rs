@@ -1,8 +1,7 @@
-//! Connecting as a user, without silence: what a command waits for is said, and what no waiting
-//! changes ends it.
+//! Connects as a user, reporting delays and failing early when waiting cannot help.
 //!
-//! The client goes on looking for a node as long as one may come back. Over QUIC it can't tell a
-//! node that is not there from a slow one; the same port on TCP can.
+//! The client retries as long as a node may return. QUIC cannot distinguish a missing node from a slow one, so the same
+//! port is probed over TCP.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -23,10 +22,10 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 /// How long nodes may be down before a command gives up on them: one that is just being started
 /// listens by then.
 pub(crate) const DOWN_FOR: Duration = Duration::from_secs(3);
-/// Waiting that needs no explanation.
+/// Shorter waits are not reported.
 const QUIET: Duration = Duration::from_secs(1);
-/// Between two looks at whether anything listens.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+/// Interval of the TCP probes.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A WebSocket is in TLS if there is [somebody to trust](crate::target::Target::trust_for).
 pub(crate) fn wss(transport: Transport, trust: &Trust) -> Option<Wss> {
@@ -48,7 +47,7 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
         None => Client::start(options)?,
     };
     let mut link = client.link();
-    let (mut next_look, mut told) = (started + LOOK_INTERVAL, false);
+    let (mut next_look, mut told) = (started + POLL_INTERVAL, false);
     let mut last = None;
     loop {
         match &*link.borrow_and_update() {
@@ -76,15 +75,15 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
             _ = link.changed() => {}
             () = sleep_until(next_look.min(until)) => {
                 prospects.look().await;
-                next_look = Instant::now() + LOOK_INTERVAL;
+                next_look = Instant::now() + POLL_INTERVAL;
             }
         }
     }
     Ok((client, items))
 }
 
-/// Does something as a user, on a device that all such commands share: where another one takes the
-/// connection over, it is this one's turn again. So it must be something that may be repeated.
+/// Runs an idempotent operation as a user. Commands share one device, so it is retried if another takes over the
+/// connection.
 pub(crate) async fn as_user<T>(
     options: &ClientOptions,
     work: impl AsyncFn(&Client) -> Result<T, ClientError>,
@@ -129,7 +128,7 @@ impl Prospects {
         Self { endpoints: endpoints.into(), down: HashMap::new(), strangers: HashMap::new() }
     }
 
-    /// Takes in why an attempt failed.
+    /// Records why an attempt failed.
     fn failed(&mut self, error: &ClientError) {
         if let ClientError::Connect { endpoint, reason } = error
             && reason.contains("invalid peer certificate")
@@ -138,11 +137,11 @@ impl Prospects {
         }
     }
 
-    /// Looks whether anything listens.
+    /// Probes the nodes' TCP ports.
     async fn look(&mut self) {
         let tried = self.endpoints.iter().map(async |endpoint| {
             let address = (endpoint.host.as_str(), endpoint.port);
-            let connected = timeout(LOOK_INTERVAL, TcpStream::connect(address)).await;
+            let connected = timeout(POLL_INTERVAL, TcpStream::connect(address)).await;
             (endpoint.to_string(), connected)
         });
         for (endpoint, connected) in join_all(tried).await {

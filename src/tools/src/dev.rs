@@ -41,11 +41,11 @@ mod keeper;
 
 /// What a node of `roost dev` says on stdout once it is ready.
 pub const READY: &str = "ready";
-/// What it says there, before a node's number, when its chat page wants that node killed.
+/// The stdout prefix, before a node ID, by which a chat page asks to kill that node.
 pub const KILL: &str = "kill ";
-/// What the nodes log if nothing else is said.
+/// The nodes' default log filter.
 const DEFAULT_LOG: &str = "warn,openraft=off";
-/// How many nodes a new cluster has if nothing else is said.
+/// The default size of a new cluster.
 const DEFAULT_NODES: u16 = 3;
 /// Between one node's client port and the next one's.
 const PORT_STEP: u16 = 10;
@@ -103,7 +103,7 @@ impl Dev {
         self.settled()?.run().await
     }
 
-    /// Takes in the file's settings that are the whole cluster's, and says which are not.
+    /// Merges the file's cluster-wide settings, and reports the others.
     fn settled(self) -> anyhow::Result<Cluster> {
         let file = match &self.config {
             Some(path) => Settings::from_file(path)?,
@@ -172,7 +172,7 @@ impl Cluster {
                             self.welcome(&description).await;
                         }
                     }
-                    // One that is down already is not killed in its next life.
+                    // A node that is already down must not be killed after its restart.
                     Some(Event::Kill(node)) => {
                         if let Some(kill) = kills.get(&node) {
                             kill.notify_waiters();

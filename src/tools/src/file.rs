@@ -94,7 +94,6 @@ fn quota(text: &str) -> Result<FileQuota, String> {
 }
 
 impl File {
-    /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
             FileCommand::Store(store) => store.run().await?,

@@ -19,7 +19,7 @@ use super::setting::yes_or_no;
 use super::target::Target;
 
 /// How long a node may take while it waits for the bucket.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Move files to an S3-compatible bucket, or bring them back
 ///
@@ -73,9 +73,9 @@ impl Store {
         for pair in &self.changes {
             read(&mut change, pair).with_context(|| format!("invalid change `{pair}`"))?;
         }
-        let (api, body) = (self.target.api()?.waiting(PATIENCE), serde_json::to_vec(&change)?);
+        let (api, body) = (self.target.api()?.waiting(TIMEOUT), serde_json::to_vec(&change)?);
         print(
-            &api.ask(0, Method::PUT, FILE_STORE_PATH, Some(body.into()), Instant::now() + PATIENCE)
+            &api.ask(0, Method::PUT, FILE_STORE_PATH, Some(body.into()), Instant::now() + TIMEOUT)
                 .await?,
         );
         Ok(())
@@ -133,7 +133,7 @@ fn print(store: &FileStore) {
 
 impl Check {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
-        let api = self.target.api()?.waiting(PATIENCE);
+        let api = self.target.api()?.waiting(TIMEOUT);
         let Some(folder) = api.fetch::<FileStore>(Method::GET, FILE_STORE_PATH).await?.folder
         else {
             say!("this cluster has no bucket; `roost check` verifies the files on disk");
@@ -143,7 +143,7 @@ impl Check {
         while let Some(after) = next {
             let path = format!("{FILE_STORE_CHECK_PATH}?read={}{after}", self.read);
             let page: FileStoreCheck =
-                api.ask(0, Method::GET, &path, None, Instant::now() + PATIENCE).await?;
+                api.ask(0, Method::GET, &path, None, Instant::now() + TIMEOUT).await?;
             for (what, names, count) in [
                 ("missing or corrupt", page.lost, &mut lost),
                 ("orphan", page.orphans, &mut orphans),
@@ -193,7 +193,7 @@ pub(crate) struct Repair {
 
 impl Repair {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
-        let (api, mut request) = (self.target.api()?.waiting(PATIENCE), FileStoreRepair::default());
+        let (api, mut request) = (self.target.api()?.waiting(TIMEOUT), FileStoreRepair::default());
         let local = self.backups.as_ref().and_then(|it| std::fs::canonicalize(it).ok());
         (request.backups, request.read) =
             (local.map(|it| it.display().to_string()).or(self.backups), self.read);
@@ -201,7 +201,7 @@ impl Repair {
         loop {
             let body = Some(serde_json::to_vec(&request)?.into());
             let page: FileStoreRepaired = api
-                .ask(0, Method::POST, FILE_STORE_REPAIR_PATH, body, Instant::now() + PATIENCE)
+                .ask(0, Method::POST, FILE_STORE_REPAIR_PATH, body, Instant::now() + TIMEOUT)
                 .await?;
             page.lost.iter().for_each(|name| say!("not in the backups: {}", text(name)));
             (repaired, lost) =

@@ -24,8 +24,8 @@ use crate::connect::PATIENCE;
 
 const OFFSET: &str = "upload-offset";
 /// A request has this many bytes at first. It has twice as many after a quick one, and half as many after a slow one.
-const LEAST_CHUNK_BYTES: u64 = 256 * 1024;
-const MOST_CHUNK_BYTES: u64 = 8 * 1024 * 1024;
+const MIN_CHUNK_BYTES: u64 = 256 * 1024;
+const MAX_CHUNK_BYTES: u64 = 8 * 1024 * 1024;
 const QUICK: Duration = Duration::from_secs(1);
 /// How long a node may take for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
@@ -54,7 +54,7 @@ impl Outgoing {
         self.upload_with(api, &metadata.map(|(name, value)| (name, value.to_owned()))).await
     }
 
-    /// The same with this `Upload-Metadata`.
+    /// Uploads it with this `Upload-Metadata`.
     pub(crate) async fn upload_with(
         &self,
         api: &Api,
@@ -71,7 +71,7 @@ impl Outgoing {
         let location = created.get(LOCATION).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let id: FileId = location.rsplit('/').next().unwrap_or_default().parse()?;
         let (path, bar) = (UPLOAD_PATH.fill([&id]), self.progress_bar());
-        let (mut offset, mut chunk) = (offset_in(&created)?, LEAST_CHUNK_BYTES);
+        let (mut offset, mut chunk) = (offset_in(&created)?, MIN_CHUNK_BYTES);
         while offset < self.size {
             bar.set_position(offset);
             let mut bytes = vec![0; usize::try_from(chunk.min(self.size - offset))?];
@@ -92,7 +92,7 @@ impl Outgoing {
                 },
             };
             chunk = if began.elapsed() < QUICK { chunk * 2 } else { chunk / 2 }
-                .clamp(LEAST_CHUNK_BYTES, MOST_CHUNK_BYTES);
+                .clamp(MIN_CHUNK_BYTES, MAX_CHUNK_BYTES);
         }
         bar.finish_and_clear();
         Ok(id)
@@ -144,8 +144,7 @@ pub(crate) fn named_in(line: &Value) -> anyhow::Result<Vec<(FileId, String)>> {
     Ok(found)
 }
 
-/// Saves a file in a folder as `ID-NAME`, where the name has lost all that could lead elsewhere. `false` if it was deleted
-/// meanwhile.
+/// Saves a file in a directory as `ID-NAME`, sanitized against path traversal. `false` if it was deleted meanwhile.
 pub(crate) async fn save(
     api: &Api,
     (id, name): (FileId, &str),

@@ -1,4 +1,4 @@
-//! `roost filter`: who has a word before a message is stored.
+//! `roost filter`: configures the message filter.
 
 use clap::{Args, Subcommand, ValueEnum};
 use reqwest::Method;
@@ -89,7 +89,6 @@ enum Kind {
 }
 
 impl Filter {
-    /// Does what is wished.
     pub async fn run(self) -> anyhow::Result<()> {
         let set: FilterSet = match self.wish {
             Wish::Set { url, timeout_ms, otherwise, back_ends, kinds, target } => {

@@ -27,7 +27,7 @@ pub struct Description {
 /// One node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeEntry {
-    /// Its number.
+    /// Its node ID.
     pub id: u64,
     /// Where clients connect, `host:port`.
     pub client: String,
@@ -60,7 +60,7 @@ impl Description {
         Ok(Some(found))
     }
 
-    /// Writes one of the two files: a reader sees all of it or none.
+    /// Writes one of the two files atomically.
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         let text = format!(
             "# Written by roost for its own commands, which find the cluster here. Not read by nodes.\n{}",

@@ -209,7 +209,6 @@ struct Change {
 }
 
 impl Group {
-    /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
             GroupCommand::List(list) => list.run().await,

@@ -1,4 +1,4 @@
-//! `roost health`: whether this machine's node lives, for what starts it again if not.
+//! `roost health`: a liveness probe of the local node, for supervisors.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -46,7 +46,6 @@ pub struct Health {
 }
 
 impl Health {
-    /// Asks.
     pub async fn run(self) -> anyhow::Result<()> {
         let folders = Folders { data: self.data, keys: None };
         let addr = self.addr.into_iter().collect();

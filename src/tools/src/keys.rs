@@ -1,4 +1,4 @@
-//! `roost keys`: a cluster's keys, made before any node starts, and a token key that is to count no more.
+//! `roost keys`: creates a cluster's keys in advance, and retires token keys.
 
 use std::path::PathBuf;
 
@@ -78,7 +78,6 @@ struct Init {
 }
 
 impl Keys {
-    /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
             KeysCommand::Init(init) => init.run(),

@@ -1,5 +1,4 @@
-//! A text file's lines, as editors and spreadsheets save them: with a byte-order mark, in UTF-16,
-//! with the line ends of Windows or of old Macs. Whatever it was, it reads like the plain file.
+//! Reads lines of text, normalizing byte-order marks, UTF-16, and CRLF or CR line endings.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
@@ -28,7 +27,7 @@ pub(crate) fn open(path: &Path) -> anyhow::Result<Box<dyn BufRead>> {
     })
 }
 
-/// What a file begins with, and the whole of it. Pipes can't be read twice.
+/// Peeks at an input's first bytes, since pipes cannot be read twice.
 pub(crate) fn begun<'a>(
     mut input: impl BufRead + 'a,
 ) -> io::Result<(Vec<u8>, Box<dyn BufRead + 'a>)> {
@@ -45,7 +44,7 @@ pub(crate) struct Lines<'a> {
 }
 
 impl<'a> Lines<'a> {
-    /// Finds out how a text is written.
+    /// Detects the encoding and the line ending.
     pub(crate) fn new(input: impl BufRead + 'a) -> anyhow::Result<Self> {
         let (head, mut input) = begun(input)?;
         match *head {

@@ -21,7 +21,7 @@ use super::output::{note, say};
 use super::target::Target;
 use crate::invitation::{Invitation, digest};
 
-/// Between two questions whether a new node has caught up.
+/// Poll interval while a new node catches up.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Invite, add, move, replace, promote, demote or remove a node, or transfer leadership
@@ -131,7 +131,6 @@ enum Wish {
 }
 
 impl Node {
-    /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.wish {
             Wish::Add { node, peer_addr, replica, target } => {

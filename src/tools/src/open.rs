@@ -49,8 +49,7 @@ async fn link(api: &Api, page: WebPage) -> anyhow::Result<String> {
     Ok(serde_json::from_slice::<Link>(&answer.body)?.url)
 }
 
-/// Says where to look with a browser. The link is a secret, so it goes to a terminal only: what is written to a
-/// journal stays there.
+/// Prints the pages' address. The sign-in link is a secret, so it goes only to a terminal, never into a journal.
 pub async fn invite(address: &str, data: &Path, keys: &Path) {
     let folders = Folders { data: Some(data.to_owned()), keys: Some(keys.to_owned()) };
     let target = Target { folders, addr: vec![address.to_owned()], token: None };

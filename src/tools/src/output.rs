@@ -1,11 +1,10 @@
-//! What commands print: answers on stdout, everything else on stderr.
+//! Command output: results on stdout, everything else on stderr.
 //!
-//! Whatever users chose passes through here on its way to a terminal. No line that is printed can
-//! move the cursor or turn its letters round; [`name`] and [`text`] keep one from becoming two.
+//! All user-controlled text passes through here. Terminal and bidirectional controls are escaped; [`name`] and [`text`]
+//! also escape line breaks.
 //!
-//! A reader that goes away (`roost status | head -1`) takes nothing from a command: it goes on to
-//! its end, and its exit code says what came of it. An answer that can't be written for another
-//! reason, such as a full disk, is a failure.
+//! A broken pipe (`roost status | head -1`) does not affect a command or its exit code. Any other write error, such as a
+//! full disk, is a failure.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind, Write as _};
@@ -37,7 +36,7 @@ macro_rules! note {
 
 pub use crate::{announce, note, say};
 
-/// Why an answer could not be written, the first time.
+/// The first write error on stdout.
 static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
 
 /// Writes one line to stdout, at once.
@@ -109,7 +108,7 @@ pub fn complain(error: &anyhow::Error) {
     note!("roost: {}", abridge(text(&one_line(&in_words(error))).into_owned()));
 }
 
-/// An error with its causes, but those that it has in its own words already.
+/// An error with its causes, omitting those that its message already includes.
 fn in_words(error: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
@@ -127,7 +126,7 @@ pub(crate) fn one_line(text: &str) -> String {
     text.lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// Lines that leave the terminal as it is.
+/// Escapes terminal control characters.
 fn harmless(text: &str) -> Cow<'_, str> {
     escape_except(text, &['\n', '\t'])
 }
@@ -177,7 +176,7 @@ pub fn time(at_ms: u64) -> String {
     humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(at_ms)).to_string()
 }
 
-/// A number with its thousands apart, for sentences: `221,597`. Tables have plain ones.
+/// A number with thousands separators, for sentences: `221,597`. Tables have plain ones.
 pub fn number(value: u64) -> String {
     let digits = value.to_string();
     let mut text = String::with_capacity(digits.len() * 4 / 3);

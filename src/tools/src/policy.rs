@@ -1,4 +1,4 @@
-//! `roost policy`: what the cluster leaves to its users.
+//! `roost policy`: shows and changes what users may do.
 
 use anyhow::bail;
 use clap::Args;

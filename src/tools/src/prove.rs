@@ -1,4 +1,4 @@
-//! `roost prove`: whether this program keeps its promises on this machine.
+//! `roost prove`: tests Roost's guarantees by fault injection on this machine.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -40,7 +40,7 @@ impl Prove {
     /// Runs it to its verdict.
     pub fn run(self) -> anyhow::Result<()> {
         let Self { time, nodes, seed, out } = self;
-        // Drawn here, so that the page's place is known.
+        // Chosen here, so that the report's path is known.
         let seed = seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
         let program = std::env::current_exe()?;
         let proof = Proof { program, time, nodes, seed: Some(seed), out: out.clone() };

@@ -1,8 +1,7 @@
-//! Stdout, for a command that must know what was read of it.
+//! Tracks which lines of stdout were consumed.
 //!
-//! What is in a pipe is not read yet: `roost tail | head -1` has written much that nobody will see
-//! before `head` ends. So a line into a pipe is followed by the next one only once it was taken out.
-//! A file or a terminal has taken what was written.
+//! Data in a pipe may never be read, as with `roost tail | head -1`. So the next line is written to a pipe only once it
+//! is empty. For files and terminals, written counts as read.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -18,9 +17,9 @@ use tokio::net::unix::pipe::Sender;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
-/// A reader usually takes a line within this time; until then it is looked after without a pause.
-const SWIFT: Duration = Duration::from_micros(200);
-/// Pauses between looks at a reader that takes its time.
+/// Busy-poll duration: a reader usually consumes a line within it.
+const SPIN_TIME: Duration = Duration::from_micros(200);
+/// Poll interval for a slower reader.
 const PAUSE: Duration = Duration::from_millis(1);
 const LONGEST_PAUSE: Duration = Duration::from_millis(32);
 
@@ -34,7 +33,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Looks at what stdout is. Inside the async runtime only.
+    /// Detects the kind of stdout. Requires the async runtime.
     pub(crate) fn new() -> Self {
         let kind = fstat(io::stdout()).map(|stat| FileType::from_raw_mode(stat.st_mode));
         let watched = io::stdout().as_fd().try_clone_to_owned().map(File::from);
@@ -96,7 +95,7 @@ impl Reader {
         let started = Instant::now();
         let mut pause = PAUSE;
         while !self.has_all() {
-            if started.elapsed() < SWIFT {
+            if started.elapsed() < SPIN_TIME {
                 tokio::task::yield_now().await;
             } else {
                 sleep(pause).await;

@@ -44,7 +44,6 @@ struct Close {
 }
 
 impl Report {
-    /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
             ReportCommand::List(listing) => {

@@ -17,7 +17,7 @@ use super::target::Target;
 
 /// How long the command waits for the nodes. The rotation goes on without it.
 const WAIT: Duration = Duration::from_secs(20);
-/// Between two questions.
+/// Poll interval of the rotation.
 const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]

@@ -25,8 +25,8 @@ use super::exit::{Cause, Failure};
 use super::output::{aligned, json_line, name, note, say, styled_line, text, time};
 use super::target::{Actor, Link, Target, dashed};
 
-/// The time between two looks at the indexes with `--wait`.
-const LOOK: Duration = Duration::from_millis(250);
+/// Poll interval of `--wait`.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Bold red, as `grep` has it, and its end.
 const HIGHLIGHT: (&str, &str) = ("\x1b[1;31m", "\x1b[0m");
 
@@ -114,7 +114,6 @@ struct Nodes {
 }
 
 impl Search {
-    /// Does what is asked for.
     pub async fn run(mut self) -> anyhow::Result<()> {
         match self.command.take() {
             None => self.find().await,
@@ -325,7 +324,7 @@ impl Nodes {
         };
         let mut all = self.ask_each(Method::GET, SEARCH_STATUS_PATH, None).await?;
         while self.wait && !all.iter().all(is_settled) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             all = self.ask_each(Method::GET, SEARCH_STATUS_PATH, None).await?;
         }
         if self.json {

@@ -126,7 +126,7 @@ impl Send {
         } else {
             say!("{} {} {}", name(&sent.conversation), sent.seq, time(sent.at_ms));
         }
-        // Without a name given, only this command's own repetition can have been first.
+        // Without an explicit client ID, a duplicate can only be this command's own retry.
         if sent.duplicate && self.client_id.is_some() {
             note!("already sent with the same --client-id");
         }
@@ -183,7 +183,7 @@ fn body(text: String) -> anyhow::Result<Body> {
                 .take(most)
                 .read_to_end(&mut bytes)
                 .context("cannot read stdin")?;
-            // As a rule, what should have written it has failed.
+            // Empty input usually means that the program before the pipe failed.
             if bytes.is_empty() {
                 bail!("nothing was sent: stdin is empty (a text of \"\" sends an empty message)");
             }

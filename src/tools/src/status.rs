@@ -1,4 +1,4 @@
-//! `roost status`: the nodes, where they stand, and whether all is well.
+//! `roost status`: the nodes' replication state and health.
 
 mod latency;
 
@@ -19,17 +19,17 @@ use super::survey::{Answer, NodeStatus};
 use super::target::Target;
 use super::watch;
 
-/// Where each node stands.
+/// The columns of the replication table.
 const POSITIONS: [&str; 8] =
     ["node", "address", "role", "leader", "term", "log", "committed", "applied"];
-/// What each node holds.
+/// The columns of the storage table.
 const HOLDINGS: [&str; 6] =
     ["node", "checkpoint", "users", "conversations", "messages", "references"];
 
 /// A node that has just come back is found by its peers within this time.
 const FOUND_WITHIN: Duration = Duration::from_secs(3);
-/// Between two questions meanwhile.
-const ASK_AGAIN: Duration = Duration::from_millis(250);
+/// Poll interval during that time.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Show the status of the cluster's nodes
 ///
@@ -54,7 +54,7 @@ pub struct Status {
 }
 
 impl Status {
-    /// Prints the tables, and judges.
+    /// Prints the tables, and fails if the cluster is unhealthy.
     pub async fn run(self) -> anyhow::Result<()> {
         if self.watch {
             return watch::run(self.target.addresses()?, &self.target.access()?).await;
@@ -62,7 +62,7 @@ impl Status {
         let mut answers = self.target.survey().await?;
         let until = Instant::now() + FOUND_WITHIN;
         while cut_links(&answers).next().is_some() && Instant::now() < until {
-            sleep(ASK_AGAIN).await;
+            sleep(RETRY_INTERVAL).await;
             answers = self.target.survey().await?;
         }
         let troubles = troubles(&answers);
@@ -178,7 +178,7 @@ pub(crate) fn statuses(answers: &[Answer]) -> impl Iterator<Item = &NodeStatus> 
     answers.iter().filter_map(|answer| answer.status.as_ref())
 }
 
-/// Something that somebody has to look after, and how.
+/// A problem that needs an operator, and its remedy.
 #[derive(Debug)]
 pub(crate) struct Trouble {
     pub(crate) what: String,
@@ -205,7 +205,7 @@ fn cut_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
     })
 }
 
-/// What somebody has to look after.
+/// The problems that need an operator.
 pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
     let mut troubles: Vec<Trouble> = answers.iter().filter_map(|it| silence(it, answers)).collect();
     for status in statuses(answers) {
@@ -270,7 +270,7 @@ pub(crate) fn unhealthy(answers: &[Answer]) -> usize {
     statuses(answers).flat_map(|status| &status.warnings).filter(|it| it.unhealthy).count()
 }
 
-/// A node that does not say how it is.
+/// The problem of a node that returned no status.
 fn silence(answer: &Answer, all: &[Answer]) -> Option<Trouble> {
     let why = answer.error.as_ref()?;
     if answer.refuses {

@@ -1,9 +1,7 @@
-//! What the nodes of a cluster say of themselves, each asked for itself: what one node believes of
-//! another may be old.
+//! Collects each node's status from that node, since its peers' view may be stale.
 //!
-//! The start is where the command was told to look; the members that those nodes name are asked as
-//! well. A member is its number, not an address: nodes may listen on all of a machine's addresses,
-//! or have moved.
+//! It starts with the given addresses, then asks the members that those nodes list. Members are identified by ID, since
+//! nodes may listen on several addresses or have moved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -23,10 +21,10 @@ use super::api::{Api, ApiError};
 use super::exit::Cause;
 
 /// How long a node may take to answer.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Where a member may be asked: as it says itself, and at that port of the machine on which the other
-/// nodes find it. A node that listens everywhere, or for its own machine, names no place.
+/// A member's candidate addresses: its advertised one, and that port on its peer host. A wildcard or loopback address
+/// does not locate it.
 fn addresses(member: &ClusterNode) -> impl Iterator<Item = String> + use<> {
     let is_a_place = host_of(&member.client_addr)
         .is_some_and(|host| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
@@ -44,7 +42,7 @@ pub(crate) struct Answer {
     /// What it says.
     #[serde(flatten, with = "super::status_json")]
     pub(crate) status: Option<NodeStatus>,
-    /// Which member it should be, if it says nothing.
+    /// The expected member, if it did not respond.
     #[serde(rename = "node", skip_serializing_if = "Option::is_none")]
     pub(crate) silent: Option<u64>,
     /// Why it says nothing.
@@ -69,7 +67,7 @@ pub(crate) async fn ask_node(api: &Api, deadline: Instant) -> Result<NodeStatus,
 
 async fn ask(address: String, access: &Access) -> anyhow::Result<Answer> {
     let api = Api::new(std::slice::from_ref(&address), access)?;
-    let answer = ask_node(&api, Instant::now() + PATIENCE).await;
+    let answer = ask_node(&api, Instant::now() + TIMEOUT).await;
     let refuses = matches!(&answer, Err(ApiError::Refused { code, .. })
         if Cause::of(ErrorCode::from_text(code)) == Cause::Unauthorized);
     let error = answer.as_ref().err().map(|error| match error {
@@ -99,8 +97,7 @@ pub(crate) async fn ask_all(
     Ok(one_each(answers))
 }
 
-/// All members that any node names, each with the places where it may be. Who did not speak with a
-/// member since it moved has an old one.
+/// All members that any node lists, with their candidate addresses. Some may be stale after a move.
 fn members(answers: &[Answer]) -> BTreeMap<u64, Vec<String>> {
     let mut members: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     let statuses = answers.iter().filter_map(|answer| answer.status.as_ref());

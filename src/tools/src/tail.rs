@@ -29,7 +29,7 @@ use super::reader::Reader;
 use super::target::{Actor, dashed};
 
 /// Time for the last acknowledgement.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const FINAL_ACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Follow a user's queue
 ///
@@ -130,7 +130,7 @@ impl Ends {
     }
 }
 
-/// Where reading goes on, and to what end.
+/// The read position and the stop condition.
 #[derive(Default)]
 struct Course {
     after: Option<u64>,
@@ -172,10 +172,10 @@ impl Tail {
             let read = async |reader: &Reader| self.read(&client, items, reader, &mut course).await;
             let step = ends.or(read).await;
             // A reader may have ended this by leaving as soon as it had the last line.
-            if let Ok(Some(read)) = timeout(LAST_WORDS, ends.reader.last_read()).await {
+            if let Ok(Some(read)) = timeout(FINAL_ACK_TIMEOUT, ends.reader.last_read()).await {
                 course.read = Some(read);
             }
-            let told = timeout(LAST_WORDS, tell_and_close(&client, &course)).await;
+            let told = timeout(FINAL_ACK_TIMEOUT, tell_and_close(&client, &course)).await;
             match step {
                 Ok(Ok(Step::WindowUsed)) => {}
                 Ok(Ok(Step::Done)) => return Ok(told.unwrap_or(Ok(()))?),
@@ -185,7 +185,7 @@ impl Tail {
         }
     }
 
-    /// What an end from outside means: a tail that has begun to follow has no other.
+    /// The result of an interruption, which is the normal way to end a following tail.
     fn ended(&self, end: &End, follows: bool) -> anyhow::Result<()> {
         match end {
             End::Signal(number) if self.once || !follows => {
@@ -308,7 +308,7 @@ async fn tell_and_close(client: &Client, course: &Course) -> Result<(), ClientEr
     told
 }
 
-/// Says that the node is gone, and that there is one again.
+/// Reports disconnects and reconnects.
 fn tell(link: &State, lost: &mut bool) {
     match link {
         State::Connecting(Some(error)) if !*lost => {

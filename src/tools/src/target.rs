@@ -34,8 +34,8 @@ const INSTALLED: &str = "/etc/roost/roost.toml";
 /// The user that an administrator's token names if nobody else is meant.
 pub(crate) const ADMIN: &str = roost_config::auth::COMMAND_LINE;
 
-/// Reads a name that may begin with a dash. One that looks like a flag is one as a rule, and what
-/// should stand before it is missing: `--to $UNSET --json`.
+/// Parses a name that may begin with a dash. One that looks like a flag usually means a missing value: `--to $UNSET
+/// --json`.
 pub(crate) fn dashed<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
     if text.starts_with("--") {
         return Err("this is a flag: the value before it is missing".to_owned());
@@ -79,7 +79,7 @@ impl Folders {
         Ok(Description::find(&data)?.map_or_else(|| data.join("keys"), |found| found.keys))
     }
 
-    /// What backups are sealed with.
+    /// The path of the backup encryption key.
     pub fn backup_key(&self) -> anyhow::Result<PathBuf> {
         Ok(self.keys_folder()?.join(roost_backups::KEY_FILE))
     }
@@ -257,7 +257,7 @@ impl Target {
         Ok(Access { token: self.admin_token()?.into(), ..self.guest() })
     }
 
-    /// Access to what anybody may ask.
+    /// Unauthenticated access.
     pub(crate) fn guest(&self) -> Access {
         let authorities = self.folders.open_keys().map(|keys| keys.trusted().to_vec());
         Access { authorities: authorities.unwrap_or_default(), ..Access::default() }
@@ -376,7 +376,7 @@ fn installed() -> Option<PathBuf> {
     settings.data.filter(|data| data.read_dir().is_ok())
 }
 
-/// Whom a token names, as far as that can be read without its key: whether it is good, a node says.
+/// A token's subject, without verification: the node does that.
 fn user_of(token: &str) -> Option<UserId> {
     #[derive(Deserialize)]
     struct Claims {
@@ -406,7 +406,7 @@ fn mint(
     Ok(key.mint(&Grant { user, device, rights, ttl_s: OWN_TOKEN_TTL_S })?)
 }
 
-/// `host:port` of an address that may say how it is to be spoken to.
+/// An address's `host:port`, without its scheme.
 pub(crate) fn without_scheme(address: &str) -> &str {
     let bare = address.strip_prefix("https://").or_else(|| address.strip_prefix("http://"));
     bare.unwrap_or(address)

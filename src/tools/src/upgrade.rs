@@ -36,7 +36,6 @@ enum Wish {
 }
 
 impl Upgrade {
-    /// Carries the wish out.
     pub async fn run(self) -> anyhow::Result<()> {
         let Wish::Check { target } = self.wish;
         let mut answers = target.survey().await?;
@@ -108,7 +107,7 @@ fn advice(answers: &[Answer]) -> Vec<String> {
         2 => vec!["A node may be stopped. Writes are unavailable until it is back.".to_owned()],
         _ => vec!["One node may be stopped. Check again before you stop the next.".to_owned()],
     };
-    // Who leads hands over when it is stopped; last, so that this happens once. Replicas come first: nobody waits for them.
+    // The leader goes last, so that leadership moves only once. Replicas go first: nobody waits for them.
     let mut old: Vec<&NodeStatus> =
         statuses(answers).filter(|status| known(status) < newest).collect();
     old.sort_by_key(|status| (status.role != "replica", status.role == "leader", status.node));

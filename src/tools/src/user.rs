@@ -1,4 +1,4 @@
-//! `roost user`: accounts that are signed out, suspended or deleted, and what they leave.
+//! `roost user`: signs out, suspends, deletes and exports users.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use super::target::Target;
 use super::webhook::ask;
 use super::{directory, files};
 
-/// Between two looks at how far a deletion is.
+/// Poll interval of a deletion's progress.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// List, sign out, suspend or delete users, and export their data
@@ -126,7 +126,6 @@ struct Export {
 }
 
 impl User {
-    /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
             UserCommand::List(list) => list.run().await,

@@ -14,8 +14,8 @@ use super::exit::{Cause, Failure};
 use super::folder::Description;
 use super::target::{Folders, Target};
 
-/// Between two looks at the nodes.
-const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+/// Readiness poll interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Wait until nodes are ready
 ///
@@ -40,7 +40,6 @@ pub struct Wait {
 }
 
 impl Wait {
-    /// Waits.
     pub async fn run(self) -> anyhow::Result<()> {
         let deadline = Instant::now() + self.timeout;
         loop {
@@ -52,7 +51,7 @@ impl Wait {
                 let message = format!("not ready in time: {}", why.join(", "));
                 return Err(Failure::new(Cause::Unreachable, message).into());
             }
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 

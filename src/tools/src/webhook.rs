@@ -1,4 +1,4 @@
-//! `roost webhook`: who is called with what happens, and how that goes.
+//! `roost webhook`: manages webhooks, and shows their delivery status.
 
 use std::time::Duration;
 
@@ -96,7 +96,6 @@ enum Wish {
 }
 
 impl Webhook {
-    /// Does what is wished.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.wish {
             Wish::Set { id, url, user, kinds, paused, max_bot_chain, target } => {
@@ -134,7 +133,7 @@ pub async fn ask(
     Ok(api.call(0, method, path, body, Instant::now() + PATIENCE).await?.body)
 }
 
-/// Shows the webhooks as the node knows them that calls; as another one does where that gives no answer.
+/// Shows the webhooks from the leader, or from another node if it does not respond.
 async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
     let is_leaders = |sent: &Value| sent["called_by"] == sent["node"];
     let sent = target.at_leader(WEBHOOKS_PATH, is_leaders).await?;

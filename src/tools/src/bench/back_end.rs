@@ -39,7 +39,7 @@ impl BackEnd {
         Ok(Self { http, token })
     }
 
-    /// Asks a node on behalf of a user; `None` for what back ends do not ask, or not in this way.
+    /// Makes a request on a user's behalf; `None` if the operation is not sent over HTTP.
     pub(crate) async fn ask(
         &self,
         node: &Endpoint,

@@ -19,11 +19,11 @@ use super::usage::{Usage, growth_each, mib, shown, tenth};
 use super::window::Window;
 use crate::output::{number, say};
 
-/// The nodes get this long to come to rest before memory is looked at.
+/// Settling time before memory is measured.
 const SETTLE: Duration = Duration::from_secs(1);
 /// Times that a connection is tried.
 const ATTEMPTS: usize = 5;
-/// Between two of them.
+/// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The outcome.
@@ -32,17 +32,17 @@ pub(crate) struct Connected {
     latency: LatencySummary,
     connects_per_s: f64,
     opened: usize,
-    /// Those that stood at the end.
+    /// Connections still open at the end.
     alive: usize,
     bytes_each: Option<f64>,
     usage: Usage,
     after: Costs,
 }
 
-/// Runs the phase: opens so many, then looks on while nothing happens.
+/// Opens `count` connections, then measures them while idle.
 ///
 /// # Errors
-/// None of its own; what fails is counted.
+/// None of its own; failures are counted.
 pub(crate) async fn measure(stage: &Stage, count: usize) -> anyhow::Result<Connected> {
     let counters = Arc::new(Counters::default());
     let _progress = Progress::start("connecting", counters.clone());
@@ -107,7 +107,6 @@ async fn open(
 }
 
 impl Connected {
-    /// For machines.
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "connects_per_s": self.connects_per_s,
@@ -124,7 +123,6 @@ impl Connected {
         line
     }
 
-    /// For people.
     pub(crate) fn print(&self, addresses: &[String]) {
         say!(
             "connect: {} connections, {} a second; {} open at the end",

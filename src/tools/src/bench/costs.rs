@@ -1,7 +1,6 @@
-//! What a run costs: the nodes, by their `/metrics`, and this process.
+//! Resource usage of the nodes, from their `/metrics`, and of this process.
 //!
-//! Asking over the network works for nodes anywhere. A node that does not answer, or does not tell
-//! a figure, has none.
+//! Scraping works for remote nodes too. A figure is absent if its node does not respond or report it.
 
 use std::fs;
 use std::time::Duration;
@@ -17,10 +16,10 @@ use crate::access::Access;
 use crate::api::{Api, is_loopback};
 use crate::survey::metric;
 
-/// How long a node may take to tell.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Between two looks at whether the nodes rest.
-const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// Scrape timeout.
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// Poll interval while the nodes settle.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Ticks of `/proc/stat` in a second, on every Linux of today.
 const TICKS_PER_SECOND: f64 = 100.0;
 
@@ -31,7 +30,7 @@ pub(crate) struct NodeCosts {
     pub(crate) cpu_s: Option<f64>,
     /// Resident memory, in bytes.
     pub(crate) resident: Option<f64>,
-    /// The most that it ever was, in bytes.
+    /// Peak resident memory, in bytes.
     pub(crate) peak: Option<f64>,
     /// Bytes written to disks so far.
     pub(crate) written: Option<f64>,
@@ -57,7 +56,7 @@ pub(crate) struct Costs {
     pub(crate) here: bool,
 }
 
-/// Asks the nodes.
+/// Scrapes the nodes' metrics.
 pub(crate) struct Meter {
     apis: Vec<Api>,
     here: bool,
@@ -73,29 +72,29 @@ impl Meter {
         Ok(Self { apis: apis.collect::<Result<_, _>>()?, here })
     }
 
-    /// Waits until the nodes have come to rest, together under a third of a processor, at most
-    /// `patience` long: what the preparation left to do is no part of what is measured.
-    pub(crate) async fn settle(&self, patience: Duration) {
-        let deadline = Instant::now() + patience;
+    /// Waits, with a timeout, until the nodes together use under a third of a CPU, so that leftover setup work is not
+    /// measured.
+    pub(crate) async fn settle(&self, max_wait: Duration) {
+        let deadline = Instant::now() + max_wait;
         let busy = |costs: Costs| costs.nodes.iter().map(|node| node.cpu_s).sum::<Option<f64>>();
         let mut before = busy(self.read().await);
         while Instant::now() < deadline {
-            sleep(LOOK_INTERVAL).await;
+            sleep(POLL_INTERVAL).await;
             let now = busy(self.read().await);
             // Nodes that do not tell cannot be waited for.
             let Some(used) = before.zip(now).map(|(before, now)| now - before) else { return };
-            if used < LOOK_INTERVAL.as_secs_f64() / 3.0 {
+            if used < POLL_INTERVAL.as_secs_f64() / 3.0 {
                 return;
             }
             before = now;
         }
     }
 
-    /// Looks now.
+    /// Takes a sample.
     pub(crate) async fn read(&self) -> Costs {
         let driver_cpu_s = cpu_seconds();
         let idle_s = idle_seconds();
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let asked =
             self.apis.iter().map(|api| api.call(0, Method::GET, METRICS_PATH, None, deadline));
         let nodes = join_all(asked).await.into_iter().map(|answer| match answer {

@@ -1,10 +1,9 @@
-//! `roost bench`: load on a cluster, and what it bears.
+//! `roost bench`: a load generator.
 //!
-//! [`workload`] says who talks to whom, [`session`] connects, [`prepare`] makes the conversations.
-//! [`stage`] is what the phases stand on; then they come: [`send`] (by the clock in [`open_loop`]),
-//! [`push`], [`pull`], [`search`], [`connect`], [`deliver`] (which runs the [`delivery`] workload).
-//! [`window`] says when they measure, [`tally`] what they count,
-//! [`costs`] and [`usage`] what it cost; [`progress`] shows it while it runs, [`report`] at the end.
+//! [`workload`] defines the traffic, [`session`] connects, and [`prepare`] creates the conversations. The phases share a
+//! [`stage`]: [`send`] (at a fixed rate in [`open_loop`]), [`push`], [`pull`], [`search`], [`connect`] and [`deliver`]
+//! (which runs the [`delivery`] workload). [`window`] is the measured interval, [`tally`] has the counts, and [`costs`]
+//! and [`usage`] the resource use. [`progress`] and [`report`] print them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,11 +47,11 @@ use workload::{Group, Workload};
 
 /// Most senders, connections and users that are accepted: beyond, it is a typing error.
 const MOST: usize = 10_000_000;
-/// Connections that send if nothing else is said, unless there are fewer senders.
+/// Default number of sending connections, unless there are fewer senders.
 const DEFAULT_SENDING: usize = 64;
 /// How long nodes may take to come to rest after the conversations are made.
 const REST: Duration = Duration::from_secs(20);
-/// Connections that the phase `connect` opens if nothing else is said.
+/// Default number of connections in the `connect` phase.
 const DEFAULT_IDLE: usize = 1_000;
 /// Users that the phase `deliver` connects by default.
 const DEFAULT_ONLINE: usize = 1_000;
@@ -313,7 +312,7 @@ impl Bench {
         Ok(plans)
     }
 
-    /// What flags alone do not say.
+    /// Validates combinations of flags.
     fn check(&self, connections: usize) -> anyhow::Result<()> {
         if self.phase.contains(&Phase::Send) {
             let largest = self.group.sizes().into_iter().max().unwrap_or_default();

@@ -1,10 +1,8 @@
-//! Sends that are due by the clock: at a fixed rate, whether or not those before are answered.
+//! Open-loop load: sends at a fixed rate, regardless of responses.
 //!
-//! A thread of its own keeps the time. It wakes up every millisecond and hands all sends that have
-//! become due to their connections; that they were late counts as theirs. To wake up for each would
-//! cost the machine more than sending does, where nodes share it. A task for each send waits for the
-//! answer. If the cluster falls so far behind that very many wait, further sends are given up and
-//! counted as `not_sent`.
+//! A pacing thread wakes every millisecond and submits all due sends; that delay counts towards their latency. Waking
+//! for each send would cost more than the send, on a machine that nodes may share. One task per send awaits the
+//! response. If too many are pending, further sends are dropped and counted as `not_sent`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -25,13 +23,13 @@ use super::tally::Tally;
 use super::window::Window;
 
 /// Sends that may wait for an answer, over all connections.
-const MOST_WAITING: usize = 50_000;
-/// Between two looks at what has become due.
+const MAX_PENDING: usize = 50_000;
+/// The pacing interval.
 const TICK: Duration = Duration::from_millis(1);
-/// Between two looks at what still waits at the end.
-const LOOK: Duration = Duration::from_millis(5);
-/// Beyond this, what waits is left.
-const PATIENCE: Duration = Duration::from_secs(35);
+/// Poll interval while the last sends drain.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Drain timeout.
+const TIMEOUT: Duration = Duration::from_secs(35);
 
 /// The sends that are under way, and what became of the others.
 struct Waiting {
@@ -70,9 +68,9 @@ impl Senders {
             host::apart(move || senders.pace(due, window, &waiting, &runtime))
         };
         let not_sent = pace.await.context("the clock has stopped")?;
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while waiting.count.load(Ordering::Relaxed) > 0 && Instant::now() < deadline {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         let mut sum = Tally::default();
         for tally in &waiting.tallies {
@@ -83,7 +81,7 @@ impl Senders {
         Ok(sum)
     }
 
-    /// Keeps the time; returns how many sends it gave up.
+    /// The pacing loop; returns how many sends it dropped.
     fn pace(
         self: &Arc<Self>,
         due_at: impl Fn(u64) -> Instant,
@@ -101,7 +99,7 @@ impl Senders {
             if let Some(early) = at.checked_duration_since(Instant::now()) {
                 std::thread::sleep(early.max(TICK));
             }
-            if waiting.count.load(Ordering::Relaxed) >= MOST_WAITING {
+            if waiting.count.load(Ordering::Relaxed) >= MAX_PENDING {
                 not_sent += 1;
                 self.counters.failed();
                 continue;

@@ -1,8 +1,7 @@
-//! Before anything is measured: sessions are opened and conversations are made, many at a time.
+//! Setup: opens sessions and creates conversations concurrently.
 //!
-//! A group is made by `create_conversation`. A conversation of two comes to be by its first
-//! message. Both have client ids that are the same in each run: what an earlier run has made is
-//! found, not made again.
+//! A group is created by `create_conversation`, and a direct conversation by its first message. Their client IDs are the
+//! same in each run, so later runs reuse them.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What is seen while a phase runs: a line that moves on a terminal, a line now and then elsewhere.
+//! A phase's progress: a live line on a terminal, periodic lines elsewhere.
 
 use std::io::IsTerminal as _;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use tokio::task::JoinHandle;
 use super::tally::Counters;
 use crate::output::{note, number};
 
-/// Between two looks.
+/// Refresh interval.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Looks to a line without a terminal.
-const LOOKS_PER_LINE: u32 = 5;
+/// Refreshes per printed line without a terminal.
+const TICKS_PER_LINE: u32 = 5;
 
 /// Shows counters until it is dropped.
 pub(crate) struct Progress {
@@ -61,8 +61,8 @@ async fn show(name: &'static str, counters: Arc<Counters>, bar: Option<ProgressB
                 bar.set_message(message(done, rate, failed));
                 before = done;
             }
-            None if looks % LOOKS_PER_LINE == 0 => {
-                let rate = (done - before) as f64 / (INTERVAL * LOOKS_PER_LINE).as_secs_f64();
+            None if looks % TICKS_PER_LINE == 0 => {
+                let rate = (done - before) as f64 / (INTERVAL * TICKS_PER_LINE).as_secs_f64();
                 let elapsed = started.elapsed().as_secs();
                 note!("{name} {elapsed} s: {}", message(done, rate, failed));
                 before = done;

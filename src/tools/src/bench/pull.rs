@@ -129,7 +129,7 @@ async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> 
     stream::iter(sending).buffer_unordered(FILLING).try_collect().await
 }
 
-/// Where each queue ends, as a linearizable look says.
+/// Finds each queue's tail with a linearizable read.
 async fn find_tails(sessions: Vec<Arc<Session>>) -> anyhow::Result<Vec<Queue>> {
     let looking = sessions.into_iter().map(|session| async move {
         let pull = Pull { limit: Some(1), linearizable: true, ..Pull::default() };
@@ -184,7 +184,6 @@ fn messages(answer: &OkBody) -> usize {
 }
 
 impl Pulled {
-    /// For machines.
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "pulls_per_s": self.pulls_per_s,
@@ -202,7 +201,6 @@ impl Pulled {
         line
     }
 
-    /// For people.
     pub(crate) fn print(&self, addresses: &[String]) {
         say!(
             "pull: {} pulls/s of {ITEMS} items, {} messages/s, {} readers",

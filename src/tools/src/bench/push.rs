@@ -45,7 +45,7 @@ struct Arrival {
     at: Instant,
 }
 
-/// A sender and the way to hear of its receiver.
+/// A sender, and its receiver's arrivals.
 struct Pair {
     index: usize,
     sender: Arc<Session>,
@@ -225,7 +225,7 @@ fn send(target: Target, client_id: CompactString, body: Body) -> Operation {
     Operation::Send(SendMessage { target, client_id, body, content_type: None, ttl_ms: None })
 }
 
-/// Takes what is pushed, says when it came, and acknowledges it now and then.
+/// Timestamps pushes, and acknowledges them periodically.
 async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Arrival>) {
     let session = Arc::new(session);
     let mut acknowledged = 0;
@@ -242,7 +242,7 @@ async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Ar
         if newest >= acknowledged + ACK_EVERY {
             acknowledged = newest;
             let session = session.clone();
-            // A later one says the same if this one fails.
+            // If this fails, a later acknowledgement covers it.
             tokio::spawn(
                 async move { drop(session.ask(&Operation::Ack(Ack { seq: newest })).await) },
             );
@@ -251,7 +251,6 @@ async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Ar
 }
 
 impl Pushed {
-    /// For machines.
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "pushes_per_s": self.pushes_per_s,
@@ -268,7 +267,6 @@ impl Pushed {
         line
     }
 
-    /// For people.
     pub(crate) fn print(&self, addresses: &[String]) {
         say!(
             "push: {} pushes/s to {} sessions, each at another node than its sender",

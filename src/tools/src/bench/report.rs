@@ -1,7 +1,7 @@
-//! What a run says at its end: a table, or one line of JSON.
+//! The final report: a table, or one line of JSON.
 //!
-//! The names in the JSON are those of the drivers that Roost is compared with, where they measure
-//! the same. The figures of `send` stand in the line itself, those of the others under their names.
+//! JSON names match those of the comparison drivers where they measure the same thing. The figures of `send` are at the
+//! top level; other phases are nested under their names.
 
 use roost_cluster::host::unix_ms;
 use serde_json::{Value, json};
@@ -43,7 +43,7 @@ pub(crate) enum Outcome {
     Search(Searched),
 }
 
-/// One line for machines.
+/// The JSON report.
 pub(crate) fn line(setting: &Setting, outcomes: &[Outcome]) -> Value {
     let mut line = json!({
         "backend": "roost",
@@ -82,7 +82,7 @@ pub(crate) fn extend(line: &mut Value, more: Value) {
     }
 }
 
-/// How the run was, for people.
+/// Prints the run's setup.
 pub(crate) fn print_setting(setting: &Setting) {
     let load = match setting.rate {
         Some(rate) if setting.burst > 1 => {
@@ -107,7 +107,7 @@ pub(crate) fn print_setting(setting: &Setting) {
     );
 }
 
-/// One phase, for people.
+/// Prints one phase.
 pub(crate) fn print(setting: &Setting, outcome: &Outcome) {
     say!("");
     match outcome {
@@ -120,7 +120,7 @@ pub(crate) fn print(setting: &Setting, outcome: &Outcome) {
     }
 }
 
-/// A distribution, for people.
+/// Formats a latency distribution.
 pub(crate) fn latency_line(latency: &LatencySummary) -> String {
     let ms = |us: u64| us as f64 / 1_000.0;
     format!(
@@ -132,7 +132,6 @@ pub(crate) fn latency_line(latency: &LatencySummary) -> String {
     )
 }
 
-/// What went wrong, for people.
 pub(crate) fn print_failures(tally: &Tally) {
     if tally.errors.total() > 0 {
         say!("  failed: {}", tally.errors.in_words());

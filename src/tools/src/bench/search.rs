@@ -44,7 +44,7 @@ const FILLING: usize = 512;
 const DEFAULT_RATE: f64 = 1_000.0;
 /// Messages a second that are looked for, and the time between two looks at each.
 const PROBES_PER_S: f64 = 10.0;
-const LOOK: Duration = Duration::from_millis(25);
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
 /// The outcome.
 pub(crate) struct Searched {
@@ -170,7 +170,7 @@ impl Searcher<'_> {
                     Instant::now() < deadline,
                     "an index stays incomplete; see `roost search status`"
                 );
-                sleep(10 * LOOK).await;
+                sleep(10 * POLL_INTERVAL).await;
             }
         }
         Ok(())
@@ -191,7 +191,7 @@ impl Searcher<'_> {
                 Ok(_) => {}
                 Err(error) => {
                     tally.failed(&error);
-                    sleep(LOOK).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
         }
@@ -234,14 +234,13 @@ impl Searcher<'_> {
             if acknowledged.elapsed() > PATIENCE {
                 return Err(ClientError::DeadlineExceeded);
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(Some(acknowledged.elapsed()))
     }
 }
 
 impl Searched {
-    /// For machines.
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "searches_per_s": self.searches_per_s,
@@ -260,7 +259,6 @@ impl Searched {
         line
     }
 
-    /// For people.
     pub(crate) fn print(&self, addresses: &[String]) {
         say!(
             "search: {} searches/s after adding {} messages, {} readers",

@@ -1,8 +1,7 @@
-//! The phase `send`: messages into random conversations.
+//! The `send` phase: messages to random conversations.
 //!
-//! Without a rate, each sender sends its next when its last is acknowledged, and latency counts from
-//! the sending. With one, sends are due by the clock whatever became of those before, and latency
-//! counts from the due time ([`open_loop`](super::open_loop)): a stall is seen by all that it holds up.
+//! Without a rate it is closed-loop, and latency counts from sending. With one it is [open-loop](super::open_loop), and
+//! latency counts from the scheduled time, which avoids coordinated omission.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,7 +26,7 @@ use super::window::Window;
 use super::workload::Workload;
 use crate::output::{number, say};
 
-/// What is written behind gets this long to reach the disk before space is looked at.
+/// Time for background writes to reach the disk before space is measured.
 const SETTLE: Duration = Duration::from_millis(1_200);
 
 /// What all senders share.
@@ -159,7 +158,7 @@ fn places(sender: usize, senders: usize, connections: usize) -> Vec<usize> {
 }
 
 impl Sent {
-    /// For machines: the figures of the whole line.
+    /// The top-level figures of the JSON report.
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "sends_per_s": self.sends_per_s,
@@ -181,7 +180,6 @@ impl Sent {
         line
     }
 
-    /// For people.
     pub(crate) fn print(&self, addresses: &[String]) {
         say!(
             "send: {} sends/s, {} references/s",

@@ -122,7 +122,7 @@ impl Session {
         Ok((session, pushes))
     }
 
-    /// The connection of the moment.
+    /// The current connection.
     pub(crate) fn connection(&self) -> Connection {
         self.connection.read().clone()
     }
@@ -154,17 +154,16 @@ impl Session {
         }
     }
 
-    /// Asks until it is answered, at most `patience` long. The request must be one that may be
-    /// repeated.
+    /// Retries an idempotent request until it succeeds or times out.
     ///
     /// # Errors
-    /// A refusal that stays, or the last one in time.
+    /// A permanent error, or the last one before the timeout.
     pub(crate) async fn insist(
         &self,
         operation: &Operation,
-        patience: Duration,
+        max_wait: Duration,
     ) -> Result<OkBody, ClientError> {
-        let deadline = tokio::time::Instant::now() + patience;
+        let deadline = tokio::time::Instant::now() + max_wait;
         loop {
             match self.ask(operation).await {
                 Err(error) if error.retry() && tokio::time::Instant::now() < deadline => {

@@ -1,4 +1,4 @@
-//! What every phase stands on: the nodes, their costs, the times.
+//! The context that all phases share: nodes, resource meter and durations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ pub(crate) struct Stage {
     pub(crate) plan: Arc<Workload>,
     /// Requests in flight at a time.
     pub(crate) concurrency: usize,
-    /// Sends a second, if they are due by the clock.
+    /// Sends per second, for open-loop load.
     pub(crate) rate: Option<f64>,
     /// How many of these are due at a time.
     pub(crate) burst: usize,

@@ -8,7 +8,7 @@ use hdrhistogram::Histogram;
 use roost_client::ClientError;
 use serde::Serialize;
 
-/// The longest latency that is told from longer ones, in microseconds.
+/// The histogram's upper bound, in microseconds.
 const LONGEST_US: u64 = 120_000_000;
 
 /// Latencies in microseconds, exact to 0.1 %.
@@ -22,12 +22,11 @@ impl Default for Latencies {
 }
 
 impl Latencies {
-    /// Counts one.
     pub(crate) fn record(&mut self, latency: Duration) {
         self.0.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(LONGEST_US));
     }
 
-    /// Adds another's.
+    /// Merges another histogram.
     pub(crate) fn add(&mut self, other: &Self) {
         self.0.add(&other.0).expect("all have the same bounds");
     }
@@ -37,7 +36,6 @@ impl Latencies {
         self.0.value_at_quantile(share)
     }
 
-    /// In short.
     pub(crate) fn summary(&self) -> LatencySummary {
         LatencySummary {
             mean_us: (self.0.mean() * 10.0).round() / 10.0,
@@ -68,26 +66,24 @@ pub(crate) struct LatencySummary {
 pub(crate) struct Errors(BTreeMap<&'static str, u64>);
 
 impl Errors {
-    /// Counts one.
     pub(crate) fn count(&mut self, error: &ClientError) {
         self.count_as(code(error), 1);
     }
 
-    /// Counts some that have a name of their own.
+    /// Counts failures under a given code.
     pub(crate) fn count_as(&mut self, code: &'static str, count: u64) {
         if count > 0 {
             *self.0.entry(code).or_default() += count;
         }
     }
 
-    /// Adds another's.
+    /// Merges other counts.
     pub(crate) fn add(&mut self, other: &Self) {
         for (code, count) in &other.0 {
             self.count_as(code, *count);
         }
     }
 
-    /// All together.
     pub(crate) fn total(&self) -> u64 {
         self.0.values().sum()
     }
@@ -138,7 +134,7 @@ impl Tally {
         }
     }
 
-    /// Adds another's.
+    /// Merges another tally.
     pub(crate) fn add(&mut self, other: Self) {
         self.latencies.add(&other.latencies);
         self.answered += other.answered;

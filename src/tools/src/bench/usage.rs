@@ -1,4 +1,4 @@
-//! What a phase cost: processors within its measured time, and memory and space that it took.
+//! A phase's CPU, memory and disk usage.
 
 use serde_json::{Value, json};
 
@@ -7,21 +7,20 @@ use crate::output::say;
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// Processors within the measured time, in percent of one.
+/// CPU use during the measured time, in percent of one core.
 #[derive(Debug)]
 pub(crate) struct Usage {
     nodes: Vec<Option<f64>>,
     driver: f64,
     idle: Option<f64>,
-    /// What neither nodes nor this process nor nobody used, if all nodes are on this machine: other
-    /// programs, and the system's own work. Where it is much, the figures are of a busy machine.
+    /// CPU used by other programs and the system, if all nodes are local. A high value means a busy machine.
     other: Option<f64>,
     /// Processor time of all nodes for each answer, in microseconds.
     pub(crate) node_us_each: Option<f64>,
 }
 
 impl Usage {
-    /// Between two looks, while so many requests were answered.
+    /// Usage between two samples, over `answers` requests.
     pub(crate) fn new(first: &Costs, last: &Costs, seconds: f64, answers: u64) -> Self {
         let percent = |before: f64, after: f64| tenth((after - before) / seconds * 100.0);
         let nodes: Vec<_> = first
@@ -46,7 +45,6 @@ impl Usage {
         }
     }
 
-    /// For machines.
     pub(crate) fn json(&self) -> Value {
         json!({
             "cpu_driver_pct": self.driver,
@@ -91,7 +89,7 @@ pub(crate) fn mib(costs: &Costs, figure: fn(&NodeCosts) -> Option<f64>) -> Optio
     costs.nodes.iter().map(figure).sum::<Option<f64>>().map(|bytes| tenth(bytes / MIB))
 }
 
-/// What the cluster stores, as the node says that has applied most; for machines.
+/// Stored totals as JSON, from the most up-to-date node.
 pub(crate) fn stored(costs: &Costs) -> Value {
     let most = |figure: fn(&NodeCosts) -> Option<f64>| {
         costs.nodes.iter().filter_map(figure).reduce(f64::max)

@@ -65,13 +65,13 @@ impl std::fmt::Display for Group {
 
 /// A user's id.
 pub(crate) fn user_name(user: usize) -> CompactString {
-    // 24 bytes stand in the string itself: no allocation.
+    // Up to 24 bytes are stored inline.
     compact(format_args!("bench-{user}"))
 }
 
 fn compact(arguments: std::fmt::Arguments<'_>) -> CompactString {
     let mut text = CompactString::default();
-    // A string takes every write.
+    // Writing to a string cannot fail.
     let _ = std::fmt::Write::write_fmt(&mut text, arguments);
     text
 }
@@ -97,7 +97,7 @@ pub(crate) struct Workload {
     /// Names this run: client ids begin with it.
     run: u32,
     body_bytes: usize,
-    /// The exponent of Zipf's law; 0 makes all as likely.
+    /// The Zipf exponent; 0 is uniform.
     skew: f64,
     pool: bytes::Bytes,
 }

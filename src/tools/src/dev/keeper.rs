@@ -17,7 +17,7 @@ use crate::output::note;
 
 /// How long a node may take to stop by itself.
 const GRACE: Duration = Duration::from_secs(15);
-/// Between two looks at a node's lock.
+/// Poll interval for a node's directory lock.
 const LOCK_INTERVAL: Duration = Duration::from_millis(50);
 /// The first pause before a node is started again; it doubles up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ pub(super) async fn predecessor_ends(folder: &Path) {
     }
 }
 
-/// How one life of a node went.
+/// The outcome of one run of a node's process.
 struct Life {
     /// Whether it was ready.
     ready: bool,
@@ -101,7 +101,7 @@ pub(super) async fn keep(
     let _ = events.send(Event::Ended).await;
 }
 
-/// One life of a node: passes its lines on, and stops it when told.
+/// Runs a node's process once: forwards its output, and stops it on request.
 async fn live(
     id: u64,
     mut child: Child,

@@ -72,7 +72,6 @@ pub struct Export {
 }
 
 impl Export {
-    /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         let Some(path) = self.out.as_deref().filter(|path| *path != Path::new("-")) else {
             let written = self.write(&mut io::stdout().lock(), Path::new(".")).await;

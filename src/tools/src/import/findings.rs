@@ -27,7 +27,7 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Has the lines after this one be called the entries of a file.
+    /// Attributes the following lines to a file of an archive.
     pub(super) fn enter(&mut self, after: u64, file: &str) {
         self.files.push((after, file.to_owned()));
     }
@@ -75,7 +75,7 @@ impl Findings {
         ));
     }
 
-    /// Those since the last call.
+    /// The remarks since the last call.
     pub(super) fn remarks(&mut self) -> impl Iterator<Item = String> + use<> {
         std::mem::take(&mut self.remarks)
             .into_iter()

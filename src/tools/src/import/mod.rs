@@ -132,7 +132,6 @@ struct Options {
 }
 
 impl Import {
-    /// Does what is asked for.
     pub async fn run(self) -> anyhow::Result<()> {
         match self.command {
             Some(ImportCommand::Status(listing)) => held::status(&listing).await,

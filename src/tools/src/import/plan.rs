@@ -43,7 +43,7 @@ pub(super) struct Head {
     pub(super) members_offset: u64,
     pub(super) messages: u64,
     pub(super) members: u64,
-    /// That of its last message.
+    /// The chained hash of its last message.
     pub(super) hash: u128,
     /// The hash of its description and members, in hexadecimal digits.
     pub(super) outline: String,

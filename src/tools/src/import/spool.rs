@@ -1,4 +1,4 @@
-//! Records in temporary files without a name, which even a killed process does not leave behind, and their external sort.
+//! Anonymous temporary files of records, which even a killed process does not leave behind, and an external sort.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -66,7 +66,7 @@ impl Read for At<'_> {
 
 pub(super) struct Reader<'a> {
     input: BufReader<At<'a>>,
-    /// That of the next record.
+    /// The next record's offset.
     pub(super) offset: u64,
     end: u64,
 }

@@ -34,33 +34,23 @@ pub(crate) enum Content<'a> {
         conversation: &'a str,
         /// Its sequence there.
         seq: u64,
-        /// Who sent it.
         sender: &'a str,
-        /// What it says.
         body: &'a str,
-        /// The sender's name for it.
         client_id: &'a str,
-        /// What it has besides.
+        /// Its data, mentions and reactions.
         extras: Extras<'a>,
     },
     /// A member reacted.
     Reaction {
-        /// In which conversation.
         conversation: &'a str,
         /// To which message.
         seq: u64,
-        /// Who.
         user: &'a str,
-        /// With what.
+        /// The reaction.
         text: &'a str,
     },
     /// A member joined.
-    Joined {
-        /// Which conversation.
-        conversation: &'a str,
-        /// Who.
-        user: &'a str,
-    },
+    Joined { conversation: &'a str, user: &'a str },
     /// Anything else.
     Other {
         /// Of which conversation, if it says so.

@@ -1,7 +1,8 @@
-//! `roost replay`: real chat into a cluster, and proof of what became of it.
+//! `roost replay`: replays a real chat trace into a cluster, and verifies the result.
 //!
-//! [`trace`] is what is played, read by [`lines`](crate::lines) and enlarged by [`full_size`], [`play`] sends it, [`ledger`] keeps what was
-//! acknowledged, [`verify`] reads every queue back, [`check`] says what is wrong with one, [`report`] says it all.
+//! The [`trace`] is read by [`lines`](crate::lines) and enlarged by [`full_size`]. [`play`] sends it, [`ledger`] records
+//! the acknowledgements, [`verify`] reads every queue back, [`check`] finds its faults, and [`report`] prints the
+//! result.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -37,9 +37,7 @@ const FIRST_MEMBERS: usize = MAX_MEMBERS_PER_COMMAND - 1;
 
 /// What to play, and how.
 pub(crate) struct Player {
-    /// Where to.
     pub(crate) api: Api,
-    /// What.
     pub(crate) trace: Arc<Trace>,
     /// What client ids begin with.
     pub(crate) prefix: Arc<str>,

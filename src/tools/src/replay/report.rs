@@ -1,4 +1,4 @@
-//! What a replay says at its end.
+//! A replay's final report.
 
 use serde::Serialize;
 
@@ -19,7 +19,7 @@ pub(crate) struct Report {
     /// How playing went; absent if nothing was played.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) played: Option<PlayedReport>,
-    /// Where the nodes came to rest.
+    /// The state that the nodes converged on.
     pub(crate) nodes: Settled,
     /// Acknowledgements that share a sequence with another one.
     pub(crate) shared_sequences: u64,
@@ -42,7 +42,7 @@ pub(crate) struct PlayedReport {
     pub(crate) references_per_s: f64,
     /// Median from sending to acknowledgement, in milliseconds.
     pub(crate) p50_ms: f64,
-    /// The same, 99th percentile.
+    /// The 99th percentile from sending to acknowledgement, in milliseconds.
     pub(crate) p99_ms: f64,
     /// Attempts beyond each message's first.
     pub(crate) retries: u64,

@@ -27,10 +27,10 @@ use crate::survey::{NodeStatus, ask_node};
 
 /// Queues read at once.
 const READERS: usize = 8;
-/// Between two looks at the nodes.
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+/// Poll interval while the nodes converge.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Where the nodes came to rest.
+/// The state that the nodes converged on.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Settled {
     /// How many nodes were asked.
@@ -107,7 +107,7 @@ pub(crate) async fn settle(
                 positions.collect::<Vec<_>>().join(", ")
             );
         }
-        sleep(LOOK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -1,13 +1,13 @@
-//! What a node's `/metrics` say, as far as it is shown.
+//! The metrics that the dashboard shows.
 
 use crate::survey::metric;
 
-/// A node's figures at a moment, or what was added to them since another one.
+/// A sample of a node's metrics, or the difference between two.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Figures {
-    /// From taking a change in to knowing that it is stored.
+    /// Commit latency.
     pub(super) acknowledged: Times,
-    /// What the disk takes to make the log durable.
+    /// Log sync latency.
     pub(super) synced: Times,
     /// Resident memory, in bytes.
     pub(super) memory: Option<f64>,
@@ -17,17 +17,17 @@ pub(super) struct Figures {
     pub(super) devices: Option<f64>,
 }
 
-/// How often something took up to so many seconds, the longer ones including the shorter.
+/// A cumulative histogram, with bounds in seconds.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Times(Vec<(f64, u64)>);
 
 impl Times {
-    /// How often it was done.
+    /// The number of observations.
     pub(super) fn count(&self) -> u64 {
         self.0.last().map_or(0, |(_, count)| *count)
     }
 
-    /// What this share of them took at most, in seconds, as exactly as it was counted.
+    /// A quantile in seconds, at bucket resolution.
     pub(super) fn within(&self, share: f64) -> Option<f64> {
         let wanted = (self.count() as f64 * share).ceil() as u64;
         let found = self.0.iter().find(|(_, count)| *count >= wanted.max(1))?;

@@ -1,4 +1,4 @@
-//! `roost status --watch`: how the cluster is, in one look, for as long as somebody looks.
+//! `roost status --watch`: a live dashboard.
 
 mod figures;
 mod screen;
@@ -20,33 +20,33 @@ use super::access::Access;
 use super::api::Api;
 use super::survey::{Answer, ask_all};
 
-/// Between two looks.
+/// Refresh interval.
 const EVERY: Duration = Duration::from_secs(2);
-/// How long a node may take to tell its figures.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// Looks that the curve shows.
+/// Scrape timeout.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// Samples in the chart.
 const REMEMBERED: usize = 120;
 
-/// What there is to see.
+/// The dashboard's data.
 #[derive(Default)]
 struct Picture {
     answers: Vec<Answer>,
     /// What each node's `/metrics` say, in the order of the answers.
     figures: Vec<Figures>,
-    /// What happened since the look before, on all nodes together.
+    /// The change since the previous sample, summed over all nodes.
     lately: Figures,
     /// Stored changes a second, the newest last.
     rates: VecDeque<u64>,
 }
 
 impl Picture {
-    /// The next look, `since` the last one.
+    /// Adds a sample, taken `since` after the last.
     fn look(&mut self, answers: Vec<Answer>, figures: Vec<Figures>, since: Duration) {
         let is_first = self.figures.is_empty();
         let mut lately = Figures::default();
         for (answer, now) in answers.iter().zip(&figures) {
             let known = self.answers.iter().position(|known| known.address == answer.address);
-            // One that was not there before counts from the next look on.
+            // A new node counts from the next sample on.
             if let Some(before) = known.and_then(|place| self.figures.get(place)) {
                 lately.add(&now.since(before));
             }
@@ -60,12 +60,12 @@ impl Picture {
     }
 }
 
-/// Shows it until somebody has seen enough.
+/// Runs the dashboard until the user quits.
 pub(crate) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Result<()> {
     if !stdout().is_terminal() {
         bail!("--watch needs a terminal; `roost status --json` is for programs");
     }
-    // What is wrong with the command itself is said before the screen is taken.
+    // Report setup errors before taking over the screen.
     let first = ask_all(addresses.clone(), access).await?;
     let mut terminal = ratatui::try_init().context("the terminal can't be used")?;
     let watched = async {
@@ -94,13 +94,13 @@ pub(crate) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Resu
 /// What to do next.
 enum Wish {
     End,
-    /// The window has another size.
+    /// The terminal was resized.
     Draw,
-    /// It is time for the next look.
+    /// The next refresh is due.
     Look,
 }
 
-/// Waits for a key, or until the next look is due.
+/// Waits for a key or the next refresh.
 fn key(until: Instant) -> std::io::Result<Wish> {
     while event::poll(until.saturating_duration_since(Instant::now()))? {
         match event::read()? {
@@ -126,7 +126,7 @@ async fn ask_figures(answers: &[Answer], access: &Access) -> anyhow::Result<Vec<
             return Ok(Figures::default());
         }
         let api = Api::new(std::slice::from_ref(&answer.address), access)?;
-        let told = api.call(0, Method::GET, METRICS_PATH, None, Instant::now() + PATIENCE).await;
+        let told = api.call(0, Method::GET, METRICS_PATH, None, Instant::now() + TIMEOUT).await;
         // One that is too busy to tell shows none.
         Ok(told.map_or_else(|_| Figures::default(), |told| Figures::read(&told.body)))
     });

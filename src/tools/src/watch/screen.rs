@@ -1,4 +1,4 @@
-//! How it looks.
+//! Renders the dashboard.
 
 use std::time::Duration;
 
@@ -28,7 +28,6 @@ const COLUMNS: [(&str, u16); 10] = [
     ("build", 20),
 ];
 
-/// Draws all of it.
 pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
     let mut troubles = troubles(&picture.answers);
     let urgent = troubles.len() + unhealthy(&picture.answers);
@@ -66,7 +65,7 @@ pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
     frame.render_widget("q to quit".dim(), foot);
 }
 
-/// What the cluster holds, as the node says that has most.
+/// Stored totals, from the node that has the most.
 fn held(picture: &Picture) -> Span<'static> {
     let newest = statuses(&picture.answers).max_by_key(|status| status.applied);
     let Some(status) = newest else { return Span::default() };
