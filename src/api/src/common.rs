@@ -1,4 +1,4 @@
-//! What many operations share.
+//! Types shared by many operations.
 
 use roost_protocol::ErrorBody;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ pub struct Removed {
     pub deleted: bool,
 }
 
-/// The schema of a text that is one of these.
+/// The schema of a string enum.
 pub(crate) fn one_of(texts: impl IntoIterator<Item = &'static str>) -> ObjectBuilder {
     ObjectBuilder::new().schema_type(Type::String).enum_values(Some(texts))
 }

@@ -1,4 +1,4 @@
-//! Erasure: by when deleted text leaves the nodes' files, and how far a node has come.
+//! Erasure: the deadline for removing deleted text from disk, and a node's progress.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -59,7 +59,7 @@ pub struct RoleChanged {
 }
 
 impl RoleChanged {
-    /// That of a node that votes now, or does not.
+    /// Builds the response from whether the node now votes.
     pub fn new(node: u64, voter: bool) -> Self {
         Self { node, voter }
     }

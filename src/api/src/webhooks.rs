@@ -165,7 +165,7 @@ pub struct WebhookCalls {
 }
 
 /// Events that the receiver refused as too large, responses that could not be read, and replies that were not sent.
-// Also stored, as a note.
+// Also stored, as a metadata record.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct WebhookDrops {
     /// How many.
