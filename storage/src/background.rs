@@ -1,8 +1,7 @@
-//! Work that may take its time: on a thread of lower priority, and with pauses.
+//! Background work, at a lower thread priority and with pauses.
 //!
-//! Checkpoints and the engine's merging take processors in bursts. On a machine with few of them
-//! they would have the same share as the threads that clients wait for. A lower priority alone is
-//! not enough: what is woken meanwhile is late all the same, however low it is. Hence [`Pace`].
+//! Checkpoints and compactions use the CPU in bursts, and on a machine with few cores they compete with client requests.
+//! A lower priority is not enough, since it still delays threads that wake meanwhile. Hence [`Pace`].
 
 use std::cell::Cell;
 use std::io;
@@ -13,15 +12,15 @@ use std::time::{Duration, Instant};
 #[cfg(target_os = "linux")]
 use rustix::{process::setpriority_process, thread::gettid};
 
-/// How much less the scheduler gives such a thread, as `nice` counts it: about a tenth of another
-/// one's share where both want the same processor, all of it where nobody else does.
+/// The `nice` value of background threads: about a tenth of a normal thread's share of a contended core, and all of an
+/// idle one.
 const NICE: i32 = 10;
 
 /// How long paced work goes on between pauses.
 const STRETCH: Duration = Duration::from_micros(500);
 /// How long each of its pauses is: three quarters of the time.
 const PAUSE: Duration = Duration::from_micros(1_500);
-/// Pieces of work between two looks at the clock; each is a few microseconds.
+/// Work items between clock reads. Each takes a few microseconds.
 const PIECES: u32 = 16;
 
 thread_local! {
@@ -49,18 +48,17 @@ pub fn as_job<T>(step: impl FnOnce() -> T) -> T {
     step()
 }
 
-/// Runs work on a thread of lower priority and waits for it. Threads that the work starts have that
-/// priority too.
+/// Runs work on a low-priority thread and waits for it. Threads that it spawns inherit the priority.
 ///
 /// # Errors
-/// The operating system's, if it gives no thread.
+/// The thread could not be spawned.
 pub fn run<T: Send>(work: impl FnOnce() -> T + Send) -> io::Result<T> {
     let mut result = None;
     run_boxed(Box::new(|| result = Some(work())))?;
     result.ok_or_else(|| io::Error::other("the work gave no result"))
 }
 
-/// Not generic: what starts a thread is much to compile for each kind of work.
+/// Not generic, so that the spawning code is compiled only once.
 fn run_boxed(work: Box<dyn FnOnce() + Send + '_>) -> io::Result<()> {
     thread::scope(|scope| {
         let lowered = move || {
@@ -72,18 +70,18 @@ fn run_boxed(work: Box<dyn FnOnce() + Send + '_>) -> io::Result<()> {
     })
 }
 
-/// A thread of lower priority that works until it is told to end. Dropping this waits for that end,
-/// so what the thread listens to must be dropped before: a field in front of this one.
+/// A low-priority thread that runs until told to stop. Dropping this joins the thread, so whatever signals it must be
+/// dropped first: declare that field before this one.
 #[derive(Debug)]
 pub struct Worker {
     thread: Option<thread::JoinHandle<()>>,
 }
 
 impl Worker {
-    /// Starts it.
+    /// Spawns the thread.
     ///
     /// # Errors
-    /// The operating system's, if it gives no thread.
+    /// The thread could not be spawned.
     pub fn start(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<Self> {
         let thread = Builder::new().name(name.to_owned()).spawn(|| {
             lower_priority();
@@ -103,7 +101,7 @@ impl Drop for Worker {
     }
 }
 
-/// Spreads work in the background over time, while there is time.
+/// Throttles background work unless it is urgent.
 #[derive(Debug)]
 pub struct Pace {
     pauses: bool,
@@ -112,17 +110,17 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// For what this thread does. It pauses only on a thread of this module: others are waited for.
+    /// Throttles only on this module's background threads, since callers wait for the others.
     pub fn here() -> Self {
         Self { pauses: IN_BACKGROUND.get(), ..Self::anywhere() }
     }
 
-    /// For work that is in the background on whichever thread it is done.
+    /// Throttles on any thread.
     pub fn anywhere() -> Self {
         Self { pauses: true, pieces: 0, resumed: Instant::now() }
     }
 
-    /// Between two small pieces of work: now and then pauses, unless it is in a hurry.
+    /// Call between small work items. Pauses occasionally, unless `in_a_hurry`.
     pub fn step(&mut self, in_a_hurry: impl FnOnce() -> bool) {
         self.pieces = (self.pieces + 1) % PIECES;
         if self.pieces > 0 || self.resumed.elapsed() < STRETCH {
@@ -135,7 +133,7 @@ impl Pace {
     }
 }
 
-/// Tells how long something lasted, so that work in the background can take about as long.
+/// A lap timer, so that background work can be spread over a similar duration.
 #[derive(Debug)]
 pub struct Laps(Cell<Instant>);
 
@@ -152,7 +150,7 @@ impl Laps {
     }
 }
 
-/// Linux has a priority for each thread; elsewhere the work has that of all others.
+/// Only Linux has per-thread priorities. Elsewhere this does nothing.
 fn lower_priority() {
     IN_BACKGROUND.set(true);
     #[cfg(target_os = "linux")]

@@ -27,7 +27,7 @@ pub const MAX_ANSWERED_RANGES: usize = 128;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     pub target: Target,
-    /// Its name, made from where the call ended: the same in each repetition.
+    /// Derived from the call's end position, so that it is stable across retries.
     pub client_id: ClientId,
     #[serde(deserialize_with = "copied")]
     pub body: Bytes,
@@ -114,7 +114,7 @@ fn send_all(
     Ok(refused)
 }
 
-/// Ranges with one more, which overlaps none of them.
+/// Inserts a range that overlaps none of the others.
 fn joined(mut ranges: Vec<(u64, u64)>, new: (u64, u64)) -> Vec<(u64, u64)> {
     ranges.insert(ranges.partition_point(|range| *range < new), new);
     ranges.dedup_by(|later, earlier| {

@@ -1,7 +1,7 @@
-//! Buffers for the parts of files, which are used again.
+//! A buffer pool for file parts.
 //!
-//! One thread reads a part, and another drops it. The allocator takes such memory back only after about a hundred more
-//! large allocations of the first thread, so without reuse one long download leaves hundreds of MiB behind.
+//! One thread reads a part and another drops it. The allocator reclaims such memory only after about a hundred more
+//! large allocations on the first thread, so without reuse a long download leaves hundreds of MiB behind.
 
 use std::io;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 
 use crate::limits::MAX_PART_BYTES;
 
-/// Buffers that are kept while nobody uses them.
+/// Maximum idle buffers.
 const MAX_SPARE: usize = 8;
-/// Fewer bytes get an allocation of their own.
-const LEAST_BYTES: usize = 64 * 1024;
+/// Smaller requests bypass the pool.
+const MIN_POOLED_BYTES: usize = 64 * 1024;
 
 /// The spare buffers.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ impl Buffers {
         len: usize,
         fill: impl FnOnce(&mut [u8]) -> io::Result<()>,
     ) -> io::Result<Bytes> {
-        if len < LEAST_BYTES {
+        if len < MIN_POOLED_BYTES {
             let mut bytes = vec![0; len];
             return fill(&mut bytes).map(|()| bytes.into());
         }
@@ -71,14 +71,14 @@ mod tests {
     #[test]
     fn a_buffer_is_used_again_only_after_its_last_slice_and_few_are_kept() {
         let buffers = Buffers::default();
-        let slice = filled(&buffers, 2 * LEAST_BYTES, 1).slice(..3);
-        let other = filled(&buffers, LEAST_BYTES, 2);
+        let slice = filled(&buffers, 2 * MIN_POOLED_BYTES, 1).slice(..3);
+        let other = filled(&buffers, MIN_POOLED_BYTES, 2);
         assert_eq!((&slice[..], other[0]), (&[1; 3][..], 2));
         let address = slice.as_ptr();
         drop(slice);
-        let again = filled(&buffers, LEAST_BYTES, 3);
-        assert_eq!((again.as_ptr(), &again[..]), (address, &[3; LEAST_BYTES][..]));
-        drop(Vec::from_iter((0..20).map(|_| filled(&buffers, LEAST_BYTES, 4))));
+        let again = filled(&buffers, MIN_POOLED_BYTES, 3);
+        assert_eq!((again.as_ptr(), &again[..]), (address, &[3; MIN_POOLED_BYTES][..]));
+        drop(Vec::from_iter((0..20).map(|_| filled(&buffers, MIN_POOLED_BYTES, 4))));
         assert_eq!(buffers.0.lock().len(), MAX_SPARE);
     }
 }

@@ -10,9 +10,9 @@ use crate::store::{MetadataKey, View, metadata};
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, notifications, version, wechat};
 
-/// Most devices that one user may have: for another one, the one that was unused for longest is replaced.
+/// Maximum devices per user. A further one replaces the least recently used.
 pub const MAX_DEVICES_PER_USER: usize = 64;
-/// The use of a device is recorded once in so many milliseconds (a day).
+/// Minimum interval between records of a device's use, in milliseconds (a day).
 pub const DEVICE_USE_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// What a device is, which decides how it is reached.
@@ -28,7 +28,7 @@ pub enum DeviceKind {
     MiniProgram,
 }
 
-/// One device and how far it got.
+/// A device and its cursor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredDevice", into = "StoredDevice")]
 pub struct DeviceRecord {
@@ -41,8 +41,8 @@ pub struct DeviceRecord {
     pub used_at_ms: u64,
 }
 
-/// A device in the tables. The first four are the records of the first release, which began with the kind
-/// and knew no use.
+/// A stored device. The first four variants are the first release's records, which began with the kind and had no
+/// last-use time.
 #[derive(Serialize, Deserialize)]
 enum StoredDevice {
     App(u64, u64),
@@ -112,7 +112,7 @@ pub(crate) fn register(
     Ok(Reply::Cursor { cursor: new.cursor })
 }
 
-/// Removes the device that was unused for longest. Who has it in use registers it again.
+/// Removes the least recently used device. If it is still in use, it registers again.
 fn evict_least_used(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     let devices = tx.devices(user)?;
     let unused = devices.into_iter().min_by_key(|(_, record)| record.used_at_ms);
@@ -135,7 +135,7 @@ fn forget_metadata(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<
     metadata::forget(tx, &MetadataKey::Device(user.clone(), device.clone()))
 }
 
-/// When a device that is in use now was last recorded to be so.
+/// The last-use time to store for a device that is in use now.
 fn used_at_ms(tx: &Tx<'_>, known: &DeviceRecord) -> u64 {
     let now_ms = tx.now_ms();
     let is_due = known.used_at_ms.saturating_add(DEVICE_USE_MS) <= now_ms;

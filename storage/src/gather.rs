@@ -1,11 +1,11 @@
-//! Small ordered maps and sets out of iterators.
+//! Builds small ordered maps and sets from iterators.
 //!
-//! `collect` sorts first, and each place that calls it gets a sorting algorithm of its own compiled. That pays for what is
-//! large or is kept for long, since it fills the tree's nodes; for all else there is [`Gather::gather`].
+//! `collect` sorts first, which compiles a sort for every call site. That pays off for large or long-lived trees, since
+//! it fills their nodes. Otherwise use [`Gather::gather`].
 
 /// An iterator whose items can be inserted one by one.
 pub trait Gather: Iterator + Sized {
-    /// Gives what `collect` gives: of pairs with equal keys the last one's value stays.
+    /// Equivalent to `collect`: for duplicate keys, the last value wins.
     fn gather<C: Default + Extend<Self::Item>>(self) -> C {
         let mut all = C::default();
         all.extend(self);

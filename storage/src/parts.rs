@@ -108,8 +108,8 @@ pub enum Found {
 pub struct Parts {
     disk: Arc<dyn Disk>,
     drafts: AtomicU64,
-    /// Held while a name comes or goes, so that each part counts once. It maps a part to the longer version that shares its
-    /// file, and counts for both.
+    /// Held while a name is added or removed, so that each part counts once. Maps a part to the longer version that
+    /// shares its file and counts for both.
     naming: Mutex<BTreeMap<PartName, PartName>>,
     /// Held while a file grows.
     growing: Mutex<()>,
@@ -118,10 +118,10 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Opens the parts in a data folder, counts them, and removes those that a crash left half written.
+    /// Opens and counts the parts in a data directory, and removes those that a crash left half written.
     ///
     /// # Errors
-    /// What the disk says.
+    /// An I/O error.
     pub fn open(disk: Arc<dyn Disk>) -> io::Result<Self> {
         let mut bytes = 0;
         for folder in (0..=u8::MAX).map(folder) {
@@ -151,16 +151,16 @@ impl Parts {
     /// The parts of all files whose IDs begin with this byte.
     ///
     /// # Errors
-    /// What the disk says.
+    /// An I/O error.
     pub fn list(&self, first_byte: u8) -> io::Result<Vec<PartName>> {
         let names = self.disk.list(&folder(first_byte))?;
         Ok(names.iter().filter_map(|name| PartName::parse(name)).collect())
     }
 
-    /// Whether all of these parts of one file are here, and stay after a power loss.
+    /// Whether all of these parts of one file are present and durable.
     ///
     /// # Errors
-    /// What the disk says.
+    /// An I/O error.
     pub fn are_durable(&self, names: &[PartName]) -> io::Result<bool> {
         let Some(first) = names.first() else { return Ok(false) };
         for name in names {
@@ -171,18 +171,18 @@ impl Parts {
         self.disk.sync_dir(&folder(first.file.0[0])).map(|()| true)
     }
 
-    /// Stores a part durably, in the place of a corrupt one of the same name.
+    /// Stores a part durably, replacing a corrupt one of the same name.
     ///
     /// # Errors
-    /// What the disk says. The part is not stored then.
+    /// An I/O error. The part is then not stored.
     pub fn write(&self, name: PartName, bytes: &[u8]) -> io::Result<()> {
         self.write_in_slices(name, bytes, usize::MAX)
     }
 
-    /// [`write`](Self::write) with a sync after so many bytes, which keeps the disk's queue short for others.
+    /// [`write`](Self::write) with a sync every `slice` bytes, which keeps the disk's queue short for others.
     ///
     /// # Errors
-    /// The same.
+    /// An I/O error. The part is then not stored.
     pub fn write_in_slices(&self, name: PartName, bytes: &[u8], slice: usize) -> io::Result<()> {
         if let Some((0, _)) = self.inodes() {
             return Err(io::Error::new(ErrorKind::StorageFull, "too few inodes are free"));
@@ -198,10 +198,10 @@ impl Parts {
         written.and_then(|()| self.disk.sync_dir(&folder))
     }
 
-    /// [`write`](Self::write) for bytes that begin with those of a shorter version. If it can, it writes only the rest.
+    /// [`write`](Self::write) for bytes that extend a shorter version. Writes only the rest if possible.
     ///
     /// # Errors
-    /// What the disk says. The part is not stored then.
+    /// An I/O error. The part is then not stored.
     pub fn extend(&self, shorter: PartName, name: PartName, bytes: &[u8]) -> io::Result<()> {
         match self.append(shorter, name, bytes) {
             Ok(true) => self.disk.sync_dir(&folder(name.file.0[0])),
@@ -235,10 +235,10 @@ impl Parts {
         Ok(stored.split_at(old.len()) == (old, new))
     }
 
-    /// The first bytes of a part, which are not verified.
+    /// The first bytes of a part, unverified.
     ///
     /// # Errors
-    /// What the disk says.
+    /// An I/O error.
     pub fn read_start(&self, name: PartName, len: u32) -> io::Result<Bytes> {
         let file = self.disk.open(&name.path(), OpenMode::Existing)?;
         self.buffers.filled(len.min(MAX_PART_BYTES) as usize, |bytes| file.read_at(0, bytes))
@@ -274,10 +274,10 @@ impl Parts {
         }
     }
 
-    /// Removes a part. After a crash it may be there again.
+    /// Removes a part. It may reappear after a crash.
     ///
     /// # Errors
-    /// What the disk says.
+    /// An I/O error.
     pub fn remove(&self, name: PartName) -> io::Result<()> {
         let mut longer = self.naming.lock();
         match self.disk.remove(&name.path()) {

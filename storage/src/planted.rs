@@ -1,8 +1,8 @@
-//! Bugs on purpose, to prove that the simulation finds such bugs.
+//! Deliberate bugs, which prove that the simulation finds such bugs.
 //!
-//! They exist only with the feature `planted`, which the simulation brings into a build of the whole workspace. It changes
-//! nothing else, and a bug is dormant until a test chooses it for its process, which `roost` never does. Without the feature,
-//! [`is`] is a constant `false`. Each place that asks is the one line in which the promise is kept.
+//! They exist only with the `planted` feature, which the simulation enables in workspace builds. It changes nothing
+//! else, and a bug is dormant until a test selects it for its process, which `roost` never does. Without the feature,
+//! [`is`] is a constant `false`. Each call site is the line that upholds the guarantee in question.
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident = $name:literal,)*) => {
@@ -33,7 +33,7 @@ bugs! {
     AckBeforeCommit = "ack-before-commit",
     /// A client id is never found again.
     NoDedup = "no-dedup",
-    /// After a start, requests of before are taken for new ones.
+    /// After a restart, earlier requests are treated as new.
     NothingLearned = "nothing-learned",
     /// Each node applies a batch with its own clock.
     ClockInApply = "clock-in-apply",
@@ -47,13 +47,13 @@ bugs! {
     VoteNotSaved = "vote-not-saved",
     /// Every fifth message misses one of its recipients.
     PartialFanOut = "partial-fan-out",
-    /// Sessions get no hints, and do not look by themselves.
+    /// Sessions get no wake-up hints, and do not poll.
     HintLost = "hint-lost",
     /// Connecting moves the cursor to what will be pushed.
     CursorByPush = "cursor-by-push",
-    /// What is known of a record that left the hot tier once is not renewed when it leaves it again.
+    /// A cached record is not refreshed when it leaves the hot tier again.
     RecentNotRenewed = "recent-not-renewed",
-    /// Messages that readers keep in memory stay as they are when they are edited or taken back.
+    /// Cached messages are not invalidated by edits and recalls.
     StaleSegment = "stale-segment",
     /// A snapshot leaves the dedup window out.
     SnapshotWithoutDedup = "snapshot-without-dedup",
@@ -61,21 +61,21 @@ bugs! {
     HalfJournal = "half-journal",
     /// The log is purged a few entries too far.
     PurgeTooFar = "purge-too-far",
-    /// A command is called undone because its node stopped.
+    /// A command is reported as not executed because its node stopped.
     UndoneWhenStopped = "undone-when-stopped",
     /// A command that a busy node refuses is carried out all the same.
     RefusedYetDone = "refused-yet-done",
     /// Lifetimes end by the reading node's clock alone.
     ClockInTtl = "clock-in-ttl",
-    /// What has a lifetime loses its content before that has ended.
+    /// A message loses its content before it expires.
     EmptiedEarly = "emptied-early",
     /// The dedup window ends at once.
     WindowEndsEarly = "window-ends-early",
-    /// Who is removed from a group is told so, and stays in it.
+    /// A removed member is notified, but stays in the group.
     RemovedStays = "removed-stays",
-    /// A queue that let go of items is shown from its second one on.
+    /// A trimmed queue is shown from its second item on.
     HeadOffByOne = "head-off-by-one",
-    /// What a queue lets go of stays counted, where it told of an edit.
+    /// A trimmed edit item stays counted.
     EditStaysCounted = "edit-stays-counted",
     /// A conversation that keeps messages until they are delivered waits for one device of each member.
     DeliveredToOne = "delivered-to-one",
@@ -83,7 +83,7 @@ bugs! {
     WindowIgnored = "window-ignored",
     /// A disk that fails while a snapshot arrives does not stop the node.
     SnapshotFaultIgnored = "snapshot-fault-ignored",
-    /// A node that lost its disk is taken for the one that it was.
+    /// A wiped node is accepted under its old ID.
     WipedTakenBack = "wiped-taken-back",
     /// A node that was removed goes on as if it had not been.
     RemovedServesOn = "removed-serves-on",
@@ -150,7 +150,7 @@ mod chosen {
 #[cfg(feature = "planted")]
 pub use chosen::{choose, is};
 
-/// Whether this bug was chosen: it is not here.
+/// Always `false` without the `planted` feature.
 #[cfg(not(feature = "planted"))]
 #[inline(always)]
 pub const fn is(_bug: Bug) -> bool {

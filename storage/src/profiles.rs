@@ -17,7 +17,7 @@ use crate::store::{MetadataKey, metadata};
 use crate::users::UserChange;
 use crate::{Fault, files, store, version};
 
-/// Has the index of names and the feed follow a user's profile, before its record is written.
+/// Updates the name index and the feed, before a profile's record is written.
 pub(crate) fn before_change(
     tx: &mut Tx<'_>,
     user: &UserId,

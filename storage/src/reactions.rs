@@ -22,17 +22,18 @@ use crate::{Fault, codec, version};
 pub const MAX_REACTION_BYTES: usize = 64;
 /// Most different reactions to one message.
 pub const MAX_REACTIONS: usize = 32;
-/// Most of them that one member may be the first to use. Taking one back does not free its place: queues refer to it.
+/// Maximum distinct reactions that one member may introduce. Removing one does not free its slot, since queues refer to
+/// it.
 pub const MAX_REACTIONS_INTRODUCED: usize = MAX_REACTIONS / 2;
 /// Members up to which all are told of a reaction.
 pub const MAX_MEMBERS_TOLD_OF_REACTIONS: usize = 1_000;
 
-/// One way to react to a message.
+/// A distinct reaction to a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reaction {
     /// An emoji, or the application's own word.
     pub text: CompactString,
-    /// How many members react so now.
+    /// How many members currently use it.
     pub count: u32,
 }
 
@@ -136,7 +137,7 @@ fn texts(message: &Message, reacted: Reacted) -> Vec<CompactString> {
     own.map(|(_, reaction)| reaction.text.clone()).collect()
 }
 
-/// Removes who reacts to a message whose content goes.
+/// Removes the reaction records of a message that loses its content.
 pub(crate) fn forget(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -201,7 +202,7 @@ pub(crate) mod keys {
         key
     }
 
-    /// The prefix of all that anybody reacts to a message with.
+    /// The prefix of all reactions to a message.
     pub(crate) fn reactions(conversation: &ConversationId, seq: u64) -> Vec<u8> {
         let mut key = key_for(Kind::Reaction, conversation.as_str(), "");
         key.extend_from_slice(&seq.to_be_bytes());

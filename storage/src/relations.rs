@@ -23,9 +23,9 @@ use crate::users::Trace;
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, codec, users, version};
 
-/// Longest text with which one user asks another to be a contact, in bytes.
+/// Maximum length of a contact request's text, in bytes.
 pub const MAX_GREETING_BYTES: usize = 1_024;
-/// What takes away all that one user is to another.
+/// The update that clears a relation.
 pub(crate) const NO_RELATION: RelationUpdate = RelationUpdate {
     contact: Some(false),
     text: None,
@@ -33,20 +33,20 @@ pub(crate) const NO_RELATION: RelationUpdate = RelationUpdate {
     blocks: Some(false),
 };
 
-/// What another user is to a user, as this one's own record has it; the other one has its own.
+/// One user's relation to another. Each direction has its own record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relation {
     /// Whether they are contacts.
     pub contact: Contact,
-    /// What was said when one asked the other to be one.
+    /// The contact request's text.
     pub text: Option<CompactString>,
     /// The user's own name for the other.
     pub remark: Option<CompactString>,
-    /// Whether the user takes nothing from the other.
+    /// Whether the user blocks the other.
     pub blocks: bool,
 }
 
-/// How far two users have come to be contacts.
+/// The contact status of two users.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Contact {
     /// Neither asked.
@@ -60,27 +60,27 @@ pub enum Contact {
     Yes,
 }
 
-/// What one user wants to be to another. What is not named stays; an empty text takes away what was there.
+/// A change of a relation. Unset fields are unchanged, and an empty string clears a field.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelationUpdate {
-    /// To be a contact: asks, or says yes to who asked. Not to be one: takes that back, says no, or ends it.
+    /// `true` sends or accepts a contact request. `false` withdraws or declines it, or ends the contact.
     pub contact: Option<bool>,
-    /// What is said with the question.
+    /// The contact request's text.
     pub text: Option<CompactString>,
     /// The user's own name for the other.
     pub remark: Option<CompactString>,
-    /// To take nothing from the other.
+    /// Whether to block the other user.
     pub blocks: Option<bool>,
 }
 
 /// Reads relations, for handlers and queries.
 pub(crate) trait RelationLookup: Metadata {
-    /// What one user is to another.
+    /// The relation of `user` to `other`.
     fn relation(&self, user: &UserId, other: &UserId) -> Result<Relation, Fault> {
         self.decoded_or_default("a relation", &keys::relation(user, other))
     }
 
-    /// Whether somebody takes nothing from a user.
+    /// Whether `user` is blocked by `by`.
     fn is_barred(&self, user: &UserId, by: &UserId) -> Result<bool, Fault> {
         self.decoded_or_default("who is blocked", &keys::barred(user, by))
     }
@@ -97,7 +97,7 @@ pub(crate) fn relate(
     relate_telling(tx, (user, true), (other, true), wanted)
 }
 
-/// The same, with whether each user's queue gets an item.
+/// Like [`relate`], with a choice of whether each user's queue gets an item.
 pub(crate) fn relate_telling(
     tx: &mut Tx<'_>,
     (user, tells_user): (&UserId, bool),
@@ -166,7 +166,7 @@ pub(crate) fn relate_telling(
     Ok(Reply::Done)
 }
 
-/// One asks the other to be a contact, or says yes.
+/// Sends or accepts a contact request.
 fn meet(own: &mut Relation, theirs: &mut Relation, text: Option<compact_str::CompactString>) {
     match own.contact {
         Contact::No | Contact::Asked => {
@@ -182,7 +182,7 @@ fn meet(own: &mut Relation, theirs: &mut Relation, text: Option<compact_str::Com
     }
 }
 
-/// They are no contacts, and nobody asks.
+/// Ends a contact, and any pending request.
 fn part(own: &mut Relation, theirs: &mut Relation) {
     (own.contact, theirs.contact) = (Contact::No, Contact::No);
     (own.text, theirs.text) = (None, None);
@@ -193,8 +193,7 @@ fn put(tx: &mut Tx<'_>, user: &UserId, other: &UserId, relation: &Relation) -> R
     metadata::put(tx, keys::relation(user, other), value)
 }
 
-/// Records with somebody that a user takes nothing from it, and keeps it from writing in their direct conversation; or
-/// no longer.
+/// Sets or lifts a block, and the blocked user's mute in their direct conversation.
 fn bar(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Result<(), Fault> {
     metadata::put(tx, keys::barred(other, user), is_barred.then(|| codec::encode(&true).into()))?;
     let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
@@ -213,7 +212,7 @@ fn bar(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Resul
     Ok(())
 }
 
-/// Refuses what somebody does to others who take nothing from it.
+/// Rejects an action if any of its targets blocks the actor.
 pub(crate) fn check_welcome<'a>(
     tx: &Tx<'_>,
     user: &UserId,
@@ -229,7 +228,7 @@ pub(crate) fn check_welcome<'a>(
     Ok(())
 }
 
-/// A direct conversation that begins, as blocks have it.
+/// Applies existing blocks to a new direct conversation.
 pub(crate) fn judged(
     tx: &Tx<'_>,
     maker: &UserId,
@@ -259,7 +258,7 @@ pub(crate) fn update(
 }
 
 impl View<'_> {
-    /// What one user is to another.
+    /// The relation of `user` to `other`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -280,7 +279,7 @@ impl View<'_> {
         self.decoded_page("a relation", keys::relations_of(user), after, limit)
     }
 
-    /// Who takes nothing from a user.
+    /// The users who block `user`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -299,7 +298,7 @@ pub(crate) mod keys {
     use crate::model::UserId;
     use crate::store::keys::{all_of, key_for};
 
-    /// What one user is to another.
+    /// The relation of `user` to `other`.
     pub(crate) fn relation(user: &UserId, other: &UserId) -> Vec<u8> {
         key_for(Kind::Relation, user.as_str(), other.as_str())
     }
@@ -309,12 +308,12 @@ pub(crate) mod keys {
         key_for(Kind::Relation, user.as_str(), "")
     }
 
-    /// That somebody takes nothing from a user; the user is not told.
+    /// Records that `by` blocks `user`, who is not notified.
     pub(crate) fn barred(user: &UserId, by: &UserId) -> Vec<u8> {
         key_for(Kind::BlockedBy, user.as_str(), by.as_str())
     }
 
-    /// The prefix of all who take nothing from a user.
+    /// The prefix of all users who block `user`.
     pub(crate) fn barred_by(user: &UserId) -> Vec<u8> {
         key_for(Kind::BlockedBy, user.as_str(), "")
     }

@@ -1,4 +1,4 @@
-//! The paths and names under which releases exported what now lies with its feature. Nothing new is added here.
+//! Released paths and names of items that have since moved to their feature's module. Nothing new is added here.
 
 /// Released paths.
 pub mod access {

@@ -28,7 +28,7 @@ pub const MAX_REASON_BYTES: usize = 1_024;
 pub const MAX_OPEN_REPORTS: usize = 100;
 /// How long a report stays open at most, in milliseconds (90 days).
 pub const REPORT_KEPT_MS: u64 = 90 * 24 * 60 * 60 * 1_000;
-/// Reports at which one step of their expiry, or of a user's deletion, looks.
+/// Reports read in one step of their expiry, or of a user's deletion.
 pub const REPORTS_PER_STEP: usize = 16;
 
 /// What a report is about.
@@ -153,7 +153,7 @@ fn listed(tx: &Tx<'_>, key: &[u8]) -> Result<Report, Fault> {
     report.ok_or_else(|| Fault::invariant("a report is listed, but missing"))
 }
 
-/// A message without what others did with it, and without the names of others, whose deletions would not find them.
+/// Copies a message without other users' activity and names, which their deletions would not find here.
 fn copy(mut message: Message) -> Message {
     if let Some(more) = &mut message.more {
         more.reactions.clear();

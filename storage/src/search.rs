@@ -1,4 +1,4 @@
-//! What a search index needs of the store: which messages change, what is stored, and whose conversations to look in.
+//! Store access for the search index: message changes, stored messages, and a user's conversations.
 
 use crate::Fault;
 use crate::cold::Cold;

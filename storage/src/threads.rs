@@ -100,7 +100,7 @@ impl IndexEntries {
     }
 }
 
-/// Refuses what only the store says of a message.
+/// Rejects fields that only the store may set.
 pub(crate) fn check_asked(extras: &Extras) -> Result<(), Rejection> {
     if extras.replies == Replies::default()
         && matches!(extras.progress, Progress::Whole | Progress::Streaming)

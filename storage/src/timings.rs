@@ -1,15 +1,14 @@
-//! How long something takes, each time that it is done. Counts by powers of two cost next to nothing to keep, and say
-//! more than an average.
+//! Latency histograms with power-of-two buckets, which are cheap and say more than an average.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// What the first count goes up to, in microseconds. Each further one goes up to twice as much.
+/// The first bucket's upper bound, in microseconds. Each further bound doubles.
 const FIRST_US: u64 = 64;
-/// Counts: the last but one goes up to 8 s, the last one has all that took longer.
+/// The number of buckets. The second to last ends at 8 s, and the last is unbounded.
 const COUNTS: usize = 19;
 
-/// Times of one kind of work. Counted without a lock.
+/// A lock-free latency histogram.
 #[derive(Debug, Default)]
 pub struct Timings {
     counts: [AtomicU64; COUNTS],
@@ -17,7 +16,7 @@ pub struct Timings {
 }
 
 impl Timings {
-    /// It was done once more, and took so long.
+    /// Records one duration.
     pub fn took(&self, time: Duration) {
         let us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let doublings = us.div_ceil(FIRST_US).max(1).next_power_of_two().trailing_zeros() as usize;
@@ -25,7 +24,7 @@ impl Timings {
         self.total_us.fetch_add(us, Ordering::Relaxed);
     }
 
-    /// Does it, and counts how long it takes.
+    /// Runs `work` and records its duration.
     pub fn time<T>(&self, work: impl FnOnce() -> T) -> T {
         let began = Instant::now();
         let done = work();
@@ -33,17 +32,17 @@ impl Timings {
         done
     }
 
-    /// How often it took up to so many seconds, and more than before that; the last goes up to infinity.
+    /// Each bucket's upper bound in seconds and its non-cumulative count. The last bound is infinity.
     pub fn counts(&self) -> Vec<(f64, u64)> {
-        let most = |place| match place {
+        let upper_bound = |place| match place {
             _ if place + 1 == COUNTS => f64::INFINITY,
             _ => (FIRST_US << place) as f64 / 1e6,
         };
         let counts = self.counts.iter().enumerate();
-        counts.map(|(place, count)| (most(place), count.load(Ordering::Relaxed))).collect()
+        counts.map(|(place, count)| (upper_bound(place), count.load(Ordering::Relaxed))).collect()
     }
 
-    /// How long it took in all, in seconds.
+    /// The sum of all durations, in seconds.
     pub fn total_seconds(&self) -> f64 {
         self.total_us.load(Ordering::Relaxed) as f64 / 1e6
     }

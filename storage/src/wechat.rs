@@ -23,9 +23,10 @@ use crate::{Fault, devices, version};
 /// Longest state of a linked device.
 pub const MAX_LINK_BYTES: usize = 1024;
 
-/// Whose a linked device is. Its ID names it in the whole cluster, whichever user has it.
+/// A linked device's owner. The device ID is unique in the cluster, whichever user has it.
 ///
-/// A link goes with its device. If its user is deleted, it stays as the [default](Link::default): nobody's, and empty.
+/// A link is removed with its device. If its user is deleted, it becomes the [default](Link::default): unowned and
+/// empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
     /// The user whose queue the device reads.
@@ -35,7 +36,7 @@ pub struct Link {
     pub state: Bytes,
 }
 
-/// Replaces a link, if it is the expected one. All of it takes effect, or nothing.
+/// An atomic compare-and-swap of a link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Linking {
     /// The device. It is registered for the new link's user, and removed from another user that had it.
@@ -44,7 +45,7 @@ pub struct Linking {
     pub expected: Option<Link>,
     /// The link from now on.
     pub link: Option<Link>,
-    /// Where the device's cursor is at least from now on, or at the queue's tail if that is lower.
+    /// The device's minimum cursor from now on, capped at the queue's tail.
     pub cursor: u64,
     /// A message that is sent first. If it is a repetition, nothing changes.
     pub message: Option<Relayed>,
@@ -56,7 +57,7 @@ pub struct Relayed {
     /// In whose name it is sent.
     pub sender: UserId,
     pub recipient: UserId,
-    /// Its name, which alone tells a repetition.
+    /// Its idempotency key, which alone identifies a duplicate.
     pub client_id: ClientId,
     pub attempt: Attempt,
     #[serde(deserialize_with = "copied")]

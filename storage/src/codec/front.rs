@@ -1,7 +1,7 @@
-//! Decodes the value that some bytes begin with, within a bound on memory that follows their length.
+//! Decodes a value from the front of a byte slice, with a memory limit proportional to the input length.
 //!
-//! bincode takes that bound as a constant, and every type's decoder is compiled once for each constant. So there is
-//! one, the greatest, and what a shorter input may not use of it is spent beforehand.
+//! bincode takes the limit as a constant, and compiles every decoder once per constant. So only the largest limit is
+//! used, and the excess for a shorter input is charged up front.
 
 use bincode::BorrowDecode;
 use bincode::config::{Configuration, Limit, LittleEndian, Varint};
@@ -15,7 +15,7 @@ use super::CONFIG;
 use crate::Fault;
 use crate::limits::MAX_DECODE_BYTES;
 
-/// bincode counts a number by its type, so one byte of input as sixteen at most.
+/// bincode charges an integer by its type's size, so one input byte counts as at most sixteen.
 const MEMORY_PER_BYTE: usize = 16;
 const MAX_MEMORY: usize = MEMORY_PER_BYTE * MAX_DECODE_BYTES;
 const BOUNDED: Configuration<LittleEndian, Varint, Limit<MAX_MEMORY>> = CONFIG.with_limit();
@@ -38,7 +38,7 @@ fn does_not_decode(what: &str) -> Fault {
     Fault::corrupt(format!("{what} does not decode"))
 }
 
-/// bincode's own reader of slices does not tell what is left.
+/// bincode's own slice reader does not expose the remaining bytes.
 struct Unread<'a>(&'a [u8]);
 
 impl Reader for Unread<'_> {

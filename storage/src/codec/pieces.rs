@@ -1,11 +1,10 @@
-//! Encoded values in pieces: long bytes inside a value are shared with whoever holds them, and copied
-//! neither to be sent nor when they were received.
+//! Zero-copy encoding: long byte fields are shared rather than copied, both when sending and when receiving.
 //!
-//! So a batch is one piece of memory on each node: the leader's log, its cache and what goes to each follower
-//! share it, and a follower's log and cache share the message that it came in.
+//! A batch is thus one allocation per node. The leader's log, cache and outgoing messages share it, and a follower's log
+//! and cache share the incoming message.
 //!
-//! The pieces of a value, one after the other, are what [`encode`](super::encode) gives. Who writes or
-//! reads a value field by field must follow the order of its type; golden vectors compare the two.
+//! The concatenated pieces equal the output of [`encode`](super::encode). Fields must be written and read in declaration
+//! order; golden vectors compare the two encodings.
 
 use bytes::Bytes;
 use serde::Serialize;

@@ -1,4 +1,4 @@
-//! The content as it was at one moment, for who reads all of it and takes its time.
+//! A point-in-time view of the engine, for long full scans.
 
 use std::ops::ControlFlow;
 
@@ -7,7 +7,7 @@ use crate::Fault;
 use crate::engine::{Direction, EngineSnapshot};
 use crate::model::ShardId;
 
-/// What can be read from one key to another.
+/// A source of key range scans.
 pub(crate) trait Pairs {
     /// Up to `limit` pairs with `start <= key < end`, ascending.
     fn scan(&self, start: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, Fault>;
@@ -19,7 +19,7 @@ impl Pairs for Cold {
     }
 }
 
-/// A moment that the engine holds. It keeps what is written over meanwhile.
+/// An engine snapshot, which retains values that are overwritten meanwhile.
 pub(crate) struct Moment {
     content: Box<dyn EngineSnapshot>,
     shard: ShardId,
@@ -38,7 +38,7 @@ impl Pairs for Moment {
 }
 
 impl Cold {
-    /// Holds this moment, if the engine can.
+    /// Takes an engine snapshot, if the engine supports them.
     pub(crate) fn hold(&self) -> Option<Moment> {
         Some(Moment { content: self.engine.snapshot()?, shard: self.shard })
     }

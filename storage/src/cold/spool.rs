@@ -36,10 +36,10 @@ pub struct Spool {
 }
 
 impl Spool {
-    /// Continues what a directory has.
+    /// Opens the spool in `dir`, keeping what has already arrived.
     ///
     /// # Errors
-    /// A fault of the disk.
+    /// A disk fault.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, Fault> {
         let mut spool = Self::list(disk, dir)?;
         match spool.pieces.back().copied() {

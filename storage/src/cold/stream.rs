@@ -1,8 +1,7 @@
-//! A snapshot on its way to another node: the bytes of a snapshot file, a part at a time.
+//! An outgoing snapshot, read in chunks in the snapshot file format.
 //!
-//! Where the engine can hold a moment, the bytes are made from there while they are asked for. Nothing is
-//! written, nobody waits, and several streams may be read at once. Any other engine's content was
-//! written into a file before, which is read.
+//! If the engine supports point-in-time views, the bytes are generated on demand: nothing is written or blocked, and
+//! several streams may be read at once. Otherwise they are read from a file exported beforehand.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -25,16 +24,16 @@ type Mark = (u64, Option<Vec<u8>>, Encoder);
 
 /// What is left of a snapshot to read.
 pub(crate) enum Stream {
-    /// It is made.
+    /// Generated on demand.
     Made(Box<Making>),
-    /// It lies in a file, which may have lost its name since.
+    /// Read from a file, which may since have been unlinked.
     File { file: Arc<dyn DiskFile>, at: u64, len: u64 },
 }
 
-/// A snapshot in the making.
+/// The state of a snapshot that is generated on demand.
 pub(crate) struct Making {
     content: Box<dyn EngineSnapshot>,
-    /// Where the content goes on, as the engine has it; nowhere once all was read.
+    /// The next engine key; `None` at the end.
     next: Option<Vec<u8>>,
     end: Vec<u8>,
     encoder: Encoder,
@@ -44,7 +43,7 @@ pub(crate) struct Making {
     marks: VecDeque<Mark>,
     /// The bytes of the engine's files that were passed, and the offset at which the last of them was.
     passed: (u64, u64),
-    /// Bytes that checkpoints had put when this began, and when that was last looked at.
+    /// Total bytes written by checkpoints when the stream began, and at the last check.
     written: (u64, u64),
 }
 
@@ -152,7 +151,7 @@ impl Making {
         Ok(())
     }
 
-    /// Takes in what follows, until so much is ready, or the end.
+    /// Encodes more pairs until `size` bytes are ready or the content ends.
     fn go_on(&mut self, size: usize) -> Result<(), Fault> {
         let Self { content, next, end, encoder, .. } = self;
         let Some(start) = next.take() else { return Ok(()) };
@@ -170,7 +169,7 @@ impl Making {
     }
 }
 
-/// What a snapshot has of a pair that the engine has.
+/// Converts an engine pair to a snapshot change.
 pub(super) fn put<'a>(stored: &'a [u8], value: &'a [u8]) -> Option<ChangeRef<'a>> {
     let key = key::bare(stored);
     let left_out = matches!(key.first(), Some(3 | 4)) && planted::is(Bug::SnapshotWithoutDedup);

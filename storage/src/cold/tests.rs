@@ -1,5 +1,4 @@
-//! The cold tier on a disk and an engine that can lose what was not synced; [`crash`] stops it
-//! everywhere in turn.
+//! Tests of the cold tier on a disk and an engine that can lose unsynced data. [`crash`] crashes it at every point.
 
 mod crash;
 
@@ -393,7 +392,7 @@ fn what_a_crash_left_behind_is_removed() {
     assert_eq!(node.disk.list(Path::new(DIR)).unwrap(), Vec::<String>::new());
 }
 
-/// The same on a real disk with the engines that nodes run on.
+/// Uses a real disk and the production engines.
 #[test]
 fn checkpoints_and_snapshots_work_on_a_real_disk_with_either_engine() {
     use crate::engine::{self, EngineKind};

@@ -1,8 +1,7 @@
-//! Making journal and snapshot files, in the format of [`file`](super::file).
+//! Writes journal and snapshot files, in the format of [`file`](super::file).
 //!
-//! An [`Encoder`] turns changes into the file's bytes, frame by frame, and hands them to whoever takes
-//! them: a [`Writer`] to a file, a [`Stream`](super::stream::Stream) to another node. It holds no more
-//! than the frame that is open and what nobody has taken yet.
+//! An [`Encoder`] turns changes into frames, which a [`Writer`] writes to a file or a [`Stream`](super::stream::Stream)
+//! sends to another node. It buffers only the open frame and unconsumed output.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ const CHANGES_VARIANT: u32 = 1;
 /// Most changes in a frame; it bounds what the encoding adds to keys and values.
 const MAX_FRAME_CHANGES: usize = 4_096;
 
-/// Makes a file's bytes front to back.
+/// Encodes a file sequentially.
 #[derive(Clone)]
 pub(super) struct Encoder {
     /// Whole frames that were not taken yet.
@@ -80,7 +79,7 @@ impl Encoder {
         &mut self.ready
     }
 
-    /// Makes the changes that wait a frame: the bytes of a [`Frame::Changes`], piece by piece.
+    /// Encodes the pending changes as a [`Frame::Changes`].
     fn close_frame(&mut self) -> Result<(), Fault> {
         let OpenFrame { changes, mut bytes, .. } = std::mem::take(&mut self.open);
         if changes == 0 {
@@ -126,7 +125,7 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Makes the file anew, with its head.
+    /// Creates the file and writes its header.
     pub(super) fn create(
         disk: &dyn Disk,
         path: &Path,
@@ -148,8 +147,7 @@ impl Writer {
         self.write_ready()
     }
 
-    /// Adds the trailer and makes the content durable; returns the file's length. Its name is the
-    /// caller's to sync.
+    /// Writes the trailer, syncs the file and returns its length. The caller must sync the directory.
     pub(super) fn finish(mut self) -> Result<u64, Fault> {
         self.encoder.finish()?;
         self.write_ready()?;

@@ -1,4 +1,4 @@
-//! Commands together: in a log entry, and as a node forwarded them.
+//! Command batches, as logged and as forwarded.
 
 use serde::{Deserialize, Serialize};
 

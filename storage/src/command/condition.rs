@@ -19,11 +19,11 @@ pub enum Condition {
     /// No [setting](MetadataKey::Setting) has changed, nobody was signed out or suspended, and no name was reused, since this
     /// [version](crate::store::Store::settings_version).
     Settings(u64),
-    /// A note has exactly this value.
+    /// A metadata record has exactly this value.
     Note {
-        /// Which note.
+        /// The record's key.
         about: MetadataKey,
-        /// Its value; `None` if there is no such note.
+        /// Its value; `None` if there is no such record.
         #[serde(deserialize_with = "maybe_copied")]
         value: Option<Bytes>,
     },
@@ -36,7 +36,7 @@ pub enum Condition {
     },
     /// The feed has exactly these bounds; `None` if there is no feed.
     Feed(Option<FeedKept>),
-    /// The facts for which a policy allowed a user's command are all still true. Since the seventh rules.
+    /// The facts on which a policy allowed a user's command still hold. Since version 7.
     Grounds {
         /// Whose command.
         user: UserId,
@@ -120,7 +120,8 @@ impl Command {
         Self::If { condition, then: Guarded(Box::new(self)) }
     }
 
-    /// The same with a second condition. If only that one fails, the rejection is `Forbidden`, so that the proposer can tell.
+    /// Like [`Self::only_if`], with a second condition. If only that one fails, the rejection is `Forbidden`, so that
+    /// the proposer can tell.
     #[doc(hidden)]
     pub fn only_if_both(self, first: Condition, second: Condition) -> Self {
         Self::If { condition: first, then: Guarded(Box::new(self.only_if(second))) }

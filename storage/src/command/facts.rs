@@ -29,11 +29,11 @@ pub enum Reach<'a> {
     Users(usize),
     /// Those of a conversation's members.
     Members(&'a ConversationId),
-    /// The same, once for each of so many who come or go.
+    /// Those of a conversation's members, once for each of this many joins or departures.
     Changes(&'a ConversationId, usize),
     /// Those of everybody who gets one of these messages.
     Answers(&'a [Answer]),
-    /// The same.
+    /// Like `Answers`, for answers with all fields of a send.
     FullAnswers(&'a [FullAnswer]),
 }
 

@@ -1,4 +1,4 @@
-//! What becomes of a command: a reply or a rejection, the same on every node, and effects for this one.
+//! Command results: a deterministic reply or rejection, and local effects.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +6,7 @@ use crate::files::FileId;
 use crate::model::{ConversationId, DeviceId, UserId};
 use crate::store::MetadataKey;
 
-/// What an accepted command answers.
+/// The reply to an accepted command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     /// To `Command::Send`.
@@ -52,16 +52,16 @@ pub enum Reply {
         /// The newest message that the user has read.
         seq: u64,
     },
-    /// To the nodes' own commands from `Command::Rules` on, to `Command::Note`, and to what is noted of users,
-    /// members and conversations.
+    /// To internal commands from `Command::Rules` on, to `Command::Note`, and to metadata changes of users, members and
+    /// conversations.
     Done,
     /// To `Command::Deliver`, where some answers could not be sent: why.
     Refused(Vec<Rejection>),
     /// To `Command::Describe`.
     Described {
-        /// The version of what the conversation shows now.
+        /// The current version of the conversation's description.
         version: u64,
-        /// Whether it was changed: another version than the asker's is left as it is.
+        /// Whether it was changed. A version mismatch leaves it unchanged.
         done: bool,
     },
     /// To `Command::BeginFile` and `Command::AddParts`.
@@ -91,13 +91,13 @@ pub enum Rejection {
     /// The client id named another request within the dedup window.
     #[error("this client id was used for another request")]
     ClientIdReused,
-    /// A bound of the store would be passed.
+    /// A store limit would be exceeded.
     #[error("{0}")]
     TooLarge(String),
-    /// Only these rules of the log know it; they come into force once all nodes do.
+    /// The command needs this state machine version, which is activated once all nodes support it.
     #[error("not all nodes of this cluster have taken up this version yet")]
     NotYet(u32),
-    /// This user takes nothing from who asked.
+    /// This user has blocked the requester.
     #[error("{0} does not want it")]
     Blocked(UserId),
     /// The condition of a `Command::If` does not hold.
@@ -108,7 +108,7 @@ pub enum Rejection {
 /// The outcome of one command.
 pub type Outcome = Result<Reply, Rejection>;
 
-/// What applying an entry means for this node, as a hint: the queues themselves are the truth.
+/// A local notification from applying an entry. It is only a hint; the queues are authoritative.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// A user's queue has grown up to this sequence.
@@ -120,58 +120,58 @@ pub enum Effect {
     },
     /// The queues of all who subscribe to a large conversation's stream have grown.
     StreamGrew {
-        /// Which.
+        /// The stream's conversation.
         conversation: ConversationId,
     },
     /// A user subscribes to [other streams](crate::store::View::streams_of) than before.
     SubscriptionsChanged {
-        /// Who.
+        /// The subscriber.
         user: UserId,
     },
     /// A device's cursor moved.
     CursorMoved {
         /// Whose device.
         user: UserId,
-        /// Which.
+        /// The device.
         device: DeviceId,
         /// The cursor now.
         cursor: u64,
     },
     /// A device was removed.
     DeviceRemoved {
-        /// Whose.
+        /// The device's user.
         user: UserId,
-        /// Which.
+        /// The device.
         device: DeviceId,
     },
     /// A user was signed out on all devices, or suspended.
     SignedOut {
-        /// Who.
+        /// The affected user.
         user: UserId,
     },
-    /// A user takes nothing from another any more.
+    /// A user has blocked another.
     Barred {
-        /// From whom.
+        /// The blocked user.
         user: UserId,
-        /// Who.
+        /// The blocking user.
         by: UserId,
     },
     /// A user lost a contact or a membership, which policies may rely on.
     Parted {
-        /// Who.
+        /// The affected user.
         user: UserId,
     },
     /// A large conversation was deleted. All its memberships have ended, and [`Effect::Parted`] follows for each only later.
     AllParted,
     /// A file has other parts than before, or was deleted.
     FileChanged {
-        /// Which.
+        /// The file.
         id: FileId,
     },
     /// Messages were sent or are gone, or their content or sender changed. Reported only
     /// [on request](crate::store::Store::report_message_changes).
     MessagesChanged {
-        /// Where.
+        /// Their conversation.
         conversation: ConversationId,
         /// The first one.
         first: u64,
@@ -185,9 +185,9 @@ pub enum Effect {
         /// Which device.
         device: DeviceId,
     },
-    /// A note was set or removed.
+    /// A metadata record was set or removed.
     Noted {
-        /// What it is about.
+        /// The record's key.
         about: MetadataKey,
     },
 }

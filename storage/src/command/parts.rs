@@ -1,4 +1,4 @@
-//! What commands are made of.
+//! Field types shared by commands.
 
 use std::fmt;
 
@@ -13,12 +13,12 @@ use crate::model::UserId;
 pub enum Actor {
     /// A user, with a user's rights.
     User(UserId),
-    /// The application's back end, which may do all.
+    /// The application's backend, which has all permissions.
     Admin,
 }
 
 impl Actor {
-    /// The user who acts; `None` for a back end.
+    /// The acting user; `None` for a backend.
     pub fn user(&self) -> Option<&UserId> {
         match self {
             Self::User(user) => Some(user),
@@ -27,8 +27,8 @@ impl Actor {
     }
 }
 
-/// Takes bytes over by one copy. They must not share what they are read from: a message in memory would
-/// keep the whole entry there that it came with.
+/// Deserializes bytes by copying them. If they shared the input, a message in memory would keep its whole log entry
+/// alive.
 pub(crate) fn copied<'de, D: Deserializer<'de>>(from: D) -> Result<Bytes, D::Error> {
     struct Copied;
 
@@ -61,9 +61,9 @@ pub(crate) fn maybe_copied<'de, D: Deserializer<'de>>(from: D) -> Result<Option<
 /// What tells one request from another of the same name: the first half of a SHA-256.
 pub type Fingerprint = [u8; 16];
 
-/// Names one attempt of a command, so that a node's own retry is told from a client's.
+/// Identifies one attempt of a command, to distinguish a node's retry from a client's.
 ///
-/// The node that takes a request draws it at random; its retries keep it. A reply out of the dedup
-/// window is marked as a duplicate only when the attempt differs.
+/// The receiving node picks it at random and keeps it across its retries. A reply from the dedup window is marked as a
+/// duplicate only if the attempt differs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Attempt(pub u64);

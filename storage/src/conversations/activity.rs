@@ -1,12 +1,13 @@
-//! A user's conversations, by newest activity: by the newest message, or by when the user joined, if that is later.
+//! A user's conversations, ordered by latest activity: the newest message, or the user's join if that is later.
 //!
-//! No send keeps an index of it. Each message of a conversation, and each joining, has a reference in the user's
-//! queue, so the newest ones are found by reading that backwards: what it does not name down to some place was active
-//! before all that it names. A queue that does not reach so far tells nothing, and all memberships are looked at.
+//! Sends maintain no index for this. Every message and join has a reference in the user's queue, so a backward scan
+//! finds the most recent conversations: those not yet seen were active before all that were. If the queue does not reach
+//! back far enough, all memberships are read.
 //!
-//! An imported conversation has an item that is later than its activity. It keeps its own time, and says nothing of the others.
+//! An imported conversation's queue item is later than its activity. It keeps its own time, and implies nothing about
+//! the others.
 //!
-//! The summary is how far that search has come. A page takes it only as far as it needs, and the next one goes on there.
+//! The summary records the scan's progress. Each page advances it only as far as needed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,12 +25,12 @@ use crate::store::lookup::Lookup;
 use crate::store::query::lists::Listed as _;
 use crate::store::summaries::READ_REFERENCES;
 
-/// References after which looking at all memberships costs less than reading on.
-const MOST_REFERENCES: u64 = 20_000;
-/// What a conversation takes in both trees, about.
+/// Beyond this many references, reading all memberships is cheaper than scanning further.
+const MAX_REFERENCES: u64 = 20_000;
+/// Approximate bytes per conversation in both trees.
 const ENTRY_BYTES: usize = 176;
 
-/// A conversation's place in the list: later first, and of one time by id.
+/// A conversation's sort key: latest first, then by ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Activity {
     /// When, in milliseconds since the Unix epoch; never later than what comes before it in the queue's order, though
@@ -86,12 +87,12 @@ pub(crate) struct ActivityOrder {
 }
 
 impl ActivityOrder {
-    /// What is not named was not active after this.
+    /// An upper bound on the activity time of conversations not yet seen.
     fn rest_ms(&self) -> u64 {
         self.named.order.last().map_or(u64::MAX, |place| place.at_ms.0)
     }
 
-    /// The first `wanted` places behind `after`, or all; `None` if the search has to go on for that.
+    /// Up to `wanted` positions after `after`; `None` if the scan must continue first.
     fn page(&self, after: Option<&Activity>, wanted: usize) -> Option<Vec<Activity>> {
         let mut page = self.page_without_imported(after, wanted)?;
         page.extend(self.imported.after(after).take(wanted).cloned());
@@ -199,11 +200,11 @@ impl View<'_> {
     fn begin_order(&self, user: &UserId) -> Result<ActivityOrder, Fault> {
         let journal = self.in_hot(|hot| hot.journals.untold_joins.end);
         let bounds = self.queue_bounds(user)?;
-        let left = (bounds.tail.saturating_sub(MOST_REFERENCES).max(bounds.head - 1), bounds.tail);
+        let left = (bounds.tail.saturating_sub(MAX_REFERENCES).max(bounds.head - 1), bounds.tail);
         Ok(ActivityOrder { tail: bounds.tail, journal, left, ..ActivityOrder::default() })
     }
 
-    /// The first `wanted` places behind `after`, or all.
+    /// Up to `wanted` positions after `after`.
     fn places(
         &self,
         user: &UserId,
@@ -241,17 +242,18 @@ impl View<'_> {
         Ok(())
     }
 
-    /// Reads on in the queue, for so many more conversations at most; at its end, looks at all memberships.
+    /// Continues the queue scan for a limited number of conversations. At the queue's end, reads all memberships.
     fn search(
         &self,
         user: &UserId,
         order: &mut ActivityOrder,
-        mut most: usize,
+        mut remaining: usize,
     ) -> Result<(), Fault> {
         let (last, to) = order.left;
         // The further it has come for few conversations, the further it reads.
         let each = (order.tail - to) / (order.named.times.len() as u64 + 1) + 1;
-        let from = to.saturating_sub(READ_REFERENCES.min(each * (most as u64 + 1))).max(last) + 1;
+        let from =
+            to.saturating_sub(READ_REFERENCES.min(each * (remaining as u64 + 1))).max(last) + 1;
         let head = self.queue_bounds(user)?.head;
         let spans =
             if from.max(head) <= to { self.kept_spans(user, from.max(head), to)? } else { None };
@@ -267,7 +269,7 @@ impl View<'_> {
             return Ok(());
         };
         // One more shows that none ties with the last.
-        most += 1;
+        remaining += 1;
         let mut changed = BTreeSet::new();
         for span in spans.iter().rev() {
             order.left.1 = span.first - 1;
@@ -285,8 +287,8 @@ impl View<'_> {
             {
                 let at_ms = order.clamp(self.activity_ms(id, &membership)?, order.rest_ms());
                 order.named.insert(id.clone(), at_ms);
-                most -= 1;
-                if most == 0 {
+                remaining -= 1;
+                if remaining == 0 {
                     break;
                 }
             }
@@ -379,7 +381,7 @@ impl View<'_> {
             if tail == 0 {
                 return Ok(membership.joined_at_ms);
             }
-            // The newest message always has its place, but another may be the newest by now.
+            // The newest message is always stored, but a newer one may have arrived by now.
             if let Some(newest) = self.messages_left(id, tail, tail)?.pop() {
                 return Ok(newest.at_ms.max(membership.joined_at_ms));
             }

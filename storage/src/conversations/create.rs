@@ -28,7 +28,7 @@ use crate::store::{dedup, metadata};
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, Gather as _, files, version};
 
-/// The conversation that is asked for, checked as far as that needs no state.
+/// A conversation request that has passed stateless validation.
 pub(crate) struct NewConversation {
     kind: ConversationKind,
     /// All members, with their roles; they join when the conversation is made.
@@ -214,7 +214,7 @@ fn direct(
     Ok((id, false))
 }
 
-/// The direct conversation of two users under the rules in force; `first` is the one of their names.
+/// Two users' direct conversation under the active version. `first` is the ID derived from their names.
 pub(crate) fn direct_id(
     tx: &Tx<'_>,
     first: ConversationId,
@@ -247,7 +247,7 @@ pub(crate) fn assigned(tx: &mut Tx<'_>, wanted: NewConversation) -> Result<Conve
     Ok(id)
 }
 
-/// Whether one of the two was deleted since they talked. Who was made anew under the same id is somebody else.
+/// Whether either user was deleted since they talked. A user recreated under the same ID is a different person.
 pub(crate) fn was_left(
     tx: &Tx<'_>,
     id: &ConversationId,
@@ -258,12 +258,12 @@ pub(crate) fn was_left(
         true => tx.membership(sender, id)?.map(|membership| membership.role),
         false => return Ok(false),
     };
-    // Who stays is muted.
+    // The remaining member is muted.
     Ok(role.is_none() || role == Some(Role::Muted) && tx.membership(peer, id)?.is_none())
 }
 
-/// Begins a direct conversation anew that was deleted, or that one of the two left; returns its slot. Its id and its
-/// sequences go on, since references to what was before name them.
+/// Restarts a direct conversation that was deleted or left, and returns its slot. It keeps its ID and sequence numbers,
+/// since older references use them.
 pub(crate) fn renew(
     tx: &mut Tx<'_>,
     id: &ConversationId,

@@ -1,4 +1,4 @@
-//! The end of a conversation. A large one ends at once too, and what is stored for each member is removed in steps.
+//! Conversation deletion. It takes effect at once, but a large conversation's per-member records are removed in steps.
 
 use super::model::ConversationChange;
 use super::{index, keys};

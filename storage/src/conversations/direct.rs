@@ -1,7 +1,7 @@
-//! Which direct conversation two users have, and whose a name is.
+//! Resolving two users' direct conversation, including after a user ID is reused.
 //!
-//! The id of their first one derives from their names alone. When one of them is deleted, the other keeps that
-//! conversation, so whoever has the name next gets another one: since version 6.
+//! The first conversation's ID derives from the two names. If one user is deleted, the other keeps that conversation, so
+//! since version 6 the name's next owner gets a new one.
 
 use quick_cache::UnitWeighter;
 use quick_cache::unsync::Cache;
@@ -43,7 +43,7 @@ impl DirectIds {
 
 /// Direct conversations, for handlers and queries.
 pub(crate) trait Direct: Lookup + Sized {
-    /// That a name was given to somebody new.
+    /// The record that a name was reused.
     fn reuse(&self, user: &UserId) -> Result<Option<Reuse>, Fault> {
         let value = self.metadata_at(&users::keys::reuse(user))?;
         value.map(|value| records::record("a reused name", &value)).transpose()
@@ -55,7 +55,7 @@ pub(crate) trait Direct: Lookup + Sized {
         Ok(users.into_iter().all(|user| members.contains_key(user)))
     }
 
-    /// The direct conversation that two users have under version 6, or would get; `first` is the one of their
+    /// The direct conversation that two users have or would get under version 6. `first` is the ID derived from their
     /// names.
     fn current_direct(
         &self,
@@ -72,7 +72,7 @@ pub(crate) trait Direct: Lookup + Sized {
         let reuses = [self.reuse(users[0])?, self.reuse(users[1])?];
         let successors = reuses.each_ref().map(|reuse| Some(&reuse.as_ref()?.successor));
         let next = first.after_deletion(successors);
-        // One that an administrator deleted is nobody's, and begins anew.
+        // A conversation deleted by an administrator belongs to nobody, and can restart.
         let is_free = record.is_deleted() && Lookup::conversation(self, &next)?.is_none();
         Ok(if is_free { first } else { next })
     }

@@ -24,11 +24,11 @@ const READ_AFTER_JUMP: usize = 8;
 /// Which users or conversations are listed, in the order of that text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Prefix<'a> {
-    /// Those whose ID begins so.
+    /// Matches by ID prefix.
     Id(&'a str),
-    /// Those whose name begins so, ignoring ASCII case. Direct conversations are left out.
+    /// Matches by name prefix, ignoring ASCII case. Excludes direct conversations.
     Name(&'a str),
-    /// The conversations whose key begins so.
+    /// Matches conversations by key prefix.
     Key(&'a str),
 }
 
@@ -98,7 +98,7 @@ impl View<'_> {
         self.list(&all, after, limit, skip, |user| self.is_listed_user(user))
     }
 
-    /// The same of groups and channels.
+    /// Like [`Self::users_by_name`], for groups and channels.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

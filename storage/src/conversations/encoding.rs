@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::model::{ConversationKind, ConversationRecord, Existence, Terms, Who};
 use crate::retention::{Released, Retention};
 
-/// A conversation in the tables: the first release knew no terms, and its bytes stay.
+/// A stored conversation. The first release had no permissions, and its encoding is preserved.
 #[derive(Deserialize)]
 pub(super) struct StoredConversation {
     kind: ConversationKind,
@@ -77,7 +77,7 @@ impl Serialize for ConversationRecord {
     }
 }
 
-/// Terms in the tables and in commands.
+/// Permissions as encoded in tables and commands.
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredTerms([Option<Who>; 3], TermsEnd);
 

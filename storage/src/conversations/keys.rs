@@ -12,12 +12,12 @@ pub(crate) enum Names {
     Users,
 }
 
-/// What a conversation shows of itself.
+/// A conversation's description.
 pub(crate) fn card(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Card, "", conversation.as_str())
 }
 
-/// The conversation that has this key; also before all whose keys begin so.
+/// Maps a conversation key to its conversation. Also serves as a scan prefix.
 pub(crate) fn keyed(key: &str) -> Vec<u8> {
     key_for(Kind::ConversationByKey, "", key)
 }
@@ -27,7 +27,7 @@ pub(crate) fn key_of(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::ConversationKey, "", id.as_str())
 }
 
-/// That a user or a conversation has this name. The ID's length comes last, so that no two share a key.
+/// An entry in the name index. The ID's length comes last, so that keys are unique.
 pub(crate) fn named(of: Names, name: &str, id: &str) -> Vec<u8> {
     let length = u8::try_from(id.len()).expect("an id has at most MAX_ID_BYTES bytes");
     [&names_from(of, name), &[0][..], id.as_bytes(), &[length]].concat()
@@ -39,7 +39,8 @@ pub(super) fn name_in<'a>(key: &'a [u8], prefix: &[u8], id: &str) -> &'a str {
     name.utf8_chunks().next().map_or("", |chunk| chunk.valid())
 }
 
-/// The prefix of these whose names begin so. Only ASCII is folded: Unicode's tables differ between builds.
+/// The scan prefix for names that start with `prefix`. Only ASCII is case-folded, since Unicode tables differ between
+/// builds.
 pub(super) fn names_from(of: Names, prefix: &str) -> Vec<u8> {
     let kind = match of {
         Names::Conversations => Kind::ConversationName,

@@ -10,5 +10,5 @@ pub const MAX_PICTURE_BYTES: usize = 1_024;
 pub const MAX_PINNED: usize = 32;
 /// Longest key of a conversation, in bytes.
 pub const MAX_CONVERSATION_KEY_BYTES: usize = 256;
-/// Users or conversations at which one page of a list looks, deleted ones included.
+/// Users or conversations scanned for one page of a list, including deleted ones.
 pub const LISTED_PER_PAGE: usize = 4 * MAX_PAGE;

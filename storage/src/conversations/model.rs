@@ -1,4 +1,4 @@
-//! A conversation's records, and what commands say about one.
+//! Conversation records and command payloads.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::retention::model::Lifetimes;
 use crate::retention::{Released, Retention};
 use crate::version;
 
-/// What a conversation is.
+/// The type of a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ConversationKind {
     /// Two users (or one, with itself); its id derives from theirs.
@@ -37,35 +37,35 @@ pub struct ConversationRecord {
     pub created_at_ms: u64,
     /// The newest message's sequence.
     pub tail: u64,
-    /// Whether it is there.
+    /// Whether it is live, deleted or restarted.
     pub existence: Existence,
-    /// What it lets its members do.
+    /// Its permissions.
     pub terms: Terms,
-    /// What it has released.
+    /// Its released messages.
     pub let_go: Released,
 }
 
-/// Whether a conversation is there. The first two are what a flag was in the tables of the first release.
+/// A conversation's lifecycle state. The first two variants match the first release's stored flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Existence {
-    /// It is, as it was made.
+    /// It was never deleted.
     Lasting,
     /// An administrator deleted it. A group's or channel's id is never used again.
     Deleted,
-    /// It was deleted, and two people began to talk again.
+    /// A direct conversation that was deleted and then restarted.
     Renewed {
-        /// The newest message of before: all up to there are gone.
+        /// The last message before the restart. All up to it are gone.
         after: u64,
     },
 }
 
 impl ConversationRecord {
-    /// Whether it was deleted, and did not begin anew.
+    /// Whether it was deleted and not restarted.
     pub fn is_deleted(&self) -> bool {
         self.existence == Existence::Deleted
     }
 
-    /// The newest message that is gone, with a deletion or since nobody needs it any more; 0 for none.
+    /// The newest message that was deleted or released; 0 for none.
     pub fn gone_to(&self) -> u64 {
         self.deleted_to().max(self.let_go.to)
     }
@@ -79,13 +79,12 @@ impl ConversationRecord {
         }
     }
 
-    /// The oldest message that has a place in the store. The newest one always has: it tells when the
-    /// conversation was last active.
+    /// The oldest stored message. The newest is always stored, since it gives the time of the last activity.
     pub fn head(&self) -> u64 {
         self.let_go.places + 1
     }
 
-    /// By which its messages end.
+    /// The lifetimes that apply to its messages.
     pub(crate) fn lifetimes(&self) -> Lifetimes {
         Lifetimes { retention: self.retention, former: self.let_go.former }
     }
@@ -94,24 +93,24 @@ impl ConversationRecord {
 /// What happened to a conversation as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ConversationChange {
-    /// It was made, or a direct one that was deleted began anew.
+    /// It was created, or a deleted direct conversation restarted.
     Created,
     /// It was deleted for all.
     Deleted,
-    /// It shows something else of itself, or members have other rights.
+    /// Its description or permissions changed.
     Changed,
 }
 
-/// What a conversation shows of itself besides its name.
+/// A conversation's description, apart from its name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
     /// How often it was changed, name included.
     pub version: u64,
-    /// Where its picture is.
+    /// The picture's address.
     pub picture: Option<CompactString>,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,
-    /// Messages that all are to find, by their sequences, in the order in which they were pinned.
+    /// The sequences of pinned messages, in pinning order.
     pub pinned: Vec<u64>,
 }
 
@@ -124,8 +123,8 @@ pub enum Who {
     Admins,
 }
 
-/// What a conversation lets its members do. What is not said goes by its [kind](ConversationKind): in a channel its
-/// owner and admins do all, else all members.
+/// A conversation's permissions. Unset ones default by [kind](ConversationKind): to the owner and admins in a channel,
+/// and otherwise to all members.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "StoredTerms", into = "StoredTerms")]
 pub struct Terms {
@@ -133,16 +132,16 @@ pub struct Terms {
     pub write: Option<Who>,
     /// Who adds members.
     pub add: Option<Who>,
-    /// Who changes what it shows of itself.
+    /// Who changes the description.
     pub change: Option<Who>,
-    /// Whether who joins sees only what is said from then on.
+    /// Whether new members see only messages sent after they joined.
     pub hides_past: Option<bool>,
     /// Whether anybody may join it. Since version 10.
     pub is_open: Option<bool>,
 }
 
 impl Terms {
-    /// These, and where they say nothing, the `known` ones.
+    /// Fills unset permissions from `known`.
     #[must_use]
     pub fn or(self, known: Self) -> Self {
         Self {
@@ -156,7 +155,7 @@ impl Terms {
 }
 
 impl ConversationKind {
-    /// Whether a member with this role may do what the terms `say` this of.
+    /// Whether `role` has a permission that is set to `say`.
     pub fn lets(self, role: Role, say: Option<Who>) -> bool {
         let by_kind = if self == Self::Channel { Who::Admins } else { Who::Members };
         match role {
@@ -167,15 +166,15 @@ impl ConversationKind {
     }
 }
 
-/// What a conversation is to show of itself. An empty text takes away what was there.
+/// A change of a conversation's description. An empty string clears a field.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationUpdate {
     pub name: Option<CompactString>,
-    /// Where its picture is.
+    /// The picture's address.
     pub picture: Option<CompactString>,
     /// The application's own data, all of it.
     pub data: Option<BTreeMap<CompactString, CompactString>>,
-    /// What it lets its members do; only who runs it changes that.
+    /// Its permissions, which only the owner and admins may change.
     pub terms: Terms,
 }
 
@@ -192,8 +191,9 @@ impl ConversationUpdate {
     }
 }
 
-/// A group or channel to create, with what [`Command::CreateConversation`](crate::command::Command::CreateConversation) has no place
-/// for. The fields that both have mean the same.
+/// A group or channel to create, with fields that
+/// [`Command::CreateConversation`](crate::command::Command::CreateConversation) lacks. Shared fields have the same
+/// meaning.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Creation {
     pub owner: UserId,
@@ -204,24 +204,24 @@ pub struct Creation {
     pub name: Option<String>,
     /// How long it keeps messages.
     pub retention: Retention,
-    /// The owner's own name for this request.
+    /// The request's idempotency key.
     pub client_id: ClientId,
     pub attempt: Attempt,
     /// Whether a backend asks, which may use any file as the picture.
     pub by_back_end: bool,
-    /// The rest.
+    /// The optional fields.
     pub details: Details,
 }
 
-/// What a conversation has from its start.
+/// A new conversation's optional fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Details {
     /// The application's own name for it. If a conversation has this key, that one is the result, and nothing changes.
     pub key: Option<CompactString>,
-    /// Where its picture is.
+    /// The picture's address.
     pub picture: Option<CompactString>,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,
-    /// What it lets its members do.
+    /// Its permissions.
     pub terms: Terms,
 }

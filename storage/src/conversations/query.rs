@@ -30,7 +30,7 @@ const NEVER_MS: u64 = 253_402_300_800_000;
 pub struct ConversationSummary {
     pub id: ConversationId,
     pub record: ConversationRecord,
-    /// The user's rights.
+    /// The user's role.
     pub role: Role,
     /// The newest sequence that the user has read.
     pub read: u64,
@@ -44,17 +44,17 @@ pub struct ConversationSummary {
     pub members: usize,
     /// How many of the unread messages mention the user.
     pub mentions: u64,
-    /// How the user wants it.
+    /// The user's preferences.
     pub wishes: Preferences,
     /// Until when the user may not write, in milliseconds since the Unix epoch.
     pub muted_until_ms: Option<u64>,
-    /// What it shows of itself besides its name.
+    /// Its description, apart from the name.
     pub card: Card,
 }
 
 /// Reads a conversation's card, for handlers and queries.
 pub(super) trait CardLookup: Metadata {
-    /// What a conversation shows of itself besides its name.
+    /// A conversation's description, apart from its name.
     fn card(&self, conversation: &ConversationId) -> Result<Card, Fault> {
         self.decoded_or_default("a conversation's card", &keys::card(conversation))
     }
@@ -71,7 +71,7 @@ impl View<'_> {
         Ok(Lookup::conversation(self, id)?.filter(|record| !record.is_deleted()))
     }
 
-    /// What a conversation shows of itself besides its name.
+    /// A conversation's description, apart from its name.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -101,7 +101,7 @@ impl View<'_> {
         Ok((summaries, more))
     }
 
-    /// One conversation as its member knows it; `None` for nobody's member.
+    /// A conversation as a member sees it; `None` for a non-member.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

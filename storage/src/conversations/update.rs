@@ -62,7 +62,7 @@ pub(crate) fn describe(
         new.name = Some(String::from(name)).filter(|name| !name.is_empty());
     }
     if let Some(version) = version.filter(|version| *version != known.version) {
-        // The same request again, whose answer was lost, has what was asked for.
+        // A retry after a lost reply finds the change already made.
         let is_there = shown == Card { version: shown.version, ..known.clone() } && new == old;
         let done = is_there && version.checked_add(1) == Some(known.version);
         return Ok(Reply::Described { version: known.version, done });
@@ -84,7 +84,7 @@ pub(crate) fn check_data(data: &BTreeMap<CompactString, CompactString>) -> Resul
     check_size("bytes of `data`", bytes, MAX_DATA_BYTES)
 }
 
-/// Pins a message, or no longer. What is not shown any more is replaced.
+/// Pins or unpins a message. Pins of messages that are no longer shown are replaced.
 pub(crate) fn pin(
     tx: &mut Tx<'_>,
     actor: &Actor,
@@ -121,7 +121,7 @@ pub(crate) fn pin(
     Ok(Reply::Done)
 }
 
-/// Tells all members, and the feed, that a conversation is to be looked at again.
+/// Notifies all members and the feed that a conversation has changed.
 pub(crate) fn tell(to: &mut Writer<'_>, place: usize) {
     tell_members(to, place);
     let (conversation, change) = (slot(place), ConversationChange::Changed);

@@ -316,7 +316,7 @@ impl From<fjall::Error> for Fault {
     }
 }
 
-/// Whether its files are not what it had written. An error that a newer version brings is none until it is named here.
+/// Whether the error means corruption. Variants from newer fjall versions do not count until they are listed here.
 fn is_damage(error: &fjall::Error) -> bool {
     use fjall::Error;
     match error {

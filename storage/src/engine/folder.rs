@@ -32,10 +32,10 @@ pub fn open(kind: EngineKind, path: &Path) -> Result<Arc<dyn Engine>, Fault> {
     open_with_cache(kind, path, ENGINE_CACHE_BYTES)
 }
 
-/// The same, with a block cache of this many bytes.
+/// Like [`open`], with the block cache size in bytes.
 ///
 /// # Errors
-/// Those of [`open`].
+/// See [`open`].
 pub fn open_with_cache(
     kind: EngineKind,
     path: &Path,
@@ -43,7 +43,7 @@ pub fn open_with_cache(
 ) -> Result<Arc<dyn Engine>, Fault> {
     claim(kind, path)?;
     let files = path.join(kind.as_str());
-    // The engines make their folder without syncing the one above: a power cut would take it all.
+    // The engines do not sync their directory's parent, so a power loss could lose everything.
     make_folders(&files).and_then(|()| sync_folder(path)).map_err(|error| {
         Fault::io(format!("create the engine's directory {}", files.display()), error)
     })?;
@@ -53,10 +53,10 @@ pub fn open_with_cache(
     })
 }
 
-/// Whose folder it is, if it is an engine's already.
+/// The engine that owns the directory, if any.
 ///
 /// # Errors
-/// [`Fault::Corrupt`] for a marker that names no engine; [`Fault::Io`] if it can't be read.
+/// [`Fault::Corrupt`] if the marker names no engine; [`Fault::Io`] if it cannot be read.
 pub fn owner(path: &Path) -> Result<Option<EngineKind>, Fault> {
     match fs::read(path.join(MARKER)) {
         Ok(name) => String::from_utf8_lossy(&name).trim_end().parse().map(Some).map_err(|_| {

@@ -1,21 +1,18 @@
-//! The other engine: sled 0.34, with its traps stepped around.
+//! The alternative engine: sled 0.34, with workarounds.
 //!
-//! - Its own flusher ignores a failed sync, so it is off; [`Engine::flush`] is the only one, and
-//!   its error reaches the caller.
-//! - Its flush writes with `sync_file_range`, which makes neither lengths nor the drive's cache
-//!   durable, and large values go into files of their own that it never syncs. So [`Engine::flush`]
-//!   syncs the files itself (`files`), as any power cut would show.
-//! - Large batches explode in memory, so writes are split into small ones.
-//! - Its few threads write segments, and shorten the file where its end is free. A writer that needs
-//!   that end waits for the second with a lock that the first need, so that a writer too far ahead
-//!   of them stops the engine for ever. Hence [`SledEngine::keep_close`].
-//! - A large value that found no place leaves a hole in its log, and closing waits for ever, with a
-//!   lock of the whole process, until that is filled. So such a database is never closed: another
-//!   process has to open it.
-//! - Transactions take a lock of the whole process, and are not used.
-//! - Its background threads keep its file lock for a moment after it was closed, so opening waits
-//!   that moment out.
-//! - Its files can fail to open after a power cut; the error then says what to do about it.
+//! - Its background flusher ignores failed syncs, so it is disabled. Only [`Engine::flush`] flushes, and returns its
+//!   error.
+//! - It flushes with `sync_file_range`, which persists neither file lengths nor the drive's cache, and never syncs the
+//!   separate files of large values. So [`Engine::flush`] syncs the files itself (`files`).
+//! - Large batches use excessive memory, so writes are split.
+//! - Its small thread pool both writes segments and truncates the file. A writer can wait for a truncation while holding
+//!   a lock that segment writes need, so one that gets too far ahead deadlocks the engine. Hence
+//!   [`SledEngine::keep_close`].
+//! - A failed write of a large value leaves a hole in its log, and closing then hangs while holding a process-wide lock.
+//!   Such a database is never closed: another process has to open it.
+//! - Transactions take a process-wide lock, and are not used.
+//! - Its background threads briefly keep the file lock after closing, so opening waits for it.
+//! - Its files can fail to open after a power loss; the error then says what to do.
 
 use std::collections::HashSet;
 use std::ffi::OsString;
@@ -32,17 +29,16 @@ use crate::Fault;
 use crate::fs::real::sync_folder;
 use crate::limits::ENGINE_CACHE_BYTES;
 
-/// How much it may be given before it has written what came earlier: a few of the segments of
-/// 512 KiB that it writes at a time, for seven threads.
+/// Maximum unwritten bytes: a few of the 512 KiB segments that sled's seven threads write.
 const AHEAD_BYTES: usize = 1024 * 1024;
-/// What a change makes it write besides its own key and value, about: now and then a whole page.
+/// Approximate write overhead of a change, which occasionally rewrites a whole page.
 const PAGE_BYTES: usize = 4 * 1024;
 
 /// A sled database.
 pub struct SledEngine {
     db: sled::Db,
     config: sled::Config,
-    /// Bytes that it was given since it last wrote everything, about.
+    /// Approximate bytes submitted since the last flush.
     ahead: AtomicUsize,
     /// Whether a write failed.
     failed: AtomicBool,
@@ -120,7 +116,7 @@ impl SledEngine {
         self.keep_close(bytes)
     }
 
-    /// Waits for sled's threads once it was given enough.
+    /// Applies backpressure: waits for sled's threads once enough is pending.
     fn keep_close(&self, bytes: usize) -> sled::Result<()> {
         if self.ahead.fetch_add(bytes, Ordering::Relaxed) + bytes >= AHEAD_BYTES {
             self.ahead.store(0, Ordering::Relaxed);
@@ -189,8 +185,8 @@ impl std::fmt::Debug for SledEngine {
 impl From<sled::Error> for Fault {
     fn from(error: sled::Error) -> Self {
         let what = format!("sled: {error}");
-        // What it calls a bug is what it finds after a power cut. Its settings are always the same, so those that it does
-        // not support are not the ones that it wrote down.
+        // sled reports damage from a power loss as a bug. Its settings never change, so unsupported ones also mean
+        // corruption.
         let is_damage = match &error {
             sled::Error::Corruption { .. }
             | sled::Error::ReportableBug(_)
@@ -209,7 +205,7 @@ mod tests {
 
     use super::*;
 
-    /// Fails where work does not end; sled would keep every other test waiting too.
+    /// Fails if `work` hangs, which in sled would block all other tests too.
     fn ends(work: impl FnOnce() + Send + 'static) {
         let (done, end) = mpsc::channel();
         let worker = thread::spawn(move || {

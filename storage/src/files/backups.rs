@@ -1,7 +1,7 @@
-//! What backups need of deleted files.
+//! Retention of deleted files for backups.
 //!
-//! A backup holds the files that a range of log entries completed. Such a file loses its record and its owner at its deletion,
-//! but is *kept*: its parts stay in the state, and so on every node. Once no hold needs it, it is *erased*.
+//! A backup holds the files that a range of log entries completed. Deleting such a file removes its record and owner,
+//! but it is *kept*: its parts stay in the state, and so on every node. Once no hold needs it, it is *erased*.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -27,7 +27,7 @@ fn wrong(id: FileId, what: &str) -> Fault {
     Fault::corrupt(format!("file {id} {what}"))
 }
 
-/// Visits the records whose keys begin so.
+/// Visits the records with a key prefix.
 pub(super) fn each<T: DeserializeOwned>(
     cold: &dyn Pairs,
     prefix: Vec<u8>,
@@ -39,7 +39,7 @@ pub(super) fn each<T: DeserializeOwned>(
 }
 
 impl FileCheck {
-    /// Takes in a message, as it is now.
+    /// Counts a message's current files.
     pub(crate) fn message(&mut self, message: &Message) {
         message.files().iter().for_each(|file| self.hold(file.id));
     }
@@ -48,7 +48,7 @@ impl FileCheck {
         *self.holders.entry(id).or_default() += 1;
     }
 
-    /// Compares all that was taken in with the records.
+    /// Compares the collected counts with the records.
     pub(crate) fn finish(mut self, cold: &dyn Pairs, is_indexed: bool) -> Result<(), Fault> {
         let mut listed = BTreeSet::new();
         each(cold, keys::all_delivered(), |key, delivered: Delivered| {

@@ -45,7 +45,7 @@ pub enum FileCommand {
 }
 
 impl FileCommand {
-    /// The number of users that stands for its cost.
+    /// Its cost, as an equivalent fan-out.
     pub(crate) fn work(&self) -> usize {
         match self {
             Self::Remove { .. }

@@ -74,7 +74,7 @@ pub(crate) fn list_deleted(
     )
 }
 
-/// The same, after the delivered message under `key` was indexed or removed.
+/// Updates the conversation's listing after the delivered message under `key` was indexed or removed.
 pub(super) fn relist_deleted(tx: &mut Tx<'_>, key: &[u8]) -> Result<(), Fault> {
     let (id, _) = keys::delivered_message(key)?;
     let deleted_to = tx.conversation(&id)?.map_or(0, |record| record.deleted_to());

@@ -1,4 +1,4 @@
-//! What holds files: messages, delivered messages and pictures. Each counts in the file's record while it does.
+//! File reference counting. The holders are messages, delivered messages and pictures.
 
 use super::jobs::has_ended;
 use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
@@ -28,7 +28,7 @@ pub(super) fn known(tx: &Tx<'_>, id: FileId) -> Result<FileRecord, Fault> {
     tx.any_file(id)?.ok_or_else(|| Fault::invariant(format!("file {id} has no record")))
 }
 
-/// A complete file that a user uploaded, or sees where it says. A backend uses any.
+/// A complete file that the user uploaded, or can see through the given holder. A backend may use any.
 pub(super) fn usable(
     tx: &Tx<'_>,
     user: Option<&UserId>,
@@ -55,12 +55,12 @@ pub(super) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     put_record(tx, &FileRecord { keeping: Keeping::Held(holders + 1), ..record })
 }
 
-/// Counts one less.
+/// Decrements a file's holder count.
 pub(super) fn release(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     release_to(tx, id, Keeping::Over)
 }
 
-/// The same, and says what becomes of a file that has an owner and no other holder.
+/// Like [`release`]. An owned file that loses its last holder gets the state `unheld`.
 fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault> {
     let removed = keys::of_file(Kind::RemovedFile, id);
     if let Some(holders) = tx.file_metadata::<u64>(&removed)? {
@@ -76,7 +76,7 @@ fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault>
     put_record(tx, &FileRecord { keeping, ..record })
 }
 
-/// Checks what needs no state of the files that a sender asks for.
+/// Stateless validation of the files that a sender attaches.
 pub(crate) fn check_asked(files: &Files) -> Result<(), Rejection> {
     let asked = match files {
         Files::None => return Ok(()),
@@ -95,7 +95,7 @@ pub(crate) fn attached(tx: &Tx<'_>, sender: &UserId, files: &Files) -> Result<Fi
     attached_by(tx, Some(sender), files)
 }
 
-/// The same; without a sender, they may be anybody's.
+/// Like [`attached`]. Without a sender, any user's files are allowed.
 pub(crate) fn attached_by(
     tx: &Tx<'_>,
     sender: Option<&UserId>,
@@ -140,8 +140,8 @@ pub(crate) fn release_all(
     message.files().iter().try_for_each(|file| release_to(tx, file.id, unheld))
 }
 
-/// The same for one of a conversation's oldest messages. If it goes only because all devices have it, its files stay for
-/// a while, since devices acknowledge before they download.
+/// Releases the files of one of a conversation's oldest messages. If it is removed only because all devices have it, its
+/// files stay for a while, since devices acknowledge before they download.
 pub(crate) fn release_oldest(
     tx: &mut Tx<'_>,
     (id, head): (&ConversationId, &Head),

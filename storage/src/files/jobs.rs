@@ -1,4 +1,4 @@
-//! What the leader proposes for files: the end of a delivered message's files, and the deletion of those that nothing holds.
+//! The leader's file scans, which release delivered messages' files and delete unreferenced files.
 
 use super::backups::Holds;
 use super::limits::FILES_PER_STEP;
@@ -19,10 +19,10 @@ const DUE_PER_SEARCH: usize = 4 * FILES_PER_STEP;
 /// One of so many searches reads the indexes from their start, for what a change of the clock has put there.
 const FROM_START_EVERY: u32 = 60;
 
-/// How far one search has come.
+/// The progress of one scan.
 #[derive(Debug, Default)]
 pub struct FileSearch {
-    /// The key that was looked at last.
+    /// The last key scanned.
     after: Vec<u8>,
     has_seen_delivered: bool,
     ended: bool,

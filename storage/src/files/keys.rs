@@ -72,7 +72,7 @@ pub(super) fn named_upload(owner: &UserId, client_id: &ClientId) -> Vec<u8> {
     key_for(Kind::UploadByClientId, owner.as_str(), client_id.as_str())
 }
 
-/// What a user's files take, or those of all.
+/// The file usage of a user, or of all users.
 pub(super) fn file_usage(owner: Option<&UserId>) -> Vec<u8> {
     key_for(Kind::FileUsage, owner.map_or("", UserId::as_str), "")
 }

@@ -14,11 +14,11 @@ pub const MAX_PARTS_PER_COMMAND: usize = 8;
 pub const FILE_OVERHEAD_BYTES: u64 = 4_096;
 /// How long a file that was never sent is kept after its last progress, in milliseconds (a day).
 pub const UNSENT_FILE_MS: u64 = 24 * 60 * 60 * 1_000;
-/// The same for an incomplete upload that cannot be resumed (an hour).
+/// How long an incomplete, non-resumable upload is kept after its last progress, in milliseconds (an hour).
 pub const STALLED_UPLOAD_MS: u64 = 60 * 60 * 1_000;
 /// How long a message's files are kept after all devices have the message, with `until_delivered` (seven days).
 pub const DELIVERED_FILE_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
-/// Files, or delivered messages, at which one step of the search for unheld files looks.
+/// Files or delivered messages read in one step of the scan for unheld files.
 pub const FILES_PER_STEP: usize = 500;
 /// Parts after which a command deletes no further file.
 pub const DROPPED_PARTS: u32 = 2_048;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{ClientId, ConversationId, UserId};
 
-/// How a profile's or conversation's picture begins that is a file; the file's ID follows.
+/// The prefix of a profile or conversation picture that is a file. The file's ID follows.
 pub const PICTURE_PREFIX: &str = "roost-file:";
 
 /// A file's name in the cluster: 128 random bits, written as 32 lowercase hexadecimal digits.
@@ -50,7 +50,7 @@ impl fmt::Debug for FileId {
     }
 }
 
-/// What its uploader says of a file. It never changes.
+/// A file's immutable metadata, given by its uploader.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     pub id: FileId,
@@ -108,7 +108,7 @@ impl Files {
     }
 }
 
-/// An upload, as it is asked for.
+/// An upload request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Upload {
     pub file: Attachment,
@@ -116,7 +116,7 @@ pub struct Upload {
     pub part_bytes: u32,
     /// Whether it may pause, and go on in another request.
     pub is_resumable: bool,
-    /// The uploader's own name for it: asking again under that name finds the same upload.
+    /// The idempotency key: a retry with it finds the same upload.
     pub client_id: Option<ClientId>,
 }
 
@@ -125,7 +125,7 @@ pub struct Upload {
 pub enum Keeping {
     /// Nothing has held it yet. It is deleted after this time, in milliseconds since the Unix epoch.
     Unsent(u64),
-    /// So many things hold it.
+    /// The number of holders.
     Held(u64),
     /// Its last holder is gone, or its upload was cancelled. It only waits for its deletion.
     Over,
@@ -134,7 +134,7 @@ pub enum Keeping {
 /// A file's record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileRecord {
-    /// What was asked for.
+    /// The upload request.
     pub upload: Upload,
     /// Who uploaded it, and whose quota it takes; nobody once that user was deleted.
     pub owner: Option<UserId>,

@@ -95,7 +95,7 @@ fn files_of(snapshot: cold::SnapshotReader<'_>) -> Result<Vec<SnapshotFile>, Fau
     Ok(found.into_iter().filter_map(file).collect())
 }
 
-/// What is known of files, for handlers and queries.
+/// File lookups for handlers and queries.
 pub(crate) trait FileLookup: Rights + Sized {
     fn file_metadata<T: DeserializeOwned>(&self, key: &[u8]) -> Result<Option<T>, Fault> {
         self.metadata_at(key)?.as_ref().map(decode).transpose()
@@ -106,7 +106,7 @@ pub(crate) trait FileLookup: Rights + Sized {
         self.file_metadata(&keys::file(id))
     }
 
-    /// The record of a file that is not over.
+    /// The record of a file that is not awaiting deletion.
     fn live_file(&self, id: FileId) -> Result<Option<FileRecord>, Fault> {
         Ok(self.any_file(id)?.filter(|record| record.keeping != Keeping::Over))
     }
@@ -189,7 +189,7 @@ impl View<'_> {
         self.any_file(id)
     }
 
-    /// What is recorded beside it.
+    /// A file's additional details.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -273,7 +273,7 @@ impl View<'_> {
         entries.iter().map(|(_, bytes)| decode(bytes)).collect()
     }
 
-    /// What a user's files take, or those of all.
+    /// The file usage of a user, or of all users.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

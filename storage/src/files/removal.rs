@@ -1,6 +1,6 @@
-//! Files that go before their time: on request, or for lack of disk space.
+//! Early file removal, on request or for lack of disk space.
 //!
-//! Any number of messages may name a removed file, and they are not rewritten. Only their count stays, until the last is gone.
+//! Messages that refer to a removed file are not rewritten. Only their count is kept, until the last is gone.
 
 use super::keys;
 use super::limits::{FILES_PER_STEP, UNSENT_FILE_MS, UNSENT_GRACE_MS};

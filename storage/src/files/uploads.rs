@@ -58,7 +58,7 @@ pub(super) fn reply(record: &FileRecord) -> Reply {
     Reply::File { id: record.upload.file.id, received: record.received }
 }
 
-/// Adds a file to what a user's files take, or those of all; or takes it away.
+/// Adds or subtracts a file in the usage of a user, or of all users.
 fn count(tx: &mut Tx<'_>, owner: Option<&UserId>, size: u64, adds: bool) -> Result<(), Fault> {
     let mut usage = tx.usage(owner)?;
     (usage.files, usage.bytes) = match adds {
@@ -80,9 +80,9 @@ pub(crate) fn begin(
     if !(1..=MAX_PART_BYTES).contains(&upload.part_bytes) {
         return Err(bad("no such length of a part"));
     }
-    let most = u64::from(upload.part_bytes) * u64::from(MAX_PARTS);
-    if file.size > most {
-        return Err(Rejection::TooLarge(format!("`size`: {}, at most {most}", file.size)).into());
+    let max = u64::from(upload.part_bytes) * u64::from(MAX_PARTS);
+    if file.size > max {
+        return Err(Rejection::TooLarge(format!("`size`: {}, at most {max}", file.size)).into());
     }
     check_not_deleted(tx, [owner])?;
     if let Some(known) = begun(tx, owner, &upload)? {
@@ -105,7 +105,7 @@ pub(crate) fn begin(
         }
         holders::hold(tx, id)?;
     }
-    // Who is named exists from then on, and so can be deleted.
+    // Create the user, so that it can be deleted later.
     let _slot = tx.user_slot(owner)?;
     if let Some(client_id) = &upload.client_id {
         put_value(tx, keys::named_upload(owner, client_id), Some(&file.id))?;
@@ -163,7 +163,7 @@ pub(crate) fn add_parts(
     }
     let numbered = || (first..).zip(parts);
     if offset != record.received {
-        // The same command again, whose answer was lost, has what was asked for.
+        // A retry after a lost reply finds the parts already committed.
         for (number, part) in numbered() {
             if tx.file_metadata(&keys::part(id, number))? != Some(*part) {
                 return Err(Rejection::Changed.into());
@@ -262,8 +262,8 @@ fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
 }
 
 /// Takes a deleted user's name off so many of its files, and ends those that it never sent; returns how many there were.
-pub(super) fn disown_some(tx: &mut Tx<'_>, user: &UserId, most: usize) -> Result<usize, Fault> {
-    let owned = tx.metadata_after(keys::owned_by(user), &[], most)?;
+pub(super) fn disown_some(tx: &mut Tx<'_>, user: &UserId, max: usize) -> Result<usize, Fault> {
+    let owned = tx.metadata_after(keys::owned_by(user), &[], max)?;
     for (key, _) in &owned {
         let mut record = holders::known(tx, keys::last_file(key)?)?;
         disown(tx, &record)?;

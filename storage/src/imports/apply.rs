@@ -87,18 +87,18 @@ fn adopt(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
         check_users(tx, users, u64::MAX)?;
     }
     // Its records must all go in this step.
-    let most = tx.thresholds().stream_members;
+    let max = tx.thresholds().stream_members;
     let keeps_id = record.kind == source.kind()
         && tx.stage(&id).is_none()
-        && tx.members_after(&id, None, most + 1)?.len() <= most
-        && tx.metadata_after(crate::members::keys::stays_in(&id), &[], most + 1)?.len() <= most;
+        && tx.members_after(&id, None, max + 1)?.len() <= max
+        && tx.metadata_after(crate::members::keys::stays_in(&id), &[], max + 1)?.len() <= max;
     record::forget(tx, &id)?;
     let (Source::Group(key) | Source::Channel(key), true) = (source, keeps_id) else {
         delete(tx, &id)?;
         return begin(tx, source);
     };
     // Queued garbage would later remove the new members' records.
-    let budget = std::mem::replace(&mut tx.ledger.garbage_budget, most + 1);
+    let budget = std::mem::replace(&mut tx.ledger.garbage_budget, max + 1);
     garbage::remove_at_once(tx, &Garbage::FormerMembers(id.clone()))?;
     create::renew(tx, &id, NewConversation::empty(source.kind()))?;
     tx.ledger.garbage_budget = budget;

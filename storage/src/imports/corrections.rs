@@ -104,7 +104,8 @@ pub(super) fn set_erased(
     metadata::put_value(tx, keys::erased(id.is_direct(), &name), is_erased.then_some(&()))
 }
 
-/// Records whose a held direct conversation is. They count as former members, so that their deletion finds the records.
+/// Records the users of a held direct conversation. They count as former members, so that their deletion finds the
+/// records.
 pub(super) fn name_users(
     tx: &mut Tx<'_>,
     id: &ConversationId,

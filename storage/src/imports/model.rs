@@ -36,8 +36,8 @@ pub enum Import {
     Continue { source: Source, at: Position, step: Step },
     /// Deletes a conversation, if it is still held.
     Cancel(ConversationId),
-    /// [`Self::Continue`] with more. Its messages may have been streamed, and may have any user's files. This and the following
-    /// need [`version::IMPORT_CORRECTIONS`].
+    /// [`Self::Continue`] with details. Its messages may have been streamed, and may have any user's files. This and
+    /// later variants need [`version::IMPORT_CORRECTIONS`].
     ContinueWith { source: Source, at: Position, step: Step, details: Details },
     /// Deletes a conversation that is held, or that nobody has used since its import. Its files become unsent uploads.
     Discard(ConversationId),
@@ -149,7 +149,7 @@ pub enum Step {
     Messages { messages: Vec<ImportedMessage>, hash: u128 },
     /// Ends the hold, and adds the first members: in a direct conversation, all.
     Open { description: Description, members: Vec<ImportedMember>, is_last: bool },
-    /// Adds further members. It skips who is a member, has left or is banned.
+    /// Adds further members. Skips users who are members, have left or are banned.
     Members { members: Vec<ImportedMember>, is_last: bool },
 }
 

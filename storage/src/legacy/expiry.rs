@@ -82,8 +82,7 @@ impl View<'_> {
         Ok(self.metadata_at(&keys::unindexed_expiry())?.is_some())
     }
 
-    /// Looks at the next stored segments; returns what has to be proposed to be rid of what expired in them by
-    /// `now_ms`.
+    /// Scans the next stored segments. Returns the commands that remove what has expired by `now_ms`.
     pub(crate) fn scan_for_expired(
         &self,
         search: &mut ExpirySearch,
@@ -115,8 +114,8 @@ impl View<'_> {
         Ok(found)
     }
 
-    /// A conversation's first message and what goes of them, as the newest checkpoint has it: what goes right now may
-    /// still be read by somebody who began before.
+    /// A conversation's first message and expiry criteria as of the latest checkpoint. An earlier reader may still see
+    /// what is being removed now.
     fn known(
         &self,
         search: &mut ExpirySearch,

@@ -1,4 +1,4 @@
-//! What only old state machine versions, and upgrades from them, reach. A new cluster needs none of it.
+//! Code for old state machine versions and upgrades from them. A new cluster needs none of it.
 
 mod limits;
 pub(crate) mod keys;

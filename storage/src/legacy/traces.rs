@@ -180,7 +180,7 @@ impl View<'_> {
         Ok(None)
     }
 
-    /// Looks at the next messages for senders who have left without a record of it.
+    /// Scans the next messages for senders who left without a departure record.
     fn writers(
         &self,
         search: &mut TraceSearch,
@@ -214,7 +214,7 @@ impl View<'_> {
         Ok(Stage::Messages(groups, to, seen))
     }
 
-    /// Looks at the next conversation that has bans.
+    /// Scans the next conversation that has bans.
     fn bans(&self, search: &mut TraceSearch, after: &[u8]) -> Result<Stage, Fault> {
         let Some((key, value)) = self.metadata_after(members::keys::all_banned(), after, 1)?.pop()
         else {
@@ -227,7 +227,7 @@ impl View<'_> {
         Ok(Stage::Bans(key))
     }
 
-    /// Looks at the next relations for remarks.
+    /// Scans the next relations for remarks.
     fn remarks(&self, search: &mut TraceSearch, after: &[u8]) -> Result<Stage, Fault> {
         let mut stage = Stage::End;
         for (key, value) in

@@ -29,7 +29,7 @@
 //! first segment, with nothing before it, has a constant one). A record's checksum covers its
 //! length, kind and body.
 //!
-//! This module turns values into bytes and back; files and order belong to its neighbours.
+//! This module only encodes and decodes; its sibling modules handle files and ordering.
 
 use bytes::{Buf, BufMut, Bytes};
 
@@ -41,7 +41,7 @@ use crate::model::LogPosition;
 pub(super) const VERSION: u8 = 2;
 /// The oldest format that it reads.
 const OLDEST_VERSION: u8 = 1;
-/// What the kernel reads before a part of it is written over; a power of two.
+/// The kernel's read-modify-write unit; a power of two.
 pub(super) const PAGE_BYTES: usize = 4096;
 /// Where a segment's first frame begins.
 pub(super) const HEADER_BYTES: u64 = 4096;
@@ -69,16 +69,16 @@ const _: () =
     assert!(HEADER_PREFIX_BYTES + 20 + 3 * 17 + 5 + MAX_VOTE_BYTES <= HEADER_BYTES as usize);
 const _: () = assert!(MAX_FRAME_BYTES < u32::MAX as usize / 4);
 
-/// Why bytes are not what they should be.
+/// Why decoding failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Invalid {
     /// Nothing was written, or something else.
     Bytes(&'static str),
-    /// Whole, but of another version.
+    /// Intact, but in another format version.
     Version(u8),
 }
 
-/// One step of the log.
+/// One log record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Record {
     Entry(LogEntry),
@@ -154,7 +154,7 @@ impl Record {
                     LogPosition { term: body.try_get_u64().ok()?, index: body.try_get_u64().ok()? };
                 Self::Entry(LogEntry {
                     position,
-                    // An entry of no bytes at all, which the format had once, is of the first kind.
+                    // Empty entries, which the format once allowed, have kind 0.
                     kind: body.try_get_u8().unwrap_or(0),
                     payload: Bytes::copy_from_slice(std::mem::take(body)),
                 })
@@ -173,7 +173,7 @@ impl Record {
 pub(super) struct FrameHeader {
     /// Bytes of records.
     pub(super) body_len: usize,
-    /// The frame's place in the log's history.
+    /// The frame's sequence number across all segments.
     pub(super) sequence: u64,
 }
 
@@ -200,7 +200,7 @@ impl FrameHeader {
     }
 }
 
-/// What a segment knows of the log before it, so that older segments can go.
+/// The log's state before this segment, so that older segments can be deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
     /// The segment's number, counted from 1.
@@ -267,13 +267,13 @@ impl SegmentHeader {
     }
 }
 
-/// Up to where a frame's write goes if its last byte lies before `end`, with the zeros behind it: whole
-/// pages, because the kernel would read the rest of one from the disk first.
+/// The end of a frame's write, including the zeros after `end`. Rounded up to a page, since the kernel would first read
+/// a partial one from disk.
 pub(super) fn end_of_write(end: u64, file_len: u64) -> u64 {
     (end + FRAME_HEADER_BYTES as u64).next_multiple_of(PAGE_BYTES as u64).min(file_len)
 }
 
-/// Carries the digest of all frames so far on by one whole frame; the next segment's salt.
+/// Extends the running digest by one frame. The digest becomes the next segment's salt.
 pub(super) fn chain(before: u64, frame: &[u8]) -> u64 {
     xxhash_rust::xxh3::xxh3_64_with_seed(frame, before)
 }
@@ -310,7 +310,7 @@ fn put_vote(out: &mut Vec<u8>, vote: Option<&Bytes>) {
     }
 }
 
-/// `None` for bytes that are no position.
+/// `None` if the bytes are not a valid position.
 fn get_position(body: &mut &[u8]) -> Option<Option<LogPosition>> {
     match body.try_get_u8().ok()? {
         0 => Some(None),
@@ -322,7 +322,7 @@ fn get_position(body: &mut &[u8]) -> Option<Option<LogPosition>> {
     }
 }
 
-/// `None` for bytes that are no vote.
+/// `None` if the bytes are not a valid vote.
 fn get_vote(body: &mut &[u8]) -> Option<Option<Bytes>> {
     match body.try_get_u8().ok()? {
         0 => Some(None),

@@ -1,10 +1,9 @@
-//! What the log holds, in memory: where each entry lies, and the newest payloads.
+//! The log's in-memory index: each entry's location, and the newest payloads.
 //!
-//! The index is ahead of the files: it changes when a call is made, and learns from the writer where
-//! the bytes went. Payloads of entries that are not in a file yet are always here; of the others the
-//! newest are, up to a bound in bytes. The cached payloads are thus always a suffix of the entries.
+//! The index is ahead of the files: it changes at each call, and the writer reports locations later. Unwritten payloads
+//! are always cached, and written ones up to a byte limit, so the cache is always a suffix of the entries.
 //!
-//! It promises that positions ascend by one index; it does no input or output.
+//! It enforces consecutive indexes, and does no I/O.
 
 use std::collections::VecDeque;
 
@@ -34,7 +33,7 @@ pub(super) enum Found {
 
 #[derive(Debug, Clone, Copy)]
 enum Place {
-    /// With the writer, under this ticket: an entry that replaces a truncated one has another.
+    /// Queued for the writer under this ticket. An entry that replaces a truncated one gets a new ticket.
     Waiting(u64),
     Written(Location),
 }
@@ -132,7 +131,7 @@ impl Index {
         self.state.last = Some(entry.position);
     }
 
-    /// Takes note of where the writer put an entry, unless it was dropped meanwhile.
+    /// Records an entry's location, unless it was dropped meanwhile.
     pub(super) fn written(&mut self, index: u64, ticket: u64, location: Location) {
         if let Some(slot) = self.slot_at(index)
             && let Slot { place: Place::Waiting(waiting), .. } = self.slots[slot]
@@ -142,7 +141,7 @@ impl Index {
         }
     }
 
-    /// Lets go of old payloads until the cache is within its bound.
+    /// Evicts old payloads until the cache is within its limit.
     pub(super) fn evict(&mut self) {
         while self.cached_bytes > self.cache_bytes {
             let oldest = self.slots.len() - self.cache.len();
@@ -210,7 +209,7 @@ impl Index {
         self.state.purged.is_none_or(|purged| purged.index < position.index)
     }
 
-    /// Drops the entries up to and with `position`.
+    /// Drops the entries up to and including `position`.
     pub(super) fn purge(&mut self, position: LogPosition) {
         while !self.slots.is_empty() && self.first <= position.index {
             if self.slots.len() == self.cache.len() {

@@ -1,9 +1,8 @@
-//! What the segments' records add up to, in the order in which they lie there.
+//! The log's state according to the records on disk.
 //!
-//! Recovery builds a ledger from the records that it reads; the writer then carries it on with those
-//! that it writes. It knows what the next segment's header must say, and which is the oldest segment
-//! that still holds a live entry. The [`Index`](super::index::Index) is ahead of it: what a caller
-//! has asked for a moment ago must not decide yet which files may go.
+//! Recovery builds the ledger, and the writer keeps it up to date. It provides the next segment's header, and the oldest
+//! segment with a live entry. The [`Index`](super::index::Index) is ahead of it, and must not decide which files are
+//! deleted.
 
 use std::collections::VecDeque;
 
@@ -48,7 +47,7 @@ impl Ledger {
         self.unseen.filter(|&unseen| self.state.purged.is_none_or(|purged| purged.index < unseen))
     }
 
-    /// Takes the next record into account; the error says what is impossible about it.
+    /// Applies the next record. The error describes an inconsistency.
     pub(super) fn apply(&mut self, record: &Record, segment: u32) -> Result<(), &'static str> {
         match record {
             Record::Entry(entry) => {

@@ -24,12 +24,12 @@ const FIRST_VERSION: u8 = 1;
 const READ_BYTES: usize = 1024 * 1024;
 
 impl Log {
-    /// Writes the entries behind `after`, up to and with the one at `upto`; gives the position of the last one, which is
-    /// `after` if there are none. `None` if the log begins later, or has another entry at `after`. Without a `history`, the
-    /// part has the first format.
+    /// Writes the entries after `after`, up to and including `upto`. Returns the last position, which is `after` if
+    /// there are none, or `None` if the log begins later or has another entry at `after`. Without a `history`, uses the
+    /// first format.
     ///
     /// # Errors
-    /// What can't be read or written.
+    /// A read or write failed.
     pub fn write_part(
         &self,
         after: LogPosition,
@@ -94,11 +94,10 @@ pub struct PartEnds {
     pub last: LogPosition,
 }
 
-/// Reads a part to its end, and hands on each entry; `each` may say with `false` that it wants no more, and then nobody
-/// looks at the rest.
+/// Passes every entry of a part to `each`. If that returns `false`, the rest is not read.
 ///
 /// # Errors
-/// [`Fault::Corrupt`] if it is no such file, was cut or changed; what `each` says.
+/// [`Fault::Corrupt`] if the file is not a log part, or is truncated or modified; any error from `each`.
 pub fn read_part(
     mut from: impl Read,
     mut each: impl FnMut(LogEntry) -> Result<bool, Fault>,

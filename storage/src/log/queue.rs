@@ -1,8 +1,8 @@
-//! The bounded, ordered way from the callers to the writer.
+//! The bounded FIFO queue from callers to the log writer.
 //!
-//! Many push, one takes everything that waits, which is what makes one sync serve them all. It is
-//! bounded in calls and in bytes: past either, callers wait. A commit position alone wakes nobody:
-//! it waits for the next call that must be durable, and a newer one replaces it.
+//! The writer drains all pending calls at once, so that they share a sync. Callers block when it is full, in calls or in
+//! bytes. A commit position alone does not wake the writer: it waits for the next durable call, and a newer one replaces
+//! it.
 
 use parking_lot::{Condvar, Mutex};
 
@@ -12,7 +12,7 @@ use super::format::Record;
 const MAX_WAITING_CALLS: usize = 4096;
 const MAX_WAITING_BYTES: usize = 32 * 1024 * 1024;
 
-/// One call on its way.
+/// A queued call.
 pub(super) struct Call {
     /// What to write.
     pub(super) records: Vec<Record>,
@@ -20,7 +20,7 @@ pub(super) struct Call {
     pub(super) first_ticket: u64,
     /// Whether it [seals](super::Log::seal) the log.
     pub(super) seals: bool,
-    /// Whom to tell; `None` for a commit position.
+    /// The completion callback; `None` for a commit position.
     pub(super) done: Option<Done>,
 }
 
@@ -39,22 +39,20 @@ struct Waiting {
     closed: bool,
 }
 
-/// Told that a call waits which must be durable.
+/// Called when a call that must be durable is queued.
 pub(super) type Wake = Box<dyn Fn() + Send + Sync>;
 
-/// The queue.
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: Mutex<Waiting>,
     filled: Condvar,
     emptied: Condvar,
-    /// Whoever takes without waiting; then nobody waits for room either, since the one who makes
-    /// room may be on the same thread.
+    /// Wakes a non-blocking consumer. Producers then never block either, since the consumer may share their thread.
     wake: Option<Wake>,
 }
 
 impl Queue {
-    /// A queue whose taker is told by `wake`, and never waits.
+    /// A queue with a non-blocking consumer, notified by `wake`.
     pub(super) fn driven(wake: Wake) -> Self {
         Self { wake: Some(wake), ..Self::default() }
     }
@@ -70,7 +68,7 @@ impl Queue {
             && (waiting.bytes >= MAX_WAITING_BYTES || waiting.calls.len() >= MAX_WAITING_CALLS)
     }
 
-    /// Adds a call behind all others, once there is room; gives it back if the queue is closed.
+    /// Appends a call once there is space. Returns it if the queue is closed.
     pub(super) fn push(&self, call: Call) -> Result<(), Call> {
         let mut waiting = self.waiting.lock();
         while self.blocks(&waiting) {
@@ -87,8 +85,8 @@ impl Queue {
         waiting.bytes += call.len();
         waiting.calls.push(call);
         let urgent = waiting.urgent;
-        // Told while the lock is held, the taker would be given it, and the next caller wait until the
-        // taker has woken up.
+        // Unlock before notifying. Otherwise the lock would pass to the consumer, and the next caller would wait for it
+        // to wake.
         drop(waiting);
         if urgent {
             self.filled.notify_one();
@@ -107,7 +105,7 @@ impl Queue {
         self.empty(&mut waiting)
     }
 
-    /// Whether there is something to take for [`Queue::take`] without waiting, or an end.
+    /// Whether [`Queue::take`] would return without blocking.
     pub(super) fn is_urgent(&self) -> bool {
         let waiting = self.waiting.lock();
         waiting.urgent || waiting.closed

@@ -1,21 +1,20 @@
-//! From the segments on disk to a log that goes on where it stopped.
+//! Log recovery from the segments on disk.
 //!
-//! Segments are replayed in order, and each must continue the one before it exactly: number, frame
-//! sequence, digest and state. A crash leaves only these traces, and only these are repaired:
+//! Segments are replayed in order, and each must continue its predecessor exactly: number, frame sequence, digest and
+//! state. Only what a crash can leave is repaired:
 //!
-//! - The newest file has no header yet, or that of the segment whose file it was, and no frame that
-//!   would continue the log: it was being made, and is removed.
-//! - The newest segment ends in bytes that are neither a frame nor its end, and no later frame follows
-//!   them: the last write was torn before its sync, so nobody was told that it is durable. It is cut
-//!   off.
-//! - Old segments that a purge was removing are still there, perhaps with gaps: they are removed.
+//! - The newest file has no header, or a recycled file's old one, and no frame that continues the log. It was being
+//!   created, and is removed.
+//! - The newest segment ends in bytes that are neither a frame nor the end marker, and no later frame follows. This torn
+//!   write was never acknowledged, and is truncated.
+//! - Segments from an interrupted purge remain, perhaps with gaps. They are removed.
 //!
-//! Everything else is [`Fault::Corrupt`], with file and offset. One case can't be told apart: damage
-//! to exactly the newest frame looks like a torn write, and costs that frame.
+//! Everything else is [`Fault::Corrupt`], with file and offset. One case is ambiguous: corruption of only the newest
+//! frame looks like a torn write, and loses that frame.
 //!
-//! What was read need not be durable: a killed process leaves it in the kernel's memory, and a sync
-//! that failed leaves it there marked as clean. So the newest segment is written over itself and
-//! synced before anybody relies on it. Older ones were synced before the next was begun.
+//! Data that was read may not be durable: a killed process leaves it in the page cache, and a failed sync leaves it
+//! there marked clean. So the newest segment is rewritten in place and synced before use. Older ones were synced before
+//! their successors were created.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +46,7 @@ pub(super) struct Active {
 /// A segment's open file, and its length in bytes.
 pub(super) type OpenSegment = (Arc<dyn DiskFile>, u64);
 
-/// A log, ready to go on.
+/// A recovered log, ready for writing.
 #[derive(Debug)]
 pub(super) struct Recovered {
     pub(super) index: Index,
@@ -104,7 +103,7 @@ fn take_unfinished(
         Ok(_) | Err(Invalid::Version(_)) => return Ok(None),
     };
     let before = numbers.iter().rev().nth(1).copied().unwrap_or(0);
-    // The first of a log lies in no older one's file.
+    // A log's first segment never uses a recycled file.
     if number - before > 1 || (number == 1 && reader.has_bytes_from(HEADER_BYTES)?) {
         return Err(segments.corrupt(number, 0, what));
     }
@@ -112,7 +111,7 @@ fn take_unfinished(
     Ok(Some(Unfinished { number, what }))
 }
 
-/// Removes a file that was never finished; one that goes on where the log ends was.
+/// Removes an unfinished file. One that continues the log does not count as unfinished.
 fn remove_unfinished(replay: &Replay<'_>, unfinished: Unfinished) -> Result<(), Fault> {
     let Unfinished { number, what } = unfinished;
     let before = replay.next_sequence - 1;
@@ -129,7 +128,7 @@ fn header_block<'a>(reader: &'a mut Reader<'_>) -> Result<&'a [u8], Fault> {
     Ok(&block[..block.len().min(block_len)])
 }
 
-/// How many of the last numbers follow each other.
+/// The length of the consecutive run at the end of `numbers`.
 fn consecutive_from_the_back(numbers: &[u32]) -> usize {
     let breaks = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
     numbers.len() - breaks.map_or(0, |at| at + 1)
@@ -363,7 +362,7 @@ fn read_header(
     }
 }
 
-/// The records of a whole frame, each with its place in the frame and its length.
+/// A complete frame's records, each with its offset and length.
 fn records_of(frame: &[u8]) -> Result<Vec<(usize, usize, Record)>, Invalid> {
     let mut records = Vec::new();
     let mut at = FRAME_HEADER_BYTES;

@@ -1,8 +1,8 @@
-//! Segment files: their names, how one is made, and reading one through a window.
+//! Segment files: naming, creation and buffered reading.
 //!
-//! A segment exists once its header is synced and its folder after it; frames are written only then.
-//! Its file may be new, or filled with zeros ahead, or that of a purged segment, with the old frames
-//! still in it. Everything here names the file in its errors.
+//! A segment exists once its header and then its directory are synced; only then are frames written. Its file may be
+//! new, zero-filled in advance, or recycled from a purged segment with the old frames still in it. All errors name the
+//! file.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ use crate::fs::{Disk, DiskFile, OpenMode};
 
 /// How much of a file is read at once, in bytes.
 const WINDOW_BYTES: usize = 1024 * 1024;
-/// Smallest and largest length that can be asked for, so that a record's place fits in 32 bits.
+/// The allowed segment lengths. A record's offset must fit in 32 bits.
 const SEGMENT_BYTES: std::ops::RangeInclusive<u64> = HEADER_BYTES + 128..=1 << 30;
 
 /// Zeros that are synced at a time, in bytes.
@@ -44,7 +44,7 @@ pub(super) struct Segments {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
     segment_bytes: u64,
-    /// Whether what will be written over is filled with zeros, where there is time for it.
+    /// Whether files are zero-filled in advance, when there is time.
     zeros_ahead: bool,
     /// How many files of purged segments are kept.
     recycled_segments: usize,
@@ -66,7 +66,7 @@ impl Segments {
         Self { disk, dir, segment_bytes, zeros_ahead, recycled_segments, patience }
     }
 
-    /// Whether to wait where a segment can't be made.
+    /// The retry policy for when a segment cannot be created.
     pub(super) fn patience(&self) -> &Patience {
         &self.patience
     }
@@ -81,7 +81,7 @@ impl Segments {
         self.dir.join(format!("{number:010}.log"))
     }
 
-    /// An error's text for a place in a segment.
+    /// A corruption fault at an offset in a segment.
     pub(super) fn corrupt(&self, number: u32, offset: u64, what: impl std::fmt::Display) -> Fault {
         Fault::corrupt(format!("{} at byte {offset}: {what}", self.path(number).display()))
     }
@@ -98,7 +98,7 @@ impl Segments {
         self.numbers(".log")
     }
 
-    /// The numbers of the files whose names end so, ascending.
+    /// The numbers of the files with this suffix, ascending.
     pub(super) fn numbers(&self, suffix: &str) -> Result<Vec<u32>, Fault> {
         let failed = |source| Fault::io(format!("list {}", self.dir.display()), source);
         let names = self.disk.list(&self.dir).map_err(failed)?;
@@ -109,7 +109,7 @@ impl Segments {
         Ok(names.iter().filter_map(number_of).collect())
     }
 
-    /// Makes a segment with room for a record of `record_len` bytes; gives its file and length.
+    /// Creates a segment that fits a record of `record_len` bytes. Returns its file and length.
     pub(super) fn create(
         &self,
         header: &SegmentHeader,
@@ -123,7 +123,7 @@ impl Segments {
         Ok((file, len))
     }
 
-    /// Makes a file with all of its room, or none if there is too little.
+    /// Creates a fully allocated file, or none if disk space is short.
     fn make(&self, path: &Path, len: u64) -> io::Result<Arc<dyn DiskFile>> {
         let file = self.disk.open(path, OpenMode::CreateNew)?;
         match file.allocate(len) {
@@ -135,7 +135,7 @@ impl Segments {
         }
     }
 
-    /// Makes a segment of a file that is there.
+    /// Turns an existing file into a segment.
     pub(super) fn create_from(
         &self,
         header: &SegmentHeader,
@@ -149,13 +149,13 @@ impl Segments {
         Ok((blank.file, self.segment_bytes))
     }
 
-    /// Whether a segment of the usual length has room for a record of this length.
+    /// Whether a record of this length fits in a standard segment.
     pub(super) fn fits(&self, record_len: usize) -> bool {
         needed(record_len) <= self.segment_bytes
     }
 
-    /// Fills a file for a later segment with zeros, durably. A little at a time, since other writes
-    /// wait behind it; after each part comes a pause, whose error ends the whole.
+    /// Durably zero-fills a file for a later segment. Works in small steps, since other writes queue behind it, and
+    /// calls `pause` after each. An error from `pause` aborts it.
     pub(super) fn prepare_spare(&self, pause: impl FnMut() -> io::Result<()>) -> io::Result<Blank> {
         let path = self.spare_path();
         let file = self.disk.open(&path, OpenMode::Truncate)?;
@@ -209,8 +209,7 @@ impl Segments {
         let mut block = header.encode();
         let end = end_of_write(HEADER_BYTES, self.segment_bytes);
         block.resize(usize::try_from(end).expect("two pages"), 0);
-        // Nobody relies on the file yet: where there is no room for a part of this, all of it can come
-        // later.
+        // Nothing depends on the file yet, so the whole write can be retried after a shortage.
         self.patience.outlast(is_shortage, || file.write_at(0, &block)).map_err(failed)?;
         file.sync().map_err(failed)?;
         self.sync_dir()
@@ -239,20 +238,19 @@ impl Segments {
         file.len().map_err(failed)
     }
 
-    /// Takes the segments that hold nothing live any more off the log: keeps the files of some for
-    /// later ones, up to `room`, and removes the others.
+    /// Retires segments without live entries: keeps up to `max_kept` files for reuse, and removes the others.
     pub(super) fn retire(
         &self,
         gone: Vec<(u32, OpenSegment)>,
-        room: usize,
+        max_kept: usize,
     ) -> Result<Vec<Blank>, Fault> {
         if gone.is_empty() {
             return Ok(Vec::new());
         }
         let mut kept = Vec::new();
         for (number, (file, len)) in gone {
-            // Whoever still reads from it must not find another segment there.
-            if kept.len() < room && len == self.segment_bytes && Arc::strong_count(&file) == 1 {
+            // Do not recycle a file that a reader still holds.
+            if kept.len() < max_kept && len == self.segment_bytes && Arc::strong_count(&file) == 1 {
                 let path = self.retired_path(number);
                 let failed = |source| self.io("rename", number, source);
                 self.disk.rename(&self.path(number), &path).map_err(failed)?;
@@ -261,7 +259,7 @@ impl Segments {
                 self.remove_one(number)?;
             }
         }
-        // Written over under the old name, after a crash, it would be a segment that belongs nowhere.
+        // Persist the rename first, or a crash could leave new content under the old name.
         self.sync_dir()?;
         Ok(kept)
     }
@@ -285,7 +283,7 @@ impl Segments {
         Ok(kept)
     }
 
-    /// How many more files of purged segments are kept than these.
+    /// How many more files may be recycled, given the number already `kept`.
     pub(super) fn room_beside(&self, kept: usize) -> usize {
         self.recycled_segments.saturating_sub(kept)
     }
@@ -316,12 +314,12 @@ impl Segments {
     /// Makes the segments' names durable.
     pub(super) fn sync_dir(&self) -> Result<(), Fault> {
         let failed = |source| Fault::io(format!("sync {}", self.dir.display()), source);
-        // Without a file for the folder, nothing was synced yet. A full disk is another matter.
+        // Retrying after a lack of file descriptors is safe, since no sync was attempted. After a full disk it is not.
         self.patience.outlast(is_file_shortage, || self.disk.sync_dir(&self.dir)).map_err(failed)
     }
 }
 
-/// The length of a segment that has room for one record.
+/// The segment length needed for one record.
 fn needed(record_len: usize) -> u64 {
     HEADER_BYTES + (FRAME_HEADER_BYTES + record_len) as u64
 }
@@ -403,7 +401,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Writes the first `end` bytes over themselves.
+    /// Rewrites the first `end` bytes in place.
     pub(super) fn rewrite(&mut self, end: u64) -> Result<(), Fault> {
         let mut offset = 0;
         while offset < end {

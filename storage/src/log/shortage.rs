@@ -1,8 +1,8 @@
-//! Waiting for room on the disk, or for a file that may be opened.
+//! Waiting for disk space or file descriptors.
 //!
-//! What could not even be begun has promised nothing, and succeeds once others have let go of what they
-//! hold. So the log waits, which its callers see as a slow disk. A write or sync of what somebody may
-//! rely on is never tried again: it stops the log.
+//! An operation that could not start has promised nothing, and succeeds once resources are freed. So the log waits,
+//! which callers see as a slow disk. A failed write or sync that anything may depend on is never retried: it stops the
+//! log.
 
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
@@ -12,24 +12,22 @@ use std::time::Duration;
 
 use crate::fs::real::is_file_shortage;
 
-/// How often it is tried again.
-const TRY_AGAIN: Duration = Duration::from_millis(100);
+/// Retry interval.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Whether the log waits where something is short. Clones share it.
+/// Whether the log waits out resource shortages. Clones share it.
 ///
-/// It does while it has a thread of its own and is open: at its start, and when it ends, nobody would
-/// be helped.
+/// It does only while it is open and has its own thread. Waiting would not help during startup or shutdown.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Patience(Arc<AtomicBool>);
 
 impl Patience {
-    /// From now on, or no longer.
+    /// Enables or disables waiting.
     pub(super) fn set(&self, waits: bool) {
         self.0.store(waits, Ordering::Relaxed);
     }
 
-    /// Does something once that is not `short` any more which it needs. An attempt that fails so must
-    /// leave nothing behind.
+    /// Retries an operation while its error matches `short`. Such a failed attempt must leave nothing behind.
     pub(super) fn outlast<T>(
         &self,
         short: fn(&io::Error) -> bool,
@@ -42,7 +40,7 @@ impl Patience {
                     if !std::mem::replace(&mut waiting, true) {
                         tracing::warn!(%error, "cannot create a log file; waiting and retrying");
                     }
-                    sleep(TRY_AGAIN);
+                    sleep(RETRY_INTERVAL);
                 }
                 done => {
                     if waiting && done.is_ok() {
@@ -55,7 +53,7 @@ impl Patience {
     }
 }
 
-/// Whether it is room or files that are short.
+/// Whether the error is a lack of disk space or file descriptors.
 pub(super) fn is_shortage(error: &io::Error) -> bool {
     is_file_shortage(error)
         || matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
@@ -121,7 +119,7 @@ mod tests {
         Log::open(Arc::new(disk.clone()), Path::new("log"), options).unwrap()
     }
 
-    /// Appends an entry that has no room beside another one; its outcome.
+    /// Appends an entry too large to share a segment. Returns its outcome.
     fn append(log: &Log, index: u64) -> Receiver<Result<(), Fault>> {
         let (done, outcome) = channel();
         let position = LogPosition { term: 1, index };
@@ -154,7 +152,7 @@ mod tests {
         let disk = Scarce::default();
         let log = open(&disk);
         append(&log, 1).recv().unwrap().unwrap();
-        // There is room for the name, and none for the content.
+        // Creating the file succeeds, but allocating it fails.
         disk.disk.fill_at(disk.disk.operations() + 2);
         let waiting = append(&log, 2);
         assert!(waiting.recv_timeout(Duration::from_millis(250)).is_err());

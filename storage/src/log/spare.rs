@@ -1,11 +1,9 @@
-//! Files for the next segments, filled with zeros before they are needed.
+//! Zero-filled files for upcoming segments.
 //!
-//! A file system notes for each block of a file that is new, or only reserved, when it is written
-//! first, so that syncing it means writing metadata too, in a journal that all files of a disk share.
-//! What was filled before has none of that. A thread of low priority does it, spread over half of the
-//! time that the last segment was enough for: other syncs wait behind each part of it, and the replicas
-//! of a shard, which write the same entries, all begin at the same moment. Where it is late, or fails,
-//! the writer makes its segment the other way.
+//! The first write to a new or merely reserved block changes metadata, so its sync also goes through the file system's
+//! shared journal. Pre-filled files avoid that. A low-priority thread fills them over half the time that the last
+//! segment lasted, because other syncs queue behind each step, and all replicas begin at the same moment. If it is late
+//! or fails, the writer creates the segment itself.
 
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -15,34 +13,34 @@ use super::segment::{Blank, Segments};
 use crate::activity::Activity;
 use crate::background::{Laps, Worker};
 
-/// The longest time that a file is filled over.
-const MOST_TIME: Duration = Duration::from_secs(8);
+/// Maximum time over which filling is spread.
+const MAX_FILL_TIME: Duration = Duration::from_secs(8);
 
 /// The thread, and the one file that it has ready.
 pub(super) struct Spares {
     /// Each message asks for one file, and says how much time there is.
     wanted: SyncSender<Duration>,
-    /// What came of it: none where the disk failed.
+    /// The result; `None` if the disk failed.
     ready: Receiver<Option<Blank>>,
     /// Whether a file was asked for and not taken yet. A second one would be the same file.
     asked: bool,
-    /// From one segment to the next.
+    /// Measures the time between segments.
     laps: Laps,
-    /// Ends once nobody can ask.
+    /// Exits when the request channel closes.
     _worker: Worker,
 }
 
 impl Spares {
-    /// Starts it; `None` if the operating system gives no thread.
+    /// Starts the thread; `None` if it cannot be spawned.
     pub(super) fn start(segments: Segments, activity: Activity) -> Option<Self> {
-        let (wanted, wishes) = sync_channel(1);
+        let (wanted, requests) = sync_channel(1);
         let (give, ready) = sync_channel(1);
         let work = move || {
-            while let Ok(time) = wishes.recv() {
+            while let Ok(time) = requests.recv() {
                 let _step = activity.begin();
-                let spare = prepare(&segments, time, &wishes).inspect_err(|error| {
+                let spare = prepare(&segments, time, &requests).inspect_err(|error| {
                     tracing::debug!(%error, "cannot prepare a spare log segment");
-                    // A part of one would only take room.
+                    // A partial file would only waste space.
                     drop(segments.remove_spare());
                 });
                 if give.send(spare.ok()).is_err() {
@@ -79,15 +77,19 @@ impl Spares {
     pub(super) fn ask(&mut self, time: Duration) {
         if !self.asked {
             // A thread that ended gives none.
-            self.asked = self.wanted.try_send(time.min(MOST_TIME)).is_ok();
+            self.asked = self.wanted.try_send(time.min(MAX_FILL_TIME)).is_ok();
         }
     }
 }
 
-/// Fills a file over about so much time, or until nobody can ask for it any more.
-fn prepare(segments: &Segments, time: Duration, wishes: &Receiver<Duration>) -> io::Result<Blank> {
+/// Fills a file over about `time`, or until the request channel closes.
+fn prepare(
+    segments: &Segments,
+    time: Duration,
+    requests: &Receiver<Duration>,
+) -> io::Result<Blank> {
     let pause = time / segments.spare_parts();
-    segments.prepare_spare(|| match wishes.recv_timeout(pause) {
+    segments.prepare_spare(|| match requests.recv_timeout(pause) {
         Err(RecvTimeoutError::Disconnected) => Err(io::Error::other("the log was closed")),
         Ok(_) | Err(RecvTimeoutError::Timeout) => Ok(()),
     })
@@ -117,16 +119,16 @@ mod tests {
 
     #[test]
     fn a_file_is_whole_when_its_time_is_over() {
-        let (_asking, wishes) = sync_channel(1);
+        let (_asking, requests) = sync_channel(1);
         let time = Duration::from_millis(20);
         let began = Instant::now();
         let segments = segments();
-        let blank = prepare(&segments, time, &wishes).unwrap();
+        let blank = prepare(&segments, time, &requests).unwrap();
         assert!(began.elapsed() >= time);
         assert_eq!(blank.len().unwrap(), segments.usual_bytes());
     }
 
-    /// The next file, once it came to something or nothing.
+    /// Waits for the next file's result.
     fn taken(spares: &mut Spares) -> Option<Blank> {
         spares.ask(Duration::ZERO);
         while spares.asked {
@@ -150,9 +152,9 @@ mod tests {
 
     #[test]
     fn a_log_that_is_closed_does_not_wait_for_the_rest() {
-        let (asking, wishes) = sync_channel(1);
+        let (asking, requests) = sync_channel(1);
         drop(asking);
-        let error = prepare(&segments(), Duration::from_secs(3_600), &wishes).unwrap_err();
+        let error = prepare(&segments(), Duration::from_secs(3_600), &requests).unwrap_err();
         assert!(error.to_string().contains("closed"), "{error}");
     }
 }

@@ -1,4 +1,4 @@
-//! What the log reports about itself.
+//! Log status and metrics.
 
 use super::{Log, LogStats};
 use crate::activity::Activity;

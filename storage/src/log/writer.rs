@@ -1,11 +1,10 @@
-//! The one thread that writes: many calls, one write, one sync.
+//! The log's writer thread, with group commit.
 //!
-//! It takes everything that waits, gathers the records into a frame, writes and syncs it, and only
-//! then tells the callers, in their order. While a sync runs the next calls gather; under load one
-//! sync serves them all (group commit).
+//! It drains the queue into a frame, writes and syncs it, and then notifies the callers in order. Calls that arrive
+//! during a sync share the next one.
 //!
-//! At the first error it stops for good: after a failed write or sync nobody knows what the disk
-//! holds, so nothing is tried again, and every call that waits or comes later gets the fault.
+//! The first error stops it permanently. After a failed write or sync the disk's content is unknown, so nothing is
+//! retried, and all pending and later calls get the fault.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +23,7 @@ use super::{Done, Shared};
 use crate::Fault;
 use crate::planted::{self, Bug};
 
-/// Files that are let go of at a time, since each may take a file system a while.
+/// Files retired at a time, since each may be slow.
 const RETIRED_AT_ONCE: usize = 8;
 
 /// A frame's buffer is kept up to this size, in bytes.
@@ -37,17 +36,17 @@ pub(super) struct Writer {
     ledger: Ledger,
     next_sequence: u64,
     chain: u64,
-    /// The frame being gathered, with room for its header; empty if there is none.
+    /// The frame being built, with space for its header; empty if there is none.
     frame: Vec<u8>,
     /// Where the frame's entries will lie, with their indexes and tickets.
     places: Vec<(u64, u64, Location)>,
-    /// Whom to tell once the frame is durable.
+    /// Callbacks to run once the frame is durable.
     waiting: Vec<Done>,
     /// Whether the frame holds a purge or a truncation, after which old segments may have no entries.
     purging: bool,
     /// Whether there may be segments that a durable purge allows to go.
     retiring: bool,
-    /// Files for the next segments where there are none of purged ones, if they are prepared.
+    /// Preallocated files, if enabled, for when there are no recycled ones.
     spares: Option<Spares>,
 }
 
@@ -111,7 +110,7 @@ impl Writer {
         }
     }
 
-    /// Puts a call's records into the frame; writes the frame before, where it has no room.
+    /// Adds a call's records to the frame, flushing it first if they do not fit.
     fn stage(&mut self, call: Call) -> Result<(), Fault> {
         let Call { records, mut first_ticket, seals, done } = call;
         let staged = records.iter().try_for_each(|record| {
@@ -138,8 +137,8 @@ impl Writer {
 
     fn stage_record(&mut self, record: &Record, ticket: u64) -> Result<(), Fault> {
         let len = record.encoded_len();
-        let room = usize::try_from(self.active.len - self.active.offset).unwrap_or(usize::MAX);
-        if !self.frame.is_empty() && self.frame.len() + len > room.min(MAX_FRAME_BYTES) {
+        let space = usize::try_from(self.active.len - self.active.offset).unwrap_or(usize::MAX);
+        if !self.frame.is_empty() && self.frame.len() + len > space.min(MAX_FRAME_BYTES) {
             self.flush()?;
         }
         if self.frame.is_empty() {
@@ -215,7 +214,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Lets go of purged segments until a call comes that must be durable.
+    /// Retires purged segments until a call arrives that must be durable.
     fn retire_meanwhile(&mut self) -> Result<(), Fault> {
         while self.retiring && !self.shared.queue.is_urgent() {
             self.retire_purged()?;
@@ -245,16 +244,16 @@ impl Writer {
         Ok(())
     }
 
-    /// Lets go of some segments that hold no live entry any more; the purge that allows it is durable.
+    /// Retires some segments without live entries. Their purge is already durable.
     fn retire_purged(&mut self) -> Result<(), Fault> {
         let needed = self.ledger.oldest_needed().unwrap_or(self.active.number);
         let gone = self.shared.forget_segments_below(needed, RETIRED_AT_ONCE);
         self.retiring = gone.len() == RETIRED_AT_ONCE;
         let sealed_below = self.shared.inner.lock().sealed_below;
         let has_sealed = gone.first().is_some_and(|(number, _)| *number < sealed_below);
-        let room =
+        let max_kept =
             if has_sealed { 0 } else { self.segments.room_beside(self.shared.retired_count()) };
-        self.shared.add_retired(self.segments.retire(gone, room)?);
+        self.shared.add_retired(self.segments.retire(gone, max_kept)?);
         Ok(())
     }
 
@@ -271,7 +270,7 @@ impl Writer {
 }
 
 impl Drop for Writer {
-    /// A panic in a caller's callback must not leave others waiting for room in the queue.
+    /// A panicking callback must not leave other callers blocked on a full queue.
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.shared.stop(&Fault::misuse("a callback of the log panicked"));

@@ -63,8 +63,8 @@ pub(crate) fn join_open(
     admit(tx, (conversation, &head), &BTreeSet::from([user]), Role::Member)
 }
 
-/// Makes users members who are none, unless one is banned or they are too many. In a conversation without members, the
-/// first of them gets the role `first`.
+/// Adds non-members, unless one is banned or there are too many. In an empty conversation, the first gets the role
+/// `first`.
 fn admit(
     tx: &mut Tx<'_>,
     (conversation, head): (&ConversationId, &Head),
@@ -91,12 +91,12 @@ pub(crate) fn make_room(
 ) -> Result<usize, Refusal> {
     let others = tx.member_set(conversation)?.len();
     let count = others + new.len();
-    let most = match tx.ledger.state.rules.version {
+    let max = match tx.ledger.state.rules.version {
         ..4 => MAX_MEMBERS_TOLD_OF_CHANGES,
         4..8 => MAX_MEMBERS_WITHOUT_STREAMS,
         8.. => MAX_MEMBERS,
     };
-    check_size("members", count, most)?;
+    check_size("members", count, max)?;
     check_member_count(head.retention, count)?;
     if count > tx.thresholds().stream_members && tx.ledger.state.since(version::STREAMS) {
         check_written(tx, conversation, new)?;
@@ -186,7 +186,7 @@ pub(crate) fn leave(
     conversation: &ConversationId,
 ) -> Result<Reply, Refusal> {
     let head = tx.live(conversation)?;
-    // Who has left already, and asks again since the answer was lost, has what was asked for.
+    // A retry after a lost reply succeeds if the user has already left.
     if tx.ledger.state.since(version::SETTLED_TIME)
         && tx.membership(user, conversation)?.is_none()
         && tx.departure(user, conversation)?.is_some()
@@ -204,8 +204,7 @@ pub(crate) fn leave(
     Ok(members_reply(remaining))
 }
 
-/// Ends the memberships of `gone`, who are all members: tells those who stay and those who go, and
-/// hands on the ownership if it went.
+/// Removes `gone`, who must all be members. Notifies them and the remaining members, and transfers ownership if needed.
 pub(crate) fn part(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -252,7 +251,7 @@ pub(crate) fn part(
     Ok(())
 }
 
-/// Who owns the conversation once its owner has gone with others: an admin, else a member who is not muted, else anyone.
+/// The next owner: an admin, else an unmuted member, else anyone.
 fn heir(
     tx: &Tx<'_>,
     conversation: &ConversationId,
@@ -273,7 +272,7 @@ fn heir(
     Ok(heir)
 }
 
-/// Tells the members who stay of these who come or go: of each, or once that there are others now.
+/// Notifies the remaining members of joins or departures, individually or with a single item.
 fn tell_others(
     to: &mut Writer<'_>,
     place: usize,
@@ -291,7 +290,7 @@ fn tell_others(
     }
 }
 
-/// Tells all members that their conversation is to be looked at again.
+/// Notifies all members that the conversation has changed.
 pub(crate) fn tell_members(to: &mut Writer<'_>, place: usize) {
     let (conversation, change) = (slot(place), ConversationChange::Changed);
     to.broadcast(place, &HotContent::Conversation { conversation, change });
@@ -302,15 +301,15 @@ fn load(tx: &mut Tx<'_>, place: usize, told: Told) -> Result<usize, Fault> {
     if told == Told::Nobody { tx.load_member_set(place) } else { tx.load_members(place) }
 }
 
-/// Who learns in a queue item of a change of the members, besides those who join or leave.
+/// Who gets a queue item for a membership change, besides those who join or leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Told {
-    /// All members, of each.
+    /// All members, one item per change.
     All,
-    /// These would be more items than one command may write, and hundreds at once that nobody reads: since version 4
-    /// all members get one, before none.
+    /// Individual items would exceed one command's limit and flood the queues. Since version 4 each member gets one
+    /// item; before that, none.
     Once,
-    /// Nobody, in a large conversation: where one comes or goes each second, its members would read of little else.
+    /// Nobody. In a large conversation, such items would drown out the messages.
     Nobody,
 }
 

@@ -4,7 +4,7 @@ use crate::catalogue::Kind;
 use crate::model::{ConversationId, UserId};
 use crate::store::keys::{after_prefix, all_of, key_for};
 
-/// Who may not be in a conversation.
+/// A conversation's banned users.
 pub(crate) fn banned(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Bans, "", conversation.as_str())
 }
@@ -44,7 +44,7 @@ pub(crate) fn all_banned() -> Vec<u8> {
     key_for(Kind::Bans, "", "")
 }
 
-/// One of many members of a conversation.
+/// A member record in a conversation with many members.
 pub(crate) fn member(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::Member, conversation.as_str(), user.as_str())
 }

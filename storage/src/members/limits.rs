@@ -4,8 +4,7 @@
 pub const MAX_MEMBERS_PER_COMMAND: usize = 1_000;
 /// Most members that a group or channel may have.
 pub const MAX_MEMBERS: usize = 200_000;
-/// In conversations of up to this many members, all learn who comes and goes. Before version 4 there were none
-/// with more.
+/// Up to this many members, all are notified of joins and departures. Before version 4 this was the member limit.
 pub const MAX_MEMBERS_TOLD_OF_CHANGES: usize = 5_000;
 /// Members up to which a conversation keeps one list of them; with more, each has a record of its own.
 pub const MAX_LISTED_MEMBERS: usize = 1_024;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::UserId;
 
-/// A member's rights in a conversation.
+/// A member's role in a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
     /// Made the conversation; may do all.
@@ -15,22 +15,22 @@ pub enum Role {
     Admin,
     /// May read, and write unless the conversation is a channel.
     Member,
-    /// A member who may only read for now: since version 4. Until when is recorded beside; in a direct
-    /// conversation it is whom the other one blocks.
+    /// A member who may only read for now. Since version 4. The mute's end is stored separately. In a direct
+    /// conversation, this marks a blocked user.
     Muted,
 }
 
 impl Role {
-    /// Whether it is an owner's or an admin's.
+    /// Whether this is the owner or an admin.
     pub fn runs(self) -> bool {
         matches!(self, Self::Owner | Self::Admin)
     }
 }
 
-/// One member, as its conversation knows it.
+/// A member, as stored with the conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// The member's rights.
+    /// The member's role.
     pub role: Role,
     /// When the member joined, in milliseconds since the Unix epoch.
     pub joined_at_ms: u64,
@@ -39,10 +39,10 @@ pub struct Member {
 /// A conversation's members, in the order of their ids.
 pub type Members = BTreeMap<UserId, Member>;
 
-/// One conversation, as its member knows it.
+/// A membership, as stored with the user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MembershipRecord {
-    /// The user's rights.
+    /// The user's role.
     pub role: Role,
     /// When the user joined, in milliseconds since the Unix epoch.
     pub joined_at_ms: u64,
@@ -61,26 +61,26 @@ pub enum MemberChange {
     Removed,
 }
 
-/// Since which message a user is a member, and up to which one it was.
+/// The range of messages during which a user was a member.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stay {
     /// The newest message when the user joined.
     pub after: u64,
-    /// The newest one when it went; `None` for a member.
+    /// The newest message when the user left; `None` for a current member.
     pub to: Option<u64>,
 }
 
-/// What a member, or somebody else, may no longer do in a conversation.
+/// A restriction on a user in a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MuteOrBan {
-    /// To write, until then, in milliseconds since the Unix epoch; a time that has passed ends it.
+    /// The user may not write. A time in the past lifts the mute.
     Muted {
-        /// Until when.
+        /// The mute's end, in milliseconds since the Unix epoch.
         until_ms: u64,
     },
-    /// To be there.
+    /// The user may not be a member.
     Banned {
-        /// Whether it is so from now on, or no longer.
+        /// Whether the ban is set or lifted.
         on: bool,
     },
 }

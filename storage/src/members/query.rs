@@ -19,7 +19,7 @@ use crate::store::metadata::Metadata;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberSummary {
     pub user: UserId,
-    /// Its rights.
+    /// Its role.
     pub role: Role,
     /// The newest message that it has read.
     pub read: u64,
@@ -29,7 +29,7 @@ pub struct MemberSummary {
 
 /// Reads members, for handlers and queries.
 pub(crate) trait MemberLookup: Metadata {
-    /// Who may not be in a conversation.
+    /// A conversation's banned users.
     fn banned(&self, conversation: &ConversationId) -> Result<BTreeSet<UserId>, Fault> {
         self.decoded_or_default("who is banned", &keys::banned(conversation))
     }
@@ -44,7 +44,7 @@ pub(crate) trait MemberLookup: Metadata {
         self.members_of(&self.member_set(id)?, id, after, limit)
     }
 
-    /// The same of a conversation whose member set was looked up.
+    /// Like [`Self::members_after`], with the member set already loaded.
     fn members_of(
         &self,
         member_set: &MemberSet,
@@ -71,7 +71,7 @@ pub(crate) trait MemberLookup: Metadata {
         }
     }
 
-    /// Until when a user may not write in a conversation, in milliseconds since the Unix epoch; 0 if nobody said so.
+    /// The end of a user's mute, in milliseconds since the Unix epoch; 0 if there is none.
     fn muted_until_ms(&self, conversation: &ConversationId, user: &UserId) -> Result<u64, Fault> {
         self.decoded_or_default("who is muted", &keys::muted(conversation, user))
     }
@@ -93,7 +93,7 @@ impl View<'_> {
         MemberLookup::members(self, id)
     }
 
-    /// Those who are told what passes by, such as that one of them types: nobody where they are too many.
+    /// The recipients of transient events such as typing. Empty if the conversation is too large.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -125,7 +125,7 @@ impl View<'_> {
         Ok(self.member_set(id)?.len())
     }
 
-    /// A user's rights in a conversation; `None` for who is no member.
+    /// A user's role in a conversation; `None` for a non-member.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -133,7 +133,7 @@ impl View<'_> {
         Ok(self.membership(user, id)?.map(|membership| membership.role))
     }
 
-    /// Who may not be in a conversation.
+    /// A conversation's banned users.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

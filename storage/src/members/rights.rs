@@ -1,7 +1,7 @@
-//! Who may do and see what in a conversation. Handlers and queries ask here, and nowhere else.
+//! Authorization within a conversation, for all handlers and queries.
 //!
-//! [`Act::rule`] is the table of what each act needs: a role, the conversation's terms, and no mute or block.
-//! [`Rights::hidden_to`] says which messages do not exist for a member, whatever the act.
+//! [`Act::rule`] lists what each action requires: a role, the conversation's permissions, and no mute or block.
+//! [`Rights::hidden_to`] says which messages are hidden from a member, for every action.
 
 use super::keys;
 use super::model::Role;
@@ -48,7 +48,7 @@ pub(crate) enum Act {
 enum Needs {
     /// Any.
     Member,
-    /// What this one of the conversation's terms says.
+    /// The role set by one of the conversation's permissions.
     Term(Option<Who>),
     /// The owner or an admin; in a direct conversation, either user.
     Admin,
@@ -104,7 +104,7 @@ pub(crate) struct Moment {
 
 /// The decisions, for handlers and queries.
 pub(crate) trait Rights: Metadata + Direct {
-    /// Lets a user or a backend do something in a conversation that exists; returns their role.
+    /// Authorizes a user or a backend in an existing conversation. Returns their role.
     fn permit(
         &self,
         actor: Option<&UserId>,
@@ -119,7 +119,7 @@ pub(crate) trait Rights: Metadata + Direct {
         self.permit_member((user, role), (id, head), act, at)
     }
 
-    /// The same for a member whose stored role is known. It looks nothing up unless that role is [`Role::Muted`].
+    /// Authorizes a member whose stored role is known. Needs no lookup unless that is [`Role::Muted`].
     fn permit_member(
         &self,
         (user, mut role): (&UserId, Role),
@@ -145,7 +145,7 @@ pub(crate) trait Rights: Metadata + Direct {
         if is_enough { Ok(role) } else { Err(forbidden(format!("only {only}"))) }
     }
 
-    /// Why a member whose role says so may not write now; `None` once its time has passed.
+    /// Why a muted member may not write now; `None` once the mute has expired.
     fn why_muted(
         &self,
         id: &ConversationId,

@@ -1,5 +1,5 @@
-//! Who is in a conversation. Few members lie in one value, which a send reads with one look. Of many, each has a
-//! [record](crate::members::keys::member) of its own, so that to come, to go and to be looked up costs the same in any company.
+//! A conversation's member set. A small set is one value, which a send reads in one lookup. In a large one, each member
+//! has its own [record](crate::members::keys::member), so that joins, departures and lookups cost the same at any size.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::{codec, version};
 pub(crate) enum MemberSet {
     /// All of them.
     Few(Arc<Members>),
-    /// How many they are; once so many, always so kept. Since version 4.
+    /// Only the count. A set never returns to the small form. Since version 4.
     Many(usize),
 }
 
@@ -45,7 +45,7 @@ impl MemberSet {
         matches!(self, Self::Few(members) if members.is_empty())
     }
 
-    /// What it takes in memory.
+    /// Its memory use in bytes.
     pub(crate) fn memory(&self) -> usize {
         match self {
             Self::Few(members) => members.len() * MEMBER_BYTES,
@@ -54,7 +54,8 @@ impl MemberSet {
     }
 }
 
-/// The list of few is what the first release stored. An empty one was never stored: how many they are follows it.
+/// A small set has the first release's encoding. That never stored an empty list, so one marks a large set, and the
+/// count follows.
 impl Serialize for MemberSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
@@ -90,7 +91,7 @@ impl<'de> Deserialize<'de> for MemberSet {
     }
 }
 
-/// What is recorded of one of many.
+/// Encodes a member of a large set.
 fn encode(member: &Member) -> Bytes {
     codec::encode(member).into()
 }
@@ -131,7 +132,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Sets or removes a member, whose membership is still that of before.
+    /// Sets or removes a member. Call before updating its membership record.
     pub(crate) fn set_member(
         &mut self,
         conversation: usize,
@@ -161,7 +162,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Keeps a stream's index of the owner and the admins, for a member whose membership is still that of before.
+    /// Updates a stream's index of the owner and admins. Call before updating the membership record.
     fn index_roles(&mut self, conversation: usize, (name, user): Named<'_>, new: Option<Role>) {
         if self.streams.is_empty() {
             return;
@@ -176,7 +177,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Sets or removes the record of one of many.
+    /// Sets or removes a member's record in a large set.
     fn store_member(&mut self, conversation: usize, (id, user): Named<'_>, new: Option<&Member>) {
         let (place, _) = self.conversation(conversation);
         let known = self.active.membership_slot(user, &place);

@@ -11,7 +11,7 @@ use crate::store::metadata;
 use crate::store::tx::Tx;
 use crate::{Fault, codec, messages, notifications, version};
 
-/// Records since which message somebody is a member; the rights that it has.
+/// Records the message after which a user joined. Returns the user's role.
 pub(super) fn enter(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,

@@ -1,5 +1,5 @@
-//! Passing over messages that have ended, and counting them, by their [endings]. A long run of
-//! them is taken by the summaries of its blocks, without reading either messages or blocks.
+//! Skipping and counting recalled and expired messages by their [endings]. Long runs use block summaries, without
+//! reading messages or blocks.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,7 +27,7 @@ pub(crate) enum Direction {
     Newer,
 }
 
-/// One reader's way past the ended messages of a conversation.
+/// A cursor that skips a conversation's ended messages.
 pub(crate) struct Ended<'a> {
     view: &'a View<'a>,
     id: &'a ConversationId,
@@ -43,7 +43,7 @@ impl<'a> Ended<'a> {
         Self { view, id, now_ms, doubtful_to: 0, block: None, summaries: None }
     }
 
-    /// The same for a reader who must not miss any message that is shown.
+    /// Makes the cursor exact, for a reader that must not miss any visible message.
     pub(crate) fn exactly(self, record: &ConversationRecord) -> Self {
         Self { doubtful_to: record.let_go.former.map_or(0, |(to, _)| to), ..self }
     }
@@ -109,14 +109,14 @@ impl<'a> Ended<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Unread {
     pub(crate) count: u64,
-    /// The times at which it is so, in milliseconds since the Unix epoch, unless the conversation changes.
+    /// The period for which the count is valid unless the conversation changes, in milliseconds since the Unix epoch.
     pub(crate) holds_ms: Range<u64>,
 }
 
 impl Unread {
     pub(crate) const NONE: Self = Self { count: 0, holds_ms: 0..u64::MAX };
 
-    /// Takes in so many counted messages that count up to a time.
+    /// Accounts for `messages` that count as unread until `ends_ms`.
     fn end(&mut self, messages: u64, ends_ms: u64, now_ms: u64) {
         if ends_ms <= now_ms {
             self.count = self.count.saturating_sub(messages);

@@ -1,12 +1,12 @@
-//! Which messages of a conversation do not count: taken back, or with a lifetime of their own.
+//! The index of messages that were recalled or have their own lifetime.
 //!
-//! What a member has not read is what lies between two positions, less what nobody is shown any more. Where a
-//! conversation's own retention ends all messages after the same time, the first one that is left tells. Those that
-//! end by themselves stand here, each with the time of its end, in blocks by their sequences: so a list of conversations
-//! reads neither messages nor anything that was written for each member. [`query::ended`](crate::messages::ended) reads them.
+//! An unread count is the distance between two positions, minus hidden messages. For conversation-wide retention, the
+//! first remaining message is enough. Messages that end individually are listed here with their end times, in blocks by
+//! sequence, so a conversation list reads neither messages nor per-member data. [`ended`](crate::messages::ended) reads
+//! them.
 //!
-//! Recorded since version 2. A message of before gets its entry when its content goes; one
-//! that was taken back before counts until it is read.
+//! Recorded since version 2. An older message gets its entry when its content is removed; one recalled earlier counts
+//! until it is read.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -19,8 +19,7 @@ use crate::store::lookup::Lookup;
 use crate::store::tx::Tx;
 use crate::{Fault, store};
 
-/// The ends of messages by their sequences, in milliseconds since the Unix epoch; 0 for one that was taken back, and see
-/// [`never_counted`].
+/// End times by sequence, in milliseconds since the Unix epoch; 0 for a recalled message. See also [`never_counted`].
 pub(crate) type Endings = BTreeMap<u64, u64>;
 
 /// Stands for a message that is shown, and never counted.
@@ -80,7 +79,7 @@ impl BlockSummary {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EndingBlock {
     ends: Endings,
-    /// Made when somebody asks, so that a send does not pay for it.
+    /// Computed lazily, so that sends do not pay for it.
     summary: OnceLock<BlockSummary>,
 }
 
@@ -135,7 +134,7 @@ impl Generation {
         Some(&mut block.ends)
     }
 
-    /// Sets the end of a message whose block is here; returns the one that was recorded before.
+    /// Sets a message's end in a loaded block. Returns the previous value.
     pub(crate) fn set_ending(
         &mut self,
         id: &ConversationId,
@@ -147,7 +146,7 @@ impl Generation {
         block.expect("endings are loaded before they change").insert(seq, ends_ms)
     }
 
-    /// Forgets the end of a message whose block is here; returns the one that was recorded.
+    /// Removes a message's end from a loaded block, and returns it.
     pub(crate) fn forget_ending(&mut self, id: &ConversationId, seq: u64) -> Option<u64> {
         self.endings_mut(id, seq)?.remove(&seq)
     }

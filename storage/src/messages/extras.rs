@@ -10,7 +10,7 @@ use crate::model::UserId;
 use crate::reactions::Reaction;
 use crate::{codec, version};
 
-/// What a sender may say of a message besides its content.
+/// A message's optional fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extras {
     /// The message of the same conversation that it answers.
@@ -18,7 +18,7 @@ pub struct Extras {
     pub mentions: Vec<UserId>,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,
-    /// How much it asks for attention.
+    /// Its effect on unread counts and notifications.
     pub tone: Tone,
     pub files: Files,
     /// The first message of the thread that it is a reply in. Since version 10, like those below.
@@ -67,7 +67,7 @@ pub enum Progress {
     Whole,
     /// An edit will bring its body.
     Streaming,
-    /// One did.
+    /// An edit has supplied its body.
     Finished {
         /// When it stopped streaming.
         at_ms: u64,
@@ -125,35 +125,35 @@ impl<'de> Deserialize<'de> for Extras {
     }
 }
 
-/// How much a message asks for attention.
+/// A message's effect on unread counts and notifications.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Tone {
-    /// It counts as unread, and who is away is notified.
+    /// It counts as unread, and triggers push notifications.
     #[default]
     Normal,
     /// It does neither.
     Silent,
-    /// The same; and it is the application that speaks, not the sender.
+    /// A silent message from the application rather than the sender.
     System,
-    /// The application speaks, and it counts like a normal message. Since version 10.
+    /// A message from the application that counts like a normal one. Since version 10.
     Notice,
 }
 
-/// All that few messages have besides their content.
+/// A message's rarely used fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageDetails {
-    /// What the sender said.
+    /// The sender's optional fields.
     pub extras: Extras,
     /// When it was edited last, in milliseconds since the Unix epoch.
     pub edited_at_ms: Option<u64>,
-    /// What anybody reacted with, in the order of first use: references name a reaction by its place here.
+    /// Its reactions, in order of first use. Queue references identify one by its index here.
     pub reactions: Vec<Reaction>,
 }
 
 impl MessageDetails {
-    /// What it takes in memory, about: its texts, and a place for each of them.
+    /// Approximate memory use: its strings and their slots.
     pub(crate) fn memory(&self) -> usize {
-        // A node of a map has eleven places for names and as many for texts, and is at least half full.
+        // A B-tree node has eleven key slots and eleven value slots, and is at least half full.
         const NODE_BYTES: usize = 24 * size_of::<CompactString>();
         let Extras { mentions, data, files, .. } = &self.extras;
         size_of::<Self>()

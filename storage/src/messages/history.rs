@@ -102,9 +102,9 @@ impl View<'_> {
                 seqs =
                     if direction == Direction::Older { seqs.start..seq + 1 } else { seq..seqs.end };
                 let nth = |n| if direction == Direction::Older { seq - n } else { seq + n };
-                let most = count.min(seqs.end - seqs.start);
+                let max = count.min(seqs.end - seqs.start);
                 count = 1;
-                while count < most && !ended.is_hidden(nth(count))? {
+                while count < max && !ended.is_hidden(nth(count))? {
                     count += 1;
                 }
             }

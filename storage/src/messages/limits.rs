@@ -12,10 +12,9 @@ pub const MAX_MENTIONS: usize = 50;
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
 /// Mentions that are remembered of each member.
 pub const MAX_MENTIONS_KEPT: usize = 100;
-/// Messages whose ends one stored record tells.
+/// Messages covered by one block of endings.
 pub const ENDINGS_BLOCK: u64 = 1_024;
-/// A conversation list passes over this many messages that ended without a record of it, from before there were any,
-/// to find the newest one that is still shown.
+/// How many ended messages from before the endings index a conversation list skips to find the newest visible one.
 pub const LAST_MESSAGE_LOOKBACK: u64 = 1_024;
 /// How many of a member's own messages above its read position are left out of its unread count.
 pub const MAX_OWN_UNREAD: usize = 1_000;

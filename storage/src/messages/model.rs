@@ -1,4 +1,4 @@
-//! A message, and what commands say about one.
+//! Messages and their command payloads.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -29,20 +29,18 @@ pub struct Message {
     /// The body, at most [`MAX_BODY_BYTES`](crate::messages::MAX_BODY_BYTES).
     pub body: Bytes,
     pub content_type: Option<CompactString>,
-    /// The sender's own name for the send.
+    /// The sender's idempotency key.
     pub client_id: ClientId,
-    /// From when on it is no longer shown, in milliseconds since the Unix epoch; 0 once it was taken back
-    /// ([`Message::recalled`]). Since version 5 a stored one says only what its sender wanted: readers get it
-    /// with its conversation's lifetime.
+    /// When it expires, in milliseconds since the Unix epoch; 0 once recalled ([`Message::recalled`]). Since version 5
+    /// only the sender's lifetime is stored, and the conversation's is applied on reading.
     pub expires_at_ms: Option<u64>,
-    /// When it was edited or taken back last, on the [scale](Change) of all such changes; `None` for one that
-    /// never was.
+    /// The [logical time](Change) of its last edit or recall, if any.
     pub changed: Option<Change>,
-    /// What few have.
+    /// Rarely used fields.
     pub more: Option<Box<MessageDetails>>,
 }
 
-/// A moment in the order in which messages change and members leave, the same on all nodes.
+/// A logical timestamp that orders message changes and departures, identical on all nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Change(NonZeroU64);
 
@@ -50,7 +48,7 @@ impl Change {
     /// Earlier than all recorded changes.
     pub(crate) const FIRST: Self = Self(NonZeroU64::MIN);
 
-    /// Its place in that order.
+    /// Its numeric value.
     pub(crate) fn number(self) -> u64 {
         self.0.get()
     }
@@ -62,7 +60,7 @@ impl Change {
 }
 
 impl Message {
-    /// The same message without its content: where it is, who sent it and when.
+    /// A copy without content, keeping its position, sender and time.
     #[must_use]
     pub fn emptied(&self) -> Self {
         Self { body: Bytes::new(), content_type: None, more: None, ..self.clone() }
@@ -79,18 +77,18 @@ impl Message {
             == (&other.sender, &other.body, &other.content_type, other.files())
     }
 
-    /// What is left of it once it was taken back.
+    /// The message as it remains after a recall.
     #[must_use]
     pub fn recalled(&self) -> Self {
         Self { expires_at_ms: Some(0), ..self.emptied() }
     }
 
-    /// Whether it was taken back. A lifetime is at least a millisecond, so no other ends at 0.
+    /// Whether it was recalled. A lifetime is at least a millisecond, so no other message ends at 0.
     pub fn is_recalled(&self) -> bool {
         self.expires_at_ms == Some(0)
     }
 
-    /// Whether it says something that it did not when it was sent.
+    /// Whether its content has changed since it was sent.
     pub(crate) fn has_changed(&self) -> bool {
         let is_answered =
             |more: &MessageDetails| !more.reactions.is_empty() || more.extras.replies.last > 0;
@@ -124,7 +122,7 @@ impl Message {
             .is_none_or(|more| matches!(more.extras.tone, Tone::Normal | Tone::Notice))
     }
 
-    /// Whether its lifetime goes on.
+    /// Whether it is still visible at `now_ms`.
     pub fn is_shown(&self, now_ms: u64) -> bool {
         self.expires_at_ms.is_none_or(|expires_at_ms| now_ms < expires_at_ms)
     }
@@ -144,13 +142,13 @@ pub enum Target {
 /// How a message changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Revision {
-    /// It has another body.
+    /// Replaces the body.
     Edit {
         /// The new body.
         #[serde(deserialize_with = "copied")]
         body: Bytes,
     },
-    /// It is taken back: its body goes, its place stays.
+    /// Removes the body, and keeps the message's position.
     Recall,
     /// A backend recalls it in a member's name, whether or not that member could. Since version 7.
     TakeDown,
@@ -185,7 +183,7 @@ pub enum PostRequest {
         content_type: Option<CompactString>,
         /// How long it is shown, in milliseconds.
         ttl_ms: Option<u64>,
-        /// What else the sender says of it.
+        /// Its optional fields.
         extras: Extras,
     },
     /// Another body for a message.
@@ -198,7 +196,7 @@ pub enum PostRequest {
 }
 
 impl PostRequest {
-    /// What tells it from another request of the same name.
+    /// Distinguishes it from another request with the same client ID.
     pub(crate) fn fingerprint(&self, user: &UserId) -> Fingerprint {
         match self {
             Self::Message { target, body, content_type, ttl_ms, extras } => {
@@ -255,17 +253,17 @@ impl Target {
     }
 }
 
-/// An edit of a message. What is not named stays.
+/// An edit of a message. Unset fields are unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Amendment {
     /// The message's sender; or a backend or the leader, which change any message.
     pub actor: Actor,
     pub conversation: ConversationId,
     pub seq: u64,
-    /// The actor's own name for this change.
+    /// The actor's idempotency key.
     pub client_id: ClientId,
     pub attempt: Attempt,
-    /// The fingerprint of what was asked for, where that was changed on its way here.
+    /// The original request's fingerprint, if it was rewritten.
     pub asked: Option<Fingerprint>,
     /// Its new body, which finishes a message that is streaming or was interrupted.
     #[serde(deserialize_with = "maybe_copied")]
@@ -277,7 +275,7 @@ pub struct Amendment {
 }
 
 impl Amendment {
-    /// Whose client IDs it is among. All that is done in no user's name shares those of the feed's owner.
+    /// The user whose client ID namespace it uses. Requests without a user share that of the feed's owner.
     pub fn requester(&self) -> UserId {
         match &self.actor {
             Actor::User(user) => user.clone(),
@@ -285,7 +283,7 @@ impl Amendment {
         }
     }
 
-    /// What tells it from another request of the same name.
+    /// Distinguishes it from another request with the same client ID.
     pub(crate) fn fingerprint(&self) -> Fingerprint {
         let Self { conversation, seq, body, data, interrupts, .. } = self;
         let own = || fields_fingerprint(b"amend", &(conversation, seq, body, data, interrupts));

@@ -1,5 +1,4 @@
-//! Messages that are edited or taken back: a new version in the place of the old one, and a reference to
-//! that in every member's queue.
+//! Edits and recalls: the new version replaces the old, and every member's queue gets a reference to it.
 
 use super::edit;
 use super::edit::Edit;
@@ -23,7 +22,7 @@ pub(crate) struct MessageRef {
     pub(crate) seq: u64,
 }
 
-/// Changes a message; `asked` is what the user asked for, where that was something else.
+/// Changes a message. `asked` identifies the original request, if it was rewritten.
 pub(crate) fn revise(
     tx: &mut Tx<'_>,
     user: &UserId,

@@ -1,9 +1,8 @@
 //! Reading messages by conversation and sequence.
 //!
-//! The members of a group read the same messages one after the other, so decoded segments are kept
-//! for each other, within a bound. A stored segment may have grown since it was kept: what it had
-//! is still right, and a sequence beyond it is looked up again. One of whose messages the cold tier has another
-//! version is forgotten.
+//! A group's members read the same messages in turn, so decoded segments are kept in a bounded cache. If a stored
+//! segment grows, the cached part stays valid, and later sequences are looked up again. A segment is invalidated when
+//! one of its messages changes in the cold tier.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,14 +15,14 @@ use crate::store::{View, lookup};
 
 type Segment = Arc<Vec<Message>>;
 
-/// Decoded message segments, the oldest of which goes first.
+/// A cache of decoded message segments, which evicts the oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct SegmentCache {
     segments: BTreeMap<(ConversationId, u64), Segment>,
     order: VecDeque<(ConversationId, u64)>,
     bytes: usize,
     max_bytes: usize,
-    /// Counts how often something was forgotten because it had changed.
+    /// Counts invalidations.
     epoch: u64,
 }
 
@@ -88,7 +87,7 @@ fn size_of_segment(segment: &[Message]) -> usize {
 }
 
 impl View<'_> {
-    /// The stored messages among which one is, kept for the next reader.
+    /// The stored segment that contains a message, cached for later readers.
     pub(crate) fn kept_segment(
         &self,
         conversation: &ConversationId,

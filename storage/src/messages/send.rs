@@ -39,7 +39,7 @@ pub(crate) struct Content {
     pub(crate) content_type: Option<CompactString>,
     pub(crate) ttl_ms: Option<u64>,
     pub(crate) extras: Extras,
-    /// What the sender asked for, where that was something else.
+    /// The original request's fingerprint, if it was rewritten.
     pub(crate) asked: Option<Fingerprint>,
     /// Whether earlier messages stay unread for the sender.
     pub(crate) keeps_unread: bool,
@@ -101,7 +101,7 @@ impl Content {
     }
 }
 
-/// Checks what needs no state.
+/// Stateless validation.
 pub(crate) fn check_content(
     body: &[u8],
     content_type: Option<&str>,
@@ -152,7 +152,7 @@ pub(crate) fn send(
     let files = holders::attached(tx, sender, &content.extras.files)?;
     let answered = Answered { quoted: content.extras.reply_to, thread: content.extras.thread };
     let known = tx.known_sender(sender, &conversation);
-    // The one whom a muted sender writes to may be somebody else by now.
+    // A muted sender's recipient may have been deleted, and the name reused.
     let known = known.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
     let (place, member, retention) = match known {
         Some((head, role, place)) => {
@@ -171,7 +171,7 @@ pub(crate) fn send(
     };
     let at_ms = tx.now_ms();
     let expires_at_ms = match tx.ledger.state.since(version::RETENTION) {
-        // What the conversation says holds whenever it is read.
+        // The conversation's retention is applied on reading.
         true => content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms)),
         false => content.expires_at_ms(retention, at_ms),
     };
@@ -330,7 +330,7 @@ pub(crate) fn record_outsider(
     Ok(())
 }
 
-/// Whether a direct conversation that was there begins with what is sent now.
+/// Whether this send restarts an existing direct conversation.
 fn begins_anew(
     tx: &Tx<'_>,
     head: &Head,
@@ -342,7 +342,7 @@ fn begins_anew(
     Ok(was_deleted || !head.deleted && create::was_left(tx, conversation, sender, peer)?)
 }
 
-/// In a conversation that only begins there is nothing to answer.
+/// A new conversation has no message to reply to.
 fn check_answers_nothing(answered: Answered) -> Result<(), Rejection> {
     match answered {
         Answered { thread: Some(_), .. } => Err(threads::no_root()),

@@ -119,17 +119,17 @@ id!(
 );
 
 id!(
-    /// A sender's own name for one send, the key of the dedup window.
+    /// A sender's idempotency key for one send, used by the dedup window.
     ClientId
 );
 
 impl UserId {
-    /// The owner of the queue that tells of everything: no user. Nobody who comes from outside may have this id.
+    /// The pseudo-user that owns the event feed. External callers must never use this ID.
     pub fn feed() -> Self {
         Self(SmolStr::new_static("\0feed"))
     }
 
-    /// Who stands in the place of the `n`th user that was deleted.
+    /// The placeholder for the `n`th deleted user.
     pub(crate) fn successor(n: u64) -> Self {
         Self(SmolStr::new(format!("deleted-{n:x}")))
     }

@@ -13,7 +13,7 @@ pub(super) fn push_tokens_of(user: &UserId) -> Vec<u8> {
     key_for(Kind::PushToken, user.as_str(), "")
 }
 
-/// How a member wants a conversation.
+/// A member's preferences for a conversation.
 pub(crate) fn preferences(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::Preferences, conversation.as_str(), user.as_str())
 }

@@ -86,7 +86,7 @@ fn set_mentions_only(
     if is_told { Ok(()) } else { tell(tx, user, conversation) }
 }
 
-/// What was marked as unread is read.
+/// Clears the unread mark.
 pub(crate) fn unmark(
     tx: &mut Tx<'_>,
     user: &UserId,

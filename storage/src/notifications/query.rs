@@ -15,7 +15,7 @@ use crate::{Fault, store};
 
 /// Reads preferences, for handlers and queries.
 pub(crate) trait PreferenceLookup: Metadata {
-    /// How a member wants a conversation.
+    /// A member's preferences for a conversation.
     fn preferences(
         &self,
         conversation: &ConversationId,
@@ -135,8 +135,7 @@ impl View<'_> {
         entries.into_iter().map(metadata::named).collect()
     }
 
-    /// What at most so many of a conversation's members above `after` want, in the order of their ids. Who wants nothing
-    /// in particular is left out.
+    /// A page of members' preferences after `after`, in ID order. Omits members with the defaults.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

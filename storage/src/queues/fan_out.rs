@@ -76,7 +76,7 @@ impl Writer<'_> {
         self.append_event(&id, event);
     }
 
-    /// Lets broadcasts reach somebody who joins, before the members count it.
+    /// Adds a joining user to the broadcast recipients. Call before adding it to the members.
     pub(crate) fn reach(&mut self, conversation: usize, (name, user): Named<'_>) {
         let (id, _) = self.conversation(conversation);
         if self.subscribe(&id, (name, user)) {
@@ -96,7 +96,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Lets broadcasts no longer reach those who go: before they do.
+    /// Removes departing users from the broadcast recipients. Call before removing them from the members.
     pub(crate) fn pass_over<'a>(
         &mut self,
         conversation: usize,

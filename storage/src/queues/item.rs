@@ -34,13 +34,13 @@ pub enum ItemContent {
         user: UserId,
         change: MemberChange,
     },
-    /// A message has another body.
+    /// A message was edited.
     Edited {
         conversation: ConversationId,
         /// The message as it is now.
         message: Message,
     },
-    /// A message was taken back. Every reference to it says so from then on.
+    /// A message was recalled. From then on, every reference to it resolves to this.
     Recalled {
         conversation: ConversationId,
         /// What is left of the message.
@@ -53,21 +53,21 @@ pub enum ItemContent {
         /// The newest message that was read.
         seq: u64,
     },
-    /// Somebody reacts to a message, or no longer does.
+    /// A reaction was added or removed.
     Reaction {
         conversation: ConversationId,
         message: u64,
         user: UserId,
-        /// What with, and how many do so now.
+        /// The reaction and its current count.
         reaction: Reaction,
-        /// Whether the user did.
+        /// Whether it was added.
         on: bool,
     },
     /// A conversation was made or deleted, or changed. In a user's queue it was changed, or made by an import.
     Conversation { conversation: ConversationId, change: ConversationChange },
-    /// One user is something else to another, or calls it otherwise.
+    /// A user's relation to another, or remark for them, changed.
     Relation {
-        /// Whose relation it is: the queue's owner, or the feed's news of anybody.
+        /// Whose relation it is: the queue's owner, or any user in the feed.
         user: UserId,
         other: UserId,
     },
@@ -85,10 +85,9 @@ pub enum ItemContent {
     Expired,
 }
 
-/// What a span refers to; `C` and `U` stand for its conversation and another user: ids, their hashes, or places
-/// where these are.
+/// What a span refers to. `C` and `U` represent a conversation and a user as IDs, hashes or slots.
 ///
-/// Stored as it is, by the order of variants and fields: a new kind of reference comes last.
+/// The order of variants and fields is the stored format, so a new variant goes last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SpanContent<C = ConversationId, U = UserId> {
     /// Messages of one conversation with consecutive sequences.
@@ -105,9 +104,9 @@ pub(crate) enum SpanContent<C = ConversationId, U = UserId> {
         user: U,
         change: MemberChange,
     },
-    /// A message was edited or taken back: what it is now says which.
+    /// A message was edited or recalled. Its current state tells which.
     Revision { conversation: C, seq: u64 },
-    /// Somebody has read.
+    /// A read position moved.
     Read {
         conversation: C,
         user: U,
@@ -118,17 +117,17 @@ pub(crate) enum SpanContent<C = ConversationId, U = UserId> {
     Conversation { conversation: C, change: ConversationChange },
     /// Something happened to a user.
     User { user: U, change: UserChange },
-    /// Somebody reacts to a message, or no longer does.
+    /// A reaction was added or removed.
     Reaction {
         conversation: C,
         user: U,
         seq: u64,
         /// Which of the message's reactions it is.
         place: u8,
-        /// Whether the user does.
+        /// Whether it was added.
         on: bool,
     },
-    /// One user is something else to another.
+    /// A relation between two users changed.
     Relation {
         /// Whose relation it is.
         user: U,
@@ -142,31 +141,31 @@ pub(crate) enum SpanContent<C = ConversationId, U = UserId> {
     Report { id: u64 },
 }
 
-/// Where a span's content leads.
+/// What a span resolves to.
 pub(crate) enum Leads<'a> {
-    /// To messages: what the reader sees is what these are now.
+    /// Messages, which the reader sees in their current state.
     Messages {
         conversation: &'a ConversationId,
         /// The first one's sequence.
         first_seq: u64,
         count: u64,
-        /// What it tells of them.
+        /// The kind of event.
         tells: Tells<'a>,
     },
-    /// To nothing else: the item says it all.
+    /// A self-contained item.
     Nowhere(ItemContent),
 }
 
-/// What a reference tells of a message.
+/// The message event that a reference reports.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Tells<'a> {
-    /// That it is there.
+    /// It was sent.
     New,
     /// That it changed.
     Revision,
     /// That it stopped streaming.
     Finished,
-    /// That this user reacts to it so, or no longer does.
+    /// This user added or removed a reaction.
     Reaction { user: &'a UserId, place: u8, on: bool },
 }
 
@@ -188,7 +187,7 @@ impl<C, U> SpanContent<C, U> {
         }
     }
 
-    /// The same, borrowing what it names.
+    /// Borrows the conversation and users.
     pub(crate) fn as_ref(&self) -> SpanContent<&C, &U> {
         match self {
             Self::Messages { conversation, first_seq, count } => {
@@ -219,7 +218,7 @@ impl<C, U> SpanContent<C, U> {
         }
     }
 
-    /// The same with other names for its conversation and users.
+    /// Maps the conversation and users with fallible functions.
     pub(super) fn try_map<D, V, E>(
         self,
         named: impl FnOnce(C) -> Result<D, E>,
@@ -262,7 +261,7 @@ impl<C, U> SpanContent<C, U> {
         })
     }
 
-    /// The same with other names for its conversation and users.
+    /// Maps the conversation and users.
     pub(crate) fn map<D, V>(
         self,
         named: impl FnOnce(C) -> D,

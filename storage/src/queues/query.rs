@@ -44,18 +44,18 @@ struct Sight {
     /// The newest message that is gone.
     gone_to: u64,
     lifetimes: Lifetimes,
-    /// The newest one of before the owner's time, where newcomers don't see these.
+    /// The newest message before the owner joined, if those are hidden from new members.
     past: u64,
     /// The newest one that the owner cleared; looked up only for edits and reactions.
     cleared_to: Option<u64>,
-    /// When the owner left, where that hides something. Only who reads changed messages has it looked up.
+    /// When the owner left, if that hides anything. Looked up only for changed messages.
     left: Option<Change>,
     is_member: bool,
     is_settled: bool,
 }
 
 impl Sight {
-    /// Whether a message is gone, or says by now what nobody wrote while the owner was a member.
+    /// Whether a message is gone, or its current content was written while the owner was not a member.
     fn hides(&self, message: &Message, tells: Tells<'_>) -> bool {
         let changed = message.changed.zip(self.left_since(message));
         let changed = changed.is_some_and(|(changed, left)| changed >= left);
@@ -70,7 +70,8 @@ impl Sight {
         self.left.filter(|_| !self.is_member || message.seq <= self.past)
     }
 
-    /// A message as its conversation lets it last, without what others reacted or replied with since the owner left.
+    /// A message with its conversation's retention applied, and without reactions and replies added since the owner
+    /// left.
     fn shown(&self, message: Message) -> Message {
         let has_left = self.left_since(&message).is_some();
         let mut message = self.lifetimes.shown(message);
@@ -82,8 +83,7 @@ impl Sight {
     }
 }
 
-/// Resolves spans from the first one on, as long as memory has all that they refer to; how many
-/// these were.
+/// Resolves leading spans while the hot tier has everything they refer to. Returns their number.
 fn resolve_in_hot(
     hot: &Hot,
     user: &UserId,
@@ -121,7 +121,7 @@ fn resolve_in_hot(
                 let before = items.len();
                 let messages = known.messages(first_seq, first_seq + (count - 1));
                 let numbered = (span.first..).zip(first_seq..).zip(messages);
-                // Who is no member, or joined again, may not see all changes: that is for a closer look.
+                // Non-members and rejoined members may not see all changes, so they take the slow path.
                 let shows_past = record.terms.hides_past != Some(true);
                 let is_plain = |message: &Message| {
                     !message.has_changed()
@@ -232,8 +232,8 @@ impl View<'_> {
         Ok(QueuePage { items, bounds, more: to < bounds.tail })
     }
 
-    /// Turns references into items. What memory has is read in as few looks as possible, the rest
-    /// by one read for each run of messages.
+    /// Resolves references to items, with as few hot tier accesses as possible, and otherwise one read per run of
+    /// messages.
     fn resolve(&self, user: &UserId, spans: &[Span], now_ms: u64) -> Result<Vec<Item>, Fault> {
         let count = spans.iter().map(Span::count).sum::<u64>();
         let mut items =

@@ -1,9 +1,8 @@
-//! Runs of references: what a queue is made of, in memory terms and as stored segments.
+//! Runs of queue references, in memory and as stored segments.
 //!
-//! References are run-length coded. Consecutive messages of one conversation, which is what nearly
-//! every queue holds, are one [`Span`] however many they are, so a day of a busy group costs each
-//! of its members a few dozen bytes. A segment is a run of spans; where one ends and the next
-//! starts is physical: it depends on when checkpoints happened, and nobody may tell from outside.
+//! References are run-length encoded. Consecutive messages of one conversation, the usual case, form one [`Span`], so a
+//! day in a busy group costs each member a few dozen bytes. A segment is a run of spans. Its boundaries depend on
+//! checkpoint timing, and must not be observable.
 
 use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
@@ -36,7 +35,7 @@ impl<C, U> Span<C, U> {
         self.first + (self.count() - 1)
     }
 
-    /// The same, borrowing what it names.
+    /// Borrows the span's IDs.
     pub(crate) fn by_ref(&self) -> Span<&C, &U> {
         Span { first: self.first, content: self.content.as_ref() }
     }
@@ -60,7 +59,7 @@ impl Span {
         Some(Self { first: low, content })
     }
 
-    /// Takes in the span that follows it, if the two are one run.
+    /// Merges the following span into this one, if they form one run.
     fn absorb(&mut self, next: &Self) -> bool {
         match (&mut self.content, &next.content) {
             (
@@ -76,7 +75,7 @@ impl Span {
 }
 
 impl SpanRef<'_> {
-    /// The same with its own ids.
+    /// Clones the span's IDs.
     pub(crate) fn cloned(self) -> Span {
         Span { first: self.first, content: self.content.map(Clone::clone, Clone::clone) }
     }
@@ -108,7 +107,7 @@ pub(crate) fn chunks<C, U>(mut run: &[Span<C, U>]) -> impl Iterator<Item = &[Spa
 /// A queue segment as it is stored; its key has the first sequence.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Segment<C = ConversationId, U = UserId> {
-    /// The conversations that its spans name by their place here.
+    /// The conversations that its spans refer to by index.
     conversations: Vec<C>,
     spans: Vec<SpanContent<u32, U>>,
 }

@@ -1,7 +1,7 @@
-//! The references that users' queues got in a generation: spans with slots in the place of ids.
+//! The queue references added in one generation, as spans with slots instead of IDs.
 //!
-//! A fan-out appends to the queue of each member, so that this is what apply does most. Consecutive messages of one
-//! conversation are one span, which the next one makes longer by an integer increment.
+//! Fan-out appends to every member's queue, so this is the hottest path in `apply`. Consecutive messages of one
+//! conversation share a span, which grows by an integer increment.
 
 use super::item::SpanContent;
 use super::runs::{Span, SpanRef};
@@ -14,11 +14,11 @@ pub(crate) type HotSpan = Span<u32, u32>;
 /// [`SpanContent`], with slots.
 pub(crate) type HotContent = SpanContent<u32, u32>;
 
-/// What a span takes: its run may have just doubled.
+/// Memory per span, allowing for a vector that has just doubled.
 const SPAN_BYTES: usize = 2 * size_of::<HotSpan>();
 
 impl Generation {
-    /// Appends a reference to a message to the queue of a user who is here.
+    /// Appends a message reference to a loaded user's queue.
     pub(crate) fn push_message_reference(&mut self, user: usize, conversation: usize, seq: u64) {
         let entry = &mut self.users[user];
         entry.record.tail += 1;
@@ -39,7 +39,7 @@ impl Generation {
         self.bytes += SPAN_BYTES;
     }
 
-    /// Appends a reference to something else than a new message to the queue of a user who is here.
+    /// Appends any reference other than a new message to a loaded user's queue.
     pub(crate) fn push_reference(&mut self, user: usize, content: HotContent) {
         let entry = &mut self.users[user];
         entry.record.tail += 1;
@@ -48,7 +48,7 @@ impl Generation {
         self.bytes += SPAN_BYTES;
     }
 
-    /// Writes the computed end of the queue of a user who is here. The queue does not grow by that.
+    /// Materializes the computed end of a loaded user's queue. The queue does not grow.
     pub(crate) fn push_stretch(&mut self, user: usize, stretch: Stretch) {
         self.bytes += SPAN_BYTES + size_of_val(&*stretch);
         let entry = &mut self.users[user];

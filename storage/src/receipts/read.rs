@@ -11,8 +11,7 @@ use crate::relations::RelationLookup as _;
 use crate::store::hot;
 use crate::store::tx::{Refusal, Tx};
 
-/// In conversations of up to this many members, all learn how far the others have read. Each reads each message, so
-/// that what it costs grows with the square.
+/// Up to this many members, read receipts go to everyone. Every member reads every message, so the cost is quadratic.
 pub const MAX_MEMBERS_TOLD_OF_READS: usize = 20;
 
 /// Which of a small conversation's members are told of a read mark.

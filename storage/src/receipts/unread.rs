@@ -1,4 +1,4 @@
-//! What a user has not seen yet, for whoever notifies.
+//! Unread and unacknowledged messages, for push notifications.
 
 use crate::Fault;
 use crate::model::{ConversationId, DeviceId, UserId};
@@ -6,11 +6,11 @@ use crate::queues::item::SpanContent;
 use crate::store::View;
 use crate::store::lookup::Lookup as _;
 
-/// References behind a device's cursor that are looked through for a message.
-const LOOKED_THROUGH: u64 = 1_000;
+/// How many references after a device's cursor are scanned for a message.
+const MAX_SCANNED: u64 = 1_000;
 
 impl View<'_> {
-    /// How far a member has read; `None` for nobody's member.
+    /// A member's read position; `None` for a non-member.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -45,7 +45,7 @@ impl View<'_> {
         })
     }
 
-    /// The same of a change of the message.
+    /// Like [`Self::awaits`], for a change of the message.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -69,7 +69,7 @@ impl View<'_> {
         let Some(record) = self.device(user, device)? else { return Ok(false) };
         let bounds = self.queue_bounds(user)?;
         let from = record.cursor.max(bounds.head - 1) + 1;
-        if from > bounds.tail || bounds.tail - from >= LOOKED_THROUGH {
+        if from > bounds.tail || bounds.tail - from >= MAX_SCANNED {
             return Ok(from <= bounds.tail);
         }
         let spans = match self.spans(user, from, bounds.tail) {

@@ -10,7 +10,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::query::lists::Listed as _;
 use crate::store::{Thresholds, View};
 
-/// What a conversation takes in one of the trees, about.
+/// Approximate bytes per conversation in one of the trees.
 const ENTRY_BYTES: usize = 112;
 
 #[derive(Debug, Default)]

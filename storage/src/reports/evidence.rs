@@ -34,9 +34,9 @@ pub struct MessageReport {
     /// The text so far, if the message was streaming when the request arrived.
     #[serde(deserialize_with = "maybe_copied")]
     pub so_far: Option<Bytes>,
-    /// Who sent it, by the reporter's word. It is used only if the store no longer knows.
+    /// The sender according to the reporter. Used only if the store no longer knows.
     pub sender: Option<UserId>,
-    /// What it said, by the reporter's word. It is used only if the message may have changed since.
+    /// The text according to the reporter. Used only if the message may have changed since.
     pub text: Option<CompactString>,
 }
 

@@ -1,7 +1,7 @@
-//! What may be deleted now: the one definition that the searches and `apply` share.
+//! The single definition of what may be deleted, shared by background scans and `apply`.
 //!
-//! A search proposes a command for what [`Due`] allows. When that command is applied, [`Due`] is asked again, so
-//! whatever was written in between counts.
+//! A scan proposes a command for what [`Due`] allows. `apply` asks [`Due`] again, so writes in between are taken into
+//! account.
 
 use std::collections::HashMap;
 
@@ -50,7 +50,7 @@ struct Backlog {
     rest_from_ms: Option<u64>,
 }
 
-/// Backlogs that were read earlier. They may be stale, so they only tell where a fresh look is worth its cost.
+/// Cached backlogs. They may be stale, so they only indicate where a fresh read is worthwhile.
 #[derive(Debug, Default)]
 pub(crate) struct Backlogs(HashMap<UserId, Backlog>);
 
@@ -98,7 +98,7 @@ impl<'a, L: Lookup> Due<'a, L> {
             to = self.extend(id, to, last, |message| message.at_ms <= past_ms)?;
         }
         if to < last && matches!(retention, Retention::UntilDelivered { .. }) {
-            // Nobody has a message whose body is still to come.
+            // A streaming message does not count as delivered.
             let (streaming, mut last) = (signals::keys::streaming_in(id), last);
             if self.state.since(version::THREADS)
                 && let Some((key, _)) = self
@@ -108,7 +108,7 @@ impl<'a, L: Lookup> Due<'a, L> {
             {
                 last = last.min(store::keys::last_number(&key)? - 1);
             }
-            // The same holds for its file.
+            // Nor does a message that awaits its file.
             if self.state.since(version::LATE_MEDIA)
                 && let Some(seq) = wechat::next_awaiting(self.store, id, to)?
             {
@@ -181,7 +181,7 @@ impl<'a, L: Lookup> Due<'a, L> {
         self.extend(id, gone_to, last, |message| message.at_ms < from_ms && !message.has_changed())
     }
 
-    /// How far all readers of a queue have come; `None` if nobody is waited for.
+    /// The lowest cursor of a queue's readers; `None` if there is no reader to wait for.
     fn cursor(&self, owner: &UserId) -> Result<Option<u64>, Fault> {
         let hooks = self.state.feed.webhooks();
         if owner.is_feed() {

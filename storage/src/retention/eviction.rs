@@ -15,7 +15,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, metadata};
 use crate::{codec, store};
 
-/// Where eviction stands. Whether it is enabled is in [`Oldest`].
+/// The eviction state. Whether eviction is enabled is in [`Oldest`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Eviction {
     /// Counts the changes of this state and of the settings. A step that was decided on another version is refused.

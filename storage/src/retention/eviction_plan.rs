@@ -146,7 +146,7 @@ impl View<'_> {
         Evictions::oldest(self)
     }
 
-    /// Where eviction stands.
+    /// The eviction state.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -171,7 +171,7 @@ impl View<'_> {
         })
     }
 
-    /// Takes the files of the next delivered messages into a survey.
+    /// Adds the files of the next delivered messages to a survey.
     fn survey_delivered(&self, survey: &mut EvictionSurvey) -> Result<(), Fault> {
         let after = survey.next.take().unwrap_or_default();
         let entries = self.metadata_after(files::keys::all_delivered(), &after, FILES_PER_STEP)?;
@@ -189,7 +189,7 @@ impl View<'_> {
         Ok(())
     }
 
-    /// Takes the next stored segments into a survey.
+    /// Adds the next stored segments to a survey.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -32,13 +32,13 @@ pub(crate) struct Over {
     /// The newest one that is gone.
     pub(crate) gone_to: u64,
     pub(crate) lifetimes: Lifetimes,
-    /// Whether the active version lets conversations [release](crate::retention::release) what outlived a lifetime of theirs: that may
-    /// become longer.
+    /// Whether only a message's own lifetime counts. If so, messages past the conversation's retention are
+    /// [released](crate::retention::release) instead, since that retention may be extended.
     pub(crate) own_alone: bool,
 }
 
 impl Over {
-    /// Whether a message has content that nobody may be shown any more.
+    /// Whether a message still has content that was deleted or has expired.
     pub(crate) fn takes(self, message: &Message, now_ms: u64) -> bool {
         let ended = |(ends_ms, is_own): (u64, bool)| {
             (is_own || !self.own_alone)
@@ -50,7 +50,7 @@ impl Over {
     }
 }
 
-/// How far one search for expired messages has come.
+/// The progress of a scan for expired messages.
 #[derive(Debug, Default)]
 pub struct ExpirySearch {
     /// The last key of the index that was read.

@@ -20,7 +20,7 @@ pub enum Retention {
     },
     /// Each until all devices of all members have it: since version 5.
     UntilDelivered {
-        /// And for this many milliseconds at most, for those who never come back.
+        /// The maximum lifetime in milliseconds, for devices that never return.
         ttl_ms: u64,
     },
 }
@@ -46,16 +46,17 @@ impl Retention {
 /// What a conversation has released: since version 5.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Released {
-    /// How many of its oldest messages have no place in the store any more.
+    /// How many of its oldest messages were removed from the store.
     pub places: u64,
-    /// The newest message that is gone. Its place may still be there.
+    /// The newest released message. Its slot may still be stored.
     pub to: u64,
-    /// Up to which message the conversation's lifetime may stand in each, as it was before version 5, and how
-    /// many milliseconds that was. Recorded when it changes; since version 6 also when a sender asks for the same one.
+    /// The last message that may have the conversation's lifetime stored in it, as before version 5, and that lifetime
+    /// in milliseconds. Recorded when retention changes, and since version 6 also when a sender requests the same
+    /// lifetime.
     pub former: Option<(u64, u64)>,
 }
 
-/// By which the messages of a conversation end.
+/// The inputs that determine when a conversation's messages expire.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Lifetimes {
     pub(crate) retention: Retention,
@@ -63,8 +64,8 @@ pub(crate) struct Lifetimes {
 }
 
 impl Lifetimes {
-    /// When a message ends, in milliseconds since the Unix epoch, and whether that is before its conversation would
-    /// let it go.
+    /// When a message expires, in milliseconds since the Unix epoch, and whether that is before the conversation's
+    /// retention ends.
     pub(crate) fn end_of(self, message: &Message) -> Option<(u64, bool)> {
         if message.is_recalled() {
             return Some((0, true));
@@ -92,43 +93,43 @@ impl Lifetimes {
     }
 }
 
-/// What becomes of the oldest messages, and the oldest items of queues, where a disk is full.
+/// The eviction setting for the oldest messages and queue items on a full disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Oldest {
-    /// Whether it goes. Else nothing more is taken in.
+    /// Whether eviction is enabled. Otherwise a full disk rejects new data.
     pub goes: bool,
     /// The cutoff of the furthest eviction round, in milliseconds since the Unix epoch; 0 as long as all could stay.
     pub before_ms: u64,
 }
 
 impl Oldest {
-    /// What a record about it says.
+    /// Encodes it as a metadata record.
     pub fn note(self) -> Bytes {
         codec::encode(&self).into()
     }
 
-    /// Reads such a record. What this build can't read lets nothing go.
+    /// Decodes the record. An unreadable one disables eviction.
     pub fn read(value: &[u8]) -> Self {
         codec::decode("what goes first", value, MAX_NOTE_BYTES).unwrap_or_default()
     }
 }
 
-/// How much of a queue is kept: without a bound, all.
+/// A queue's limits. Without any, everything is kept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
-    /// The newest so many items.
+    /// Maximum number of items.
     pub items: Option<u64>,
-    /// What came in the last so many milliseconds.
+    /// Maximum age, in milliseconds.
     pub ms: Option<u64>,
 }
 
 impl Kept {
-    /// What a record about queues says.
+    /// Encodes it as a metadata record.
     pub fn note(self) -> Bytes {
         codec::encode(&self).into()
     }
 
-    /// Reads such a record. What this build can't read lets nothing go.
+    /// Decodes the record. An unreadable one sets no limits.
     pub fn read(value: &[u8]) -> Self {
         codec::decode("how much of a queue is kept", value, MAX_NOTE_BYTES).unwrap_or_default()
     }

@@ -23,10 +23,10 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
 use crate::{Fault, planted, reactions, threads, version};
 
-/// How far one search through all conversations has come.
+/// The progress of a scan of all conversations.
 #[derive(Debug, Default)]
 pub struct ReleaseSearch {
-    /// The conversation that was looked at last.
+    /// The last conversation scanned.
     after: Option<ConversationId>,
     ended: bool,
     reasons: Reasons,
@@ -38,12 +38,12 @@ pub struct ReleaseSearch {
 }
 
 impl ReleaseSearch {
-    /// One for the messages that the running eviction round covers. The default one goes by retention.
+    /// A scan for the messages that the running eviction round covers. The default scan uses retention.
     pub fn for_eviction() -> Self {
         Self { reasons: Reasons::Eviction, ..Self::default() }
     }
 
-    /// One by retention that looks at this many conversations per step.
+    /// A retention scan with this many conversations per step.
     pub fn in_steps_of(conversations: usize) -> Self {
         Self { step: Some(conversations), ..Self::default() }
     }
@@ -84,7 +84,7 @@ fn needless_to(
     due.messages_to(id, record, gone_to + MAX_TRIMS as u64 * RELEASED_PER_COMMAND, None)
 }
 
-/// Changes how long a conversation keeps its messages, those that are there too.
+/// Changes a conversation's retention, including for existing messages.
 pub(crate) fn retain(
     tx: &mut Tx<'_>,
     actor: &Actor,
@@ -120,14 +120,14 @@ pub(crate) fn retain(
     Ok(Reply::Done)
 }
 
-/// Refuses to wait for the devices of too many.
+/// Rejects `UntilDelivered` retention for too many members.
 pub(crate) fn check_member_count(retention: Retention, members: usize) -> Result<(), Rejection> {
     let waits = matches!(retention, Retention::UntilDelivered { .. });
-    let most = if waits { MAX_MEMBERS_TOLD_OF_CHANGES } else { usize::MAX };
+    let max = if waits { MAX_MEMBERS_TOLD_OF_CHANGES } else { usize::MAX };
     check_size(
         "members of a conversation that keeps messages until they are delivered",
         members,
-        most,
+        max,
     )
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn release_due(
         Retention::UntilDelivered { .. } if planted::is(Bug::StaleRelease) => last,
         _ => due.messages_to(conversation, &record, last, None)?,
     };
-    // The newest message keeps its place, and with it its time.
+    // The newest message keeps its slot, and so its time.
     let unplaced = to.min(record.tail.saturating_sub(1));
     if unplaced >= record.head() {
         let released = tx.messages(conversation, record.head(), unplaced)?;
@@ -157,8 +157,7 @@ pub(crate) fn release_due(
     release(tx, conversation, to)
 }
 
-/// Removes a conversation's messages up to this one, or as far on the way there as one command goes: of their
-/// content and their places.
+/// Removes the content and slots of messages up to the given one, within the limit of one command.
 pub(crate) fn release(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -171,7 +170,7 @@ pub(crate) fn release(
         return Ok(Reply::Done);
     }
     let mut gone = tx.messages(conversation, head.first, to)?;
-    // The newest message keeps its place.
+    // The newest message keeps its slot.
     let newest = if to == head.tail { gone.pop() } else { None };
     for message in gone.iter().chain(&newest) {
         reactions::forget(tx, conversation, message)?;
@@ -197,7 +196,7 @@ impl View<'_> {
         self.in_hot(|hot| hot.state.clone())
     }
 
-    /// Looks at the next conversations; returns the commands that delete what they no longer need at `now_ms`.
+    /// Scans the next conversations. Returns the commands that release what is due at `now_ms`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -1,7 +1,7 @@
-//! Which messages of a conversation are still there for its readers.
+//! Which of a conversation's messages are still visible.
 //!
-//! What is gone goes from the oldest end, so one number tells most of it; within what a conversation's own lifetime
-//! released, all messages live equally long at most, and the first one that is left is found by halving.
+//! Messages are removed oldest first, so one sequence number covers most cases. A conversation's retention gives all its
+//! messages the same maximum lifetime, so a binary search finds the first one left.
 
 use crate::Fault;
 use crate::conversations::ConversationRecord;
@@ -9,7 +9,7 @@ use crate::messages::Message;
 use crate::model::ConversationId;
 use crate::store::lookup::Lookup;
 
-/// Looks at messages as their conversation lets them last, for handlers and queries.
+/// Reads messages with their conversation's retention applied, for handlers and queries.
 pub(crate) trait Retained: Lookup {
     /// The messages in `from..=to` as readers get them, without those that went meanwhile.
     fn seen(
@@ -24,7 +24,7 @@ pub(crate) trait Retained: Lookup {
         Ok(messages.into_iter().map(|message| lifetimes.shown(message)).collect())
     }
 
-    /// The messages in `from..=to`, without those that were removed since somebody looked at their conversation.
+    /// The messages in `from..=to`, except those removed since the caller read the conversation.
     fn messages_left(
         &self,
         id: &ConversationId,
@@ -41,8 +41,8 @@ pub(crate) trait Retained: Lookup {
         }
     }
 
-    /// The first sequence that may still be shown: after what is gone, and after what the conversation's lifetime has
-    /// released. While stamps that once jumped ahead are among them, their order tells nothing.
+    /// The first sequence that may be visible, given deletions and retention. Timestamp order is unreliable while the
+    /// range includes a forward clock jump.
     fn first_shown(
         &self,
         id: &ConversationId,

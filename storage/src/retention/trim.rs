@@ -17,17 +17,17 @@ use crate::{Fault, store, streams, version};
 /// Items in a row that are searched for a message.
 const SCANNED_ITEMS: u64 = 2 * TRIM_STEP;
 
-/// How far one search through all queues has come.
+/// The progress of a scan of all queues.
 #[derive(Debug, Default)]
 pub struct TrimSearch {
-    /// The user whose queue was looked at last.
+    /// The last user scanned.
     after: Option<UserId>,
     ended: bool,
     reasons: Reasons,
 }
 
 impl TrimSearch {
-    /// One for the items that the running eviction round covers. The default one goes by the queues' limits.
+    /// A scan for the items that the running eviction round covers. The default scan uses the queue limits.
     pub fn for_eviction() -> Self {
         Self { reasons: Reasons::Eviction, ..Self::default() }
     }
@@ -48,7 +48,7 @@ impl TrimSearch {
     }
 }
 
-/// Lets a user's queue begin at `head`, or as far on the way there as one command goes.
+/// Advances a queue's head towards `head`, within the limit of one command.
 pub(crate) fn trim(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, Refusal> {
     let record = tx.user(user)?.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
     let first = head.min(record.tail + 1).min(record.head + TRIM_STEP);
@@ -58,7 +58,7 @@ pub(crate) fn trim(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, R
     Ok(Reply::Done)
 }
 
-/// The same, as far as the queue's limits or the running eviction round allow it now.
+/// Like [`trim`], but only as far as the queue's limits or the running eviction round now allow.
 pub(crate) fn trim_due(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, Refusal> {
     let state = &tx.ledger.state;
     let head = Due::new(&*tx, state, Reasons::All, state.settled_ms())?.queue_head(user, head)?;
@@ -95,8 +95,7 @@ impl View<'_> {
         due::kept(self, user)
     }
 
-    /// Looks at the next queues; returns what has to be proposed so that they hold no more than is to be kept at
-    /// `now_ms`.
+    /// Scans the next queues. Returns the commands that trim them to their limits at `now_ms`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -144,7 +143,7 @@ impl View<'_> {
         self.surplus(&due, user, kept).map(|(first, head)| head - first)
     }
 
-    /// The same for each of the next queues that have no limits of their own.
+    /// Like [`Self::would_trim`], for each of the next queues without limits of their own.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -171,7 +170,7 @@ impl View<'_> {
         self.ids_after(store::keys::Table::User, after.map(store::keys::user), limit)
     }
 
-    /// The next users of whose queues something else is kept than of all.
+    /// The next users who have their own queue limits.
     fn users_kept_otherwise(
         &self,
         after: Option<&UserId>,

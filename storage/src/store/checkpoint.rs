@@ -1,10 +1,8 @@
-//! Turning a frozen generation into changes of the cold tier.
+//! Converts a frozen generation into cold tier changes.
 //!
-//! The newest stored segment of a queue or conversation takes in what follows it while it is small,
-//! so that a queue that grows by one reference between checkpoints does not become one key for each.
-//! The engine says how small. The cold tier writes changes in the order of their keys, which
-//! readers rely on (see [`keys`]). Packing reads the cold tier, which stands still meanwhile, and
-//! nothing else.
+//! The newest segment of a queue or conversation is extended while it is below the engine's threshold, so that a slowly
+//! growing queue does not get a key per reference. Changes are written in key order, which readers rely on (see
+//! [`keys`]). Packing reads only the cold tier, which does not change meanwhile.
 
 use std::borrow::Cow;
 
@@ -23,7 +21,7 @@ use crate::queues::runs;
 use crate::queues::runs::{Segment, Span, SpanRef};
 use crate::{Fault, codec, planted};
 
-/// Stored segments that are removed at a time; of dedup records a checkpoint removes no more than these, and never adds as many.
+/// Stored segments removed at a time. A checkpoint removes at most this many dedup segments, and always adds fewer.
 const SEGMENTS_REMOVED: usize = 32_768;
 
 /// Gives the changes that bring the cold tier from the last checkpoint to the end of `generation`, in
@@ -101,7 +99,7 @@ pub(super) fn pack(
     Ok(pack.let_go)
 }
 
-/// Newer versions of a conversation's older messages, of those that it has not let go of.
+/// New versions of a conversation's older messages, except released ones.
 fn revised<'a>(
     generation: &'a Generation,
     id: &ConversationId,
@@ -123,7 +121,7 @@ fn by_text(id: &str) -> Rank<'_> {
 
 type Rank<'a> = (usize, &'a str);
 
-/// What is sorted is the ranks: a sort is much to compile, and so there is one for all kinds of entries.
+/// Sorts only the ranks, so that one compiled sort serves all entry types.
 fn ordered<'a, K, V>(
     entries: impl IntoIterator<Item = (&'a K, &'a V)>,
     rank: fn(&K) -> Rank<'_>,
@@ -141,7 +139,7 @@ struct Pack<'a, 'b> {
     sink: &'a mut Sink<'b>,
     /// The value that was encoded last.
     value: Vec<u8>,
-    /// Bytes of content that were stored and are not any more.
+    /// Bytes of stored content that were removed.
     let_go: u64,
 }
 
@@ -159,9 +157,9 @@ impl Pack<'_, '_> {
         }
     }
 
-    /// Stores a conversation's new messages, empties the older ones that changed, and removes the segments of those
-    /// that it let go of. Of an edited one the new version has a key of its own: segments only shrink. Unless the
-    /// engine is atomic, no stored message moves to another key, since a reader could miss it.
+    /// Stores a conversation's new messages, empties older ones that changed, and removes released segments. An edit's
+    /// new version gets its own key, so segments only shrink. Unless the engine is atomic, no stored message moves to
+    /// another key, since a reader could miss it.
     fn messages(
         &mut self,
         id: &ConversationId,
@@ -264,7 +262,7 @@ impl Pack<'_, '_> {
         Ok(())
     }
 
-    /// Removes the stored keys in `start..end` but for the last so many.
+    /// Removes the stored keys in `start..end`, except the last `stay`.
     fn remove(&mut self, start: &[u8], end: &[u8], stay: usize) -> Result<(), Fault> {
         let mut start = start.to_vec();
         loop {
@@ -303,7 +301,7 @@ impl Pack<'_, '_> {
         Ok(Some((first, bytes)))
     }
 
-    /// Removes the segments of dedup records that left, and stores the new ones.
+    /// Removes expired dedup segments, and stores the new ones.
     fn dedup_records(&mut self, generation: &Generation, state: &State) -> Result<(), Fault> {
         let end = keys::dedup_records(state.dedup_head.min(generation.dedup.first));
         let mut old = self.cold.keys(&keys::dedup_records(0), &end, SEGMENTS_REMOVED)?;
@@ -320,7 +318,7 @@ impl Pack<'_, '_> {
         Ok(())
     }
 
-    /// Leads to the new dedup records, and no longer to those that left.
+    /// Adds new dedup records to the index, and removes expired ones.
     fn dedup_index(&mut self, generation: &Generation, state: &State) -> Result<(), Fault> {
         let window = &generation.dedup;
         let mut changes = Vec::with_capacity(window.len());
@@ -374,7 +372,7 @@ fn message_segments(run: &[Message], mut stored: usize) -> impl Iterator<Item = 
     })
 }
 
-/// What a message takes in a segment.
+/// A message's size in a segment.
 fn stored_size(message: &Message) -> usize {
     if planted::is(Bug::SegmentsWithoutData) {
         return codec::encoded_len(&Message { more: None, ..message.clone() });

@@ -1,25 +1,20 @@
-//! The dedup window: the same client id, an idempotency key, gives the same reply, or is refused.
+//! The dedup window: a repeated client ID (idempotency key) gets the original reply, or is rejected.
 //!
-//! Each of these rules is there for a way in which such windows fail:
+//! Each rule prevents a known failure:
 //!
-//! - A record is made only by an accepted command, in the same step as its effect: there is no
-//!   moment in which a message exists without its record.
-//! - Sends, creations and changes of messages share one namespace for each sender, and the fingerprint says
-//!   which of them it was: an id can't name two.
-//! - The fingerprint covers the conversation that the send *resolved* to, so naming the other user
-//!   and naming the direct conversation are the same send.
-//! - Time is the log's. A lookup checks a record's age itself, so it does not matter when expired
-//!   records are removed; they are removed in the order of the log, a few with each command, so
-//!   that no command pays for a long backlog.
-//! - A client id that is used again after it expired gets a new record under a new number, which the
-//!   index leads to from then on. The old record goes when its turn comes, and leaves the new one's
-//!   place in the index alone.
+//! - Only an accepted command creates a record, atomically with its effect, so no message exists without one.
+//! - Sends, creations and message changes share one namespace per sender. The fingerprint includes the kind, so an ID
+//!   cannot be used for two.
+//! - The fingerprint covers the *resolved* conversation, so a send to a user equals one to their direct conversation.
+//! - Time comes from the log. Lookups check a record's age, so it does not matter when expired records are removed. Each
+//!   command removes a few, in log order, so that none pays for a long backlog.
+//! - A client ID reused after expiry gets a new record and number, to which the index then points. Removing the old
+//!   record leaves that index entry alone.
 //!
-//! Records lie in the order of their numbers, each written once. The index leads from a hash of
-//! sender and client id to the newest number: a few bytes in the place of a record, since the keys of
-//! a log-structured engine are written again and again. A record has its sender and client id too, so
-//! a hash that two requests shared would at worst hide the older one from its own retries; as half a
-//! SHA-256, none is known to.
+//! Records are written once, in order of their numbers. The index maps a hash of sender and client ID to the newest
+//! number, which keeps it small, since an LSM engine rewrites keys repeatedly. A record also holds its sender and client
+//! ID, so a hash collision could at worst hide the older request from its retries. The hash is half a SHA-256, with no
+//! known collision.
 
 use std::cell::RefCell;
 
@@ -36,36 +31,36 @@ use crate::planted::Bug;
 use crate::retention::Retention;
 use crate::{codec, planted};
 
-/// Names a request: its sender and the sender's name for it.
+/// Identifies a request by its sender and client ID.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct DedupKey {
-    /// Who asked.
+    /// The requester.
     pub(crate) sender: UserId,
-    /// The sender's name for the request.
+    /// The idempotency key.
     pub(crate) client_id: ClientId,
 }
 
 /// A [`DedupKey`] that borrows its parts, for lookups.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DedupKeyRef<'a> {
-    /// Who asked.
+    /// The requester.
     pub(crate) sender: &'a UserId,
-    /// The sender's name for the request.
+    /// The idempotency key.
     pub(crate) client_id: &'a ClientId,
 }
 
 impl DedupKeyRef<'_> {
-    /// The key itself.
+    /// Clones it into an owned key.
     pub(super) fn to_key(self) -> DedupKey {
         DedupKey { sender: self.sender.clone(), client_id: self.client_id.clone() }
     }
 
-    /// Whether it names what the key names.
+    /// Whether it equals `key`.
     pub(crate) fn names(self, key: &DedupKey) -> bool {
         *self.client_id == key.client_id && *self.sender == key.sender
     }
 
-    /// What stands for it in the index.
+    /// Its hash in the index.
     pub(crate) fn hash(self) -> DedupHash {
         let print = Print(Sha256::new()).field(self.sender.as_str().as_bytes());
         DedupHash(print.field(self.client_id.as_str().as_bytes()).finish())
@@ -73,7 +68,7 @@ impl DedupKeyRef<'_> {
 }
 
 impl DedupKey {
-    /// The same, borrowing.
+    /// Borrows the key.
     pub(crate) fn as_ref(&self) -> DedupKeyRef<'_> {
         DedupKeyRef { sender: &self.sender, client_id: &self.client_id }
     }
@@ -96,7 +91,7 @@ impl DedupHash {
     }
 }
 
-/// What is remembered of an accepted request. Its number says where it stands in the window.
+/// The record of an accepted request. Its number is its position in the window.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DedupRecord {
     /// The request.
@@ -105,13 +100,13 @@ pub(crate) struct DedupRecord {
     pub(crate) at_ms: u64,
     /// The attempt that was accepted.
     pub(crate) attempt: Attempt,
-    /// What it asked for.
+    /// The hash of the request's content.
     pub(crate) fingerprint: Fingerprint,
-    /// What it was answered.
+    /// The original result.
     pub(crate) outcome: DedupOutcome,
 }
 
-/// The answer that is given again.
+/// The result that a retry gets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DedupOutcome {
     /// A message was stored, at the record's time.
@@ -121,14 +116,14 @@ pub(crate) enum DedupOutcome {
         /// With this sequence.
         seq: u64,
     },
-    /// A conversation was made, or was there.
+    /// A conversation was created, or already existed.
     Created {
-        /// Which.
+        /// The conversation.
         conversation: ConversationId,
-        /// Whether it was there.
+        /// Whether it already existed.
         existed: bool,
     },
-    /// A message was edited or taken back, at the record's time.
+    /// A message was edited or recalled, at the record's time.
     Revised {
         /// The sequence of the reference to that in the sender's own queue.
         seq: u64,
@@ -210,7 +205,8 @@ pub(crate) fn send_fingerprint(
         .finish()
 }
 
-/// The same with BLAKE3, which resists collisions as well. Without SHA extensions it takes a fifth of the instructions.
+/// Like [`send_fingerprint`] with BLAKE3, which is equally collision-resistant. Without SHA extensions it takes a fifth
+/// of the instructions.
 pub(crate) fn blake3_send_fingerprint(
     conversation: &ConversationId,
     body: &[u8],
@@ -227,7 +223,7 @@ pub(crate) fn blake3_send_fingerprint(
     *hash.as_bytes().first_chunk().expect("a BLAKE3 hash has 32 bytes")
 }
 
-/// The fingerprint of a send that says more than its `plain` one covers.
+/// Extends a send's `plain` fingerprint with its optional fields.
 pub(crate) fn extras_fingerprint(plain: Fingerprint, extras: &Extras) -> Fingerprint {
     Print::of(b"extras").field(&plain).field(&codec::encode(extras)).finish()
 }
@@ -237,7 +233,7 @@ pub(crate) fn fields_fingerprint(kind: &[u8], fields: &impl Serialize) -> Finger
     Print::of(kind).field(&codec::encode(fields)).finish()
 }
 
-/// The fingerprint of a message's change; taking it back has no body.
+/// The fingerprint of an edit, or of a recall, which has no body.
 pub(crate) fn revision_fingerprint(
     conversation: &ConversationId,
     seq: u64,
@@ -250,7 +246,7 @@ pub(crate) fn revision_fingerprint(
         .finish()
 }
 
-/// The fingerprints of a device's push token, given as its note, and of that device.
+/// The fingerprints of a push token, given as its metadata record, and of its device.
 pub(crate) fn push_fingerprints(
     note: &[u8],
     user: &UserId,

@@ -1,13 +1,11 @@
-//! The digest of the logical state: a sum over a hash of each record.
+//! The digest of the logical state: the sum of all records' hashes.
 //!
-//! A sum is the same in any order, so nodes whose checkpoints fall at different times agree, and a
-//! change costs the hash of the old record and of the new one, not a scan. Each reference counts by
-//! its user, sequence and content, so one that is missing, doubled, moved or altered changes the
-//! sum. Two different states agree by accident once in 2^128; nobody is kept from constructing such
-//! a pair, and nobody who could gains by it: the digest compares honest nodes, it proves nothing.
+//! A sum is order-independent, so nodes agree whenever they checkpoint, and an update costs two hashes rather than a
+//! scan. A reference is hashed with its user, sequence and content, so a missing, duplicated, moved or altered one
+//! changes the sum. Accidental collisions have a probability of 1 in 2^128. Deliberate ones are possible but useless:
+//! the digest only compares honest nodes.
 //!
-//! The hashes are never stored by themselves, but the sum is part of a checkpoint: changing any of
-//! them is a change of the storage format.
+//! Checkpoints store the sum, so changing any hash changes the storage format.
 
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;
@@ -190,7 +188,7 @@ pub(super) fn departure(user: u128, conversation: u128, change: Change) -> u128 
     })
 }
 
-/// A note, by its key.
+/// A metadata record, by its key.
 pub(super) fn note(key: &[u8], value: &[u8]) -> u128 {
     Fields::of(Table::Metadata, |fields| {
         fields.bytes(key).bytes(value);
@@ -301,17 +299,17 @@ pub(super) fn globals(numbers: &[u64; 5]) -> u128 {
     fields.sum()
 }
 
-/// What the state has besides its records since the second rules.
+/// The non-record state added in version 2.
 pub(super) fn rules(rules: &Rules) -> u128 {
     xxh3_128(&codec::encode(rules))
 }
 
-/// What the state has of the feed besides its queue.
+/// The feed's state, apart from its queue.
 pub(super) fn feed(feed: &Feed) -> u128 {
     xxh3_128(&codec::encode(feed))
 }
 
-/// The version of the settings, since the sixth rules.
+/// The settings version, since state machine version 6.
 pub(super) fn settings_version(version: u64) -> u128 {
     xxh3_128(&codec::encode(&("settings", version)))
 }

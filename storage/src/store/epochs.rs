@@ -16,7 +16,7 @@ pub const FIRST_RULES: u32 = version::INITIAL;
 /// The newest state machine version that this build knows.
 pub const NEWEST_RULES: u32 = version::NEWEST;
 
-/// The rules in force, with what the state has since version 2.
+/// The active version, and the state added in version 2.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rules {
     pub(crate) version: u32,
@@ -34,23 +34,23 @@ impl Default for Rules {
     }
 }
 
-/// What has been since the cluster began, and must not be taken for something else.
+/// The cluster's history of epochs, removed nodes and clock jumps.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct History {
-    /// In their order; the last one goes on.
+    /// The epochs in order. The last is current.
     lives: Vec<Epoch>,
-    /// Numbers of nodes that left, ascending.
+    /// IDs of removed nodes, ascending.
     retired: Vec<u64>,
-    /// When stamps came back, as far as the dedup window reaches.
+    /// Timestamp rollbacks within the dedup window.
     pub(super) came_back: Vec<CameBack>,
-    /// The highest stamp from which they did.
+    /// The highest timestamp that was rolled back.
     pub(super) peak_ms: u64,
-    /// The last stamps before they jumped ahead, the newest at the end.
+    /// The last timestamp before each forward jump, newest last.
     pub(super) jumped_from_ms: Vec<u64>,
 }
 
-/// One run of a leader's process, drawn at random. After a restore from a backup another one goes on where
-/// the backup ended, so that what clients saw of the time between is told from what came after.
+/// One run of a leader's process, with a random ID. After a restore, a new epoch begins where the backup ended, which
+/// distinguishes the lost history from the new one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Epoch {
     id: u64,
@@ -94,12 +94,12 @@ impl State {
         Ok(Reply::Done)
     }
 
-    /// Whether an epoch has this name.
+    /// Whether an epoch has this ID.
     pub(super) fn knows_life(&self, id: u64) -> bool {
         self.rules.history.lives.iter().rev().any(|life| life.id == id)
     }
 
-    /// Records that no node may have this number again.
+    /// Records that a node ID must never be reused.
     pub(crate) fn retire_node(&mut self, node: u64) -> Result<Reply, Rejection> {
         self.require(version::EPOCHS)?;
         let retired = &self.rules.history.retired;
@@ -118,13 +118,13 @@ impl State {
         if self.since(version) { Ok(()) } else { Err(Rejection::NotYet(version)) }
     }
 
-    /// Where the state stands, for clients to carry.
+    /// The current resume token for clients.
     pub(crate) fn mark(&self) -> Option<Mark> {
         let life = self.rules.history.lives.last()?;
         Some(Mark { life: life.id, at: self.rules.written })
     }
 
-    /// Whether this state, or one that it came from, gave that mark.
+    /// Whether this state or an ancestor issued that resume token.
     pub(super) fn gave(&self, mark: Mark) -> bool {
         let lives = &self.rules.history.lives;
         let Some(place) = lives.iter().position(|life| life.id == mark.life) else { return false };
@@ -137,12 +137,12 @@ impl State {
         self.rules.history.lives.iter().map(|life| (life.id, life.first))
     }
 
-    /// Frees the numbers of nodes that left.
+    /// Frees the IDs of removed nodes.
     pub(super) fn forget_retired(&mut self) {
         Arc::make_mut(&mut self.rules.history).retired.clear();
     }
 
-    /// The numbers of nodes that left, ascending.
+    /// The IDs of removed nodes, ascending.
     pub(super) fn retired(&self) -> &[u64] {
         &self.rules.history.retired
     }

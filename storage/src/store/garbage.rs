@@ -1,7 +1,7 @@
-//! Metadata records that belonged to something which is gone, and of which there may be any number.
+//! Incremental removal of orphaned metadata records, whose number is unbounded.
 //!
-//! An entry removes [so many](crate::limits::GARBAGE_PER_ENTRY) of them, whatever its commands are. The rest waits in a queue,
-//! through which the leader goes with [`Command::CollectGarbage`]. Those that wait change no answer.
+//! Each entry removes a [limited number](crate::limits::GARBAGE_PER_ENTRY), whatever its commands. The rest is queued,
+//! and the leader drains the queue with [`Command::CollectGarbage`]. Queued records affect no query.
 
 use std::ops::Range;
 
@@ -29,7 +29,7 @@ pub(crate) enum Garbage {
 }
 
 impl Garbage {
-    /// How the keys of its records begin, in their order.
+    /// The key prefixes of its records, in order.
     fn prefixes(&self) -> Vec<Vec<u8>> {
         match self {
             Self::Reactions(id, seq) => {
@@ -58,7 +58,7 @@ impl Garbage {
 #[derive(Debug, Serialize, Deserialize)]
 struct Pending {
     garbage: Garbage,
-    /// The last key that was looked at.
+    /// The last key scanned.
     after: Vec<u8>,
 }
 
@@ -67,7 +67,7 @@ fn queue(store: &impl Lookup) -> Result<Range<u64>, Fault> {
     store.decoded_or_default("the queue of garbage", &keys::garbage_queue())
 }
 
-/// Removes as many of the records as the entry still may, and queues the rest.
+/// Removes records within the entry's budget, and queues the rest.
 pub(crate) fn discard(tx: &mut Tx<'_>, garbage: Garbage) -> Result<(), Fault> {
     if !tx.ledger.state.since(version::GARBAGE_COLLECTION) {
         return remove_at_once(tx, &garbage);
@@ -85,7 +85,7 @@ pub(crate) fn remove_at_once(tx: &mut Tx<'_>, garbage: &Garbage) -> Result<(), F
     garbage.prefixes().into_iter().try_for_each(|prefix| forget_all(tx, prefix))
 }
 
-/// Goes on with the queue, as far as the entry still may.
+/// Drains the queue within the entry's budget.
 pub(crate) fn collect(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     let mut queue = queue(tx)?;
     while !queue.is_empty() && tx.ledger.garbage_budget > 0 {

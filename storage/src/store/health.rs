@@ -1,4 +1,4 @@
-//! Whether the store still works, or stopped, and at what.
+//! The store's fault and shutdown state.
 
 use std::mem;
 use std::sync::OnceLock;
@@ -13,12 +13,12 @@ pub(crate) struct Health {
     stopped: AtomicBool,
 }
 
-/// What a fault says of the files below the store.
+/// What a fault implies about the store's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Blame {
     /// They are damaged.
     Damage,
-    /// The engine failed, and does not say at what.
+    /// The engine failed without giving a cause.
     Engine,
     /// Records contradict each other or a limit; the files may be intact.
     Invariant,
@@ -65,7 +65,7 @@ impl Health {
         self.note(fault.to_string(), blame);
     }
 
-    /// Notes that something was broken off by a panic.
+    /// Records that a panic interrupted an operation.
     pub(super) fn panicked(&self, when: &str) {
         self.note(format!("a panic {when}"), Blame::Other);
     }
@@ -76,23 +76,23 @@ impl Health {
         }
     }
 
-    /// Notes that somebody asked to stop.
+    /// Records a stop request.
     pub(super) fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
     }
 }
 
-/// Watches over a change of which no half may stay: what it was given is done when this is dropped, by a
-/// panic too, unless the change is whole.
+/// A drop guard for an all-or-nothing change. It runs its callback, also during a panic, unless the change has
+/// completed.
 pub(crate) struct HalfDone<F: Fn()>(F);
 
 impl<F: Fn()> HalfDone<F> {
-    /// The change begins.
+    /// Arms the guard.
     pub(super) fn unless_told(broken_off: F) -> Self {
         Self(broken_off)
     }
 
-    /// The change has come to its end.
+    /// Disarms the guard.
     pub(crate) fn ended(self) {
         mem::forget(self);
     }

@@ -1,4 +1,4 @@
-//! The hot tier: what changed lately, in generations.
+//! The hot tier: recent changes, in generations.
 //!
 //! ```text
 //! active    takes all changes; lookups start here
@@ -7,15 +7,14 @@
 //! (cold)    everything up to the last checkpoint
 //! ```
 //!
-//! A record is copied into `active` before it is changed; new messages and references are appended
-//! to runs there. So freezing is a swap, and `apply` never waits for a checkpoint's I/O. A message that is edited or taken
-//! back changes where it lies, if that is `active`; else its new version is kept beside it, and what is newer
-//! counts. Within a
-//! generation, conversations and users have slots (their place in an [`IndexMap`]); a run of
-//! references names its conversation by slot, and appending to it is an integer increment.
+//! A record is copied into `active` before it is changed, and new messages and references are appended to runs there. So
+//! freezing is a swap, and `apply` never waits for checkpoint I/O. An edited or recalled message changes in place if it
+//! is in `active`; otherwise its new version is stored separately and overrides the old. Within a generation,
+//! conversations and users have slots (their index in an [`IndexMap`]). A run of references identifies its conversation
+//! by slot, and appending to it is an integer increment.
 //!
-//! Sizes are estimates of what the generation takes in memory, from above for what clients can
-//! influence. Left to others: who may change what, and the digest.
+//! Sizes are memory estimates, and upper bounds wherever clients can influence them. Authorization and the digest are
+//! handled elsewhere.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,10 +49,10 @@ pub(crate) struct Hot {
     pub(crate) active: Generation,
     pub(super) frozen: Option<Arc<Generation>>,
     pub(super) warm: Option<Arc<Generation>>,
-    /// Whether the last checkpoint was made because of its size. Whatever else it was made for, a start
-    /// or a quiet minute, may have come to all replicas at once.
+    /// Whether size triggered the last checkpoint. Other triggers, such as startup or an idle timer, may hit all
+    /// replicas at once.
     pub(super) in_step: bool,
-    /// How many generations have left. While that stays, a record that none here has is as the cold tier has it.
+    /// Counts dropped generations. While it is unchanged, the cold tier is current for any record that is not here.
     pub(super) dropped: u64,
     pub(crate) streams: Streams,
     pub(crate) journals: Journals,
@@ -73,7 +72,7 @@ impl Hot {
         std::iter::once(&self.active).chain(older.into_iter().flatten())
     }
 
-    /// What the newest generation that knows something says.
+    /// The first result of the lookup, from the newest generation to the oldest.
     pub(crate) fn find<T>(&self, look: impl Fn(&Generation) -> Option<T>) -> Option<T> {
         self.generations().find_map(look)
     }
@@ -176,8 +175,7 @@ impl<'a> HotConversation<'a> {
     }
 }
 
-/// A map whose places are its slots. The hashing is seeded at random against chosen ids, and fast;
-/// no order depends on it.
+/// A map whose indexes are slots. Its fast hash is randomly seeded against chosen IDs, and no order depends on it.
 pub(crate) type Slots<K, V> = IndexMap<K, V, ahash::RandomState>;
 
 /// The part of the state that changed between two checkpoints.
@@ -189,7 +187,7 @@ pub(crate) struct Generation {
     pub(crate) revised: BTreeMap<ConversationId, BTreeMap<u64, Message>>,
     /// Blocks of [endings](crate::messages::endings) that changed, whole.
     pub(crate) endings: BTreeMap<ConversationId, BTreeMap<u64, Arc<EndingBlock>>>,
-    /// Notes by their keys; `None` for one that was removed.
+    /// Metadata records by key; `None` for a removed one.
     pub(crate) notes: BTreeMap<Vec<u8>, Option<Bytes>>,
     /// The keys of the users and conversations that were created in this generation, for lists in their order.
     pub(crate) created: BTreeSet<Vec<u8>>,
@@ -198,9 +196,9 @@ pub(crate) struct Generation {
     pub(crate) dedup: Window,
     /// The slot of the feed's owner, once a batch needed it; none without a feed.
     pub(crate) feed: Option<usize>,
-    /// How much memory it takes, about.
+    /// Approximate memory use.
     pub(crate) bytes: usize,
-    /// How much older generations and the cold tier have that nothing needs any more, about.
+    /// Approximate bytes made obsolete in older generations and the cold tier.
     pub(crate) let_go: usize,
 }
 
@@ -216,7 +214,7 @@ pub(crate) struct ConversationEntry {
     pub(crate) members_changed: bool,
     /// The written members in the order of their ids; empty until the first fan-out.
     pub(crate) fan_out: Vec<Recipient>,
-    /// The oldest message that had a place when the generation took the record in.
+    /// The oldest stored message when the record was loaded into this generation.
     pub(crate) head: u64,
     /// The sequence of the first message of this generation, or that it would have.
     pub(crate) first: u64,
@@ -245,8 +243,7 @@ pub(crate) struct UserEntry {
     pub(crate) grew: bool,
     /// The sequence of the first reference of this generation, or that it would have.
     pub(crate) first: u64,
-    /// The newest references. They lie here, not behind a pointer: a fan-out goes through entries
-    /// that no cache has, and each step less on the way counts.
+    /// The newest references. Stored inline, because fan-out visits cache-cold entries and every indirection costs.
     pub(crate) newest: Option<HotSpan>,
     /// The references before them.
     pub(crate) spans: Vec<HotSpan>,
@@ -258,12 +255,11 @@ pub(crate) struct UserEntry {
     pub(super) departures: BTreeMap<ConversationId, Change>,
 }
 
-/// What an entry of a map takes besides its parts: hash, index, and room to grow.
+/// Overhead of a map entry: hash, index and spare capacity.
 const MAP_ENTRY_BYTES: usize = 48;
-/// What a record that is found by its id takes with its place in a `BTreeMap`, and the id.
+/// Size of a record with its `BTreeMap` slot and its ID.
 pub(crate) const TREE_RECORD_BYTES: usize = 128;
-/// What a message takes besides its texts: its run may have just doubled, and its body is an
-/// allocation of its own.
+/// Overhead of a message: its vector may have just doubled, and its body is a separate allocation.
 const MESSAGE_BYTES: usize = 2 * size_of::<Message>() + 64;
 /// What a member of a conversation takes in memory, with its slot.
 pub(crate) const MEMBER_BYTES: usize = 120;
@@ -274,20 +270,20 @@ impl Generation {
         Self { dedup: Window::from(state.dedup_next), ..Self::default() }
     }
 
-    /// An empty one for what comes after this one and `state`, with room for about as many records: a map
-    /// that grows moves all that it holds, on all replicas at the same entry.
+    /// An empty generation to follow this one and `state`, with similar capacity. Growing a map moves all its entries,
+    /// on all replicas at the same log entry.
     pub(crate) fn successor(&self, state: &State) -> Self {
-        let room = |records: usize| records + records / 8;
+        let capacity = |records: usize| records + records / 8;
         Self {
             conversations: Slots::with_capacity_and_hasher(
-                room(self.conversations.len()),
+                capacity(self.conversations.len()),
                 ahash::RandomState::new(),
             ),
             users: Slots::with_capacity_and_hasher(
-                room(self.users.len()),
+                capacity(self.users.len()),
                 ahash::RandomState::new(),
             ),
-            memberships: Vec::with_capacity(room(self.memberships.len())),
+            memberships: Vec::with_capacity(capacity(self.memberships.len())),
             ..Self::after(state)
         }
     }
@@ -299,7 +295,7 @@ impl Generation {
         users.into_iter().for_each(|_| step());
     }
 
-    /// Takes in a conversation's record, unchanged or new; returns its slot.
+    /// Inserts a new or unchanged conversation record. Returns its slot.
     pub(super) fn insert_conversation(
         &mut self,
         id: ConversationId,
@@ -322,7 +318,7 @@ impl Generation {
         self.conversations.insert_full(id, entry).0
     }
 
-    /// Takes in a user's record, unchanged or new; returns its slot.
+    /// Inserts a new or unchanged user record. Returns its slot.
     pub(super) fn insert_user(&mut self, id: UserId, user: StoredUser) -> usize {
         let StoredUser { record, subscriptions } = user;
         self.bytes += size_of::<UserEntry>() + MAP_ENTRY_BYTES + 2 * id.as_str().len();
@@ -353,7 +349,7 @@ impl Generation {
         self.memberships[slot as usize].as_mut()
     }
 
-    /// The slot of a membership of a user who is here.
+    /// The slot of a loaded user's membership.
     pub(crate) fn membership_slot(
         &self,
         user: usize,
@@ -362,7 +358,7 @@ impl Generation {
         self.users[user].memberships.get(conversation).copied()
     }
 
-    /// Sets or ends a membership of a user who is here; returns its slot.
+    /// Sets or ends a loaded user's membership. Returns its slot.
     pub(super) fn set_membership(
         &mut self,
         user: usize,
@@ -383,7 +379,7 @@ impl Generation {
         }
     }
 
-    /// Sets or removes a device of a user who is here.
+    /// Sets or removes a loaded user's device.
     pub(crate) fn set_device(
         &mut self,
         user: usize,
@@ -399,14 +395,14 @@ impl Generation {
         }
     }
 
-    /// Notes when a user, who is here, left a conversation.
+    /// Records when a loaded user left a conversation.
     pub(super) fn set_departure(&mut self, user: usize, id: &ConversationId, change: Change) {
         if self.users[user].departures.insert(id.clone(), change).is_none() {
             self.bytes += TREE_RECORD_BYTES + id.as_str().len();
         }
     }
 
-    /// Sets or removes a note.
+    /// Sets or removes a metadata record.
     pub(crate) fn set_metadata(&mut self, key: Vec<u8>, value: Option<Bytes>) {
         let fixed = TREE_RECORD_BYTES + key.len();
         let size = |value: &Option<Bytes>| fixed + value.as_ref().map_or(0, Bytes::len);
@@ -414,18 +410,18 @@ impl Generation {
         self.bytes -= self.notes.insert(key, value).as_ref().map_or(0, size);
     }
 
-    /// Appends a message to a conversation that is here.
+    /// Appends a message to a loaded conversation.
     pub(crate) fn push_message(&mut self, conversation: usize, message: Message) {
         self.bytes += memory_of(&message);
         let messages = &mut self.conversations[conversation].messages;
         if messages.is_empty() {
-            // Many conversations get no second one: without this the first makes room for four.
+            // Many conversations get only one message, and the first push would allocate for four.
             messages.reserve_exact(1);
         }
         messages.push(message);
     }
 
-    /// Sets the newest version of a message that a conversation, which is here, has already.
+    /// Sets the newest version of an existing message in a loaded conversation.
     pub(super) fn revise_message(&mut self, conversation: usize, message: Message) {
         self.bytes += memory_of(&message);
         let known = self.conversations.get_index_mut(conversation);
@@ -454,7 +450,7 @@ impl ConversationEntry {
     }
 }
 
-/// What a message takes in memory, about.
+/// A message's approximate memory use.
 pub(crate) fn memory_of(message: &Message) -> usize {
     MESSAGE_BYTES
         + message.body.len()

@@ -1,4 +1,4 @@
-//! What a store holds, table by table, and whether that is what its newest checkpoint says.
+//! Per-table usage of a store, and its verification against the latest checkpoint.
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -20,11 +20,11 @@ const NAMED: usize = 20;
 pub struct Inspection {
     /// The newest entry of the log that is in it.
     pub applied: Option<LogPosition>,
-    /// How much it says that it holds.
+    /// The counts that the checkpoint claims.
     pub counts: Counts,
-    /// What contradicts that, if anything does.
+    /// Any inconsistency found.
     pub wrong: Option<String>,
-    /// What each kind of records takes.
+    /// Usage by record kind.
     pub kinds: Vec<(&'static str, Share)>,
     /// The conversations whose messages take most.
     pub conversations: Vec<(ConversationId, Share)>,
@@ -32,7 +32,7 @@ pub struct Inspection {
     pub users: Vec<(UserId, Share)>,
 }
 
-/// What some of it takes, before the engine compresses it.
+/// Storage usage before compression.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Share {
     /// Stored pairs: a pair may hold many messages or references.

@@ -38,20 +38,20 @@ pub(crate) enum Table {
     Conversation = 8,
     /// User records by user.
     User = 9,
-    /// Messages that were edited or taken back, as they are now, by conversation and sequence.
+    /// The current versions of edited or recalled messages, by conversation and sequence.
     Revision = 10,
-    /// When messages end before their conversation would let them go, by conversation and the first sequence
-    /// of a block.
+    /// End times of messages that end before their conversation's retention, by conversation and a block's first
+    /// sequence.
     Ending = 11,
     /// When a user left a conversation last, by user and conversation.
     Departure = 12,
-    /// Notes by what they are about: its kind, and its ids. Those of the store's own hand say what users, members and
-    /// conversations have that few of them have: what members react with, whom somebody blocks, who is banned.
+    /// Metadata records by kind and IDs. The store's own hold sparse data of users, members and conversations, such as
+    /// reactions, blocks and bans.
     Metadata = 13,
 }
 
 impl Table {
-    /// All of them, with what people call their content.
+    /// All tables, with display names.
     pub(super) const ALL: [(Self, &str); 13] = [
         (Self::Messages, "messages"),
         (Self::Queue, "queues"),
@@ -126,7 +126,7 @@ pub(super) fn departure(user: &UserId, conversation: &ConversationId) -> Vec<u8>
     pair(Table::Departure, user.as_str(), conversation.as_str())
 }
 
-/// The note about something.
+/// A metadata record.
 pub(crate) fn metadata(about: &MetadataKey) -> Vec<u8> {
     match about {
         MetadataKey::Setting(setting) => key_for(Kind::Setting, "", setting.as_str()),
@@ -146,7 +146,7 @@ pub(crate) fn metadata(about: &MetadataKey) -> Vec<u8> {
     }
 }
 
-/// Before all departures of a user.
+/// The prefix of a user's departures.
 pub(super) fn departures_of(user: &UserId) -> Vec<u8> {
     pair(Table::Departure, user.as_str(), "")
 }
@@ -177,7 +177,7 @@ pub(super) fn dedup_records(first: u64) -> Vec<u8> {
     key
 }
 
-/// The place in the dedup index of a sender's client id.
+/// The dedup index entry of a sender's client ID.
 pub(super) fn dedup(hash: &DedupHash) -> Vec<u8> {
     let mut key = start(Table::Dedup);
     key.extend_from_slice(&hash.0);
@@ -189,7 +189,7 @@ pub(super) fn device(user: &UserId, device: &DeviceId) -> Vec<u8> {
     pair(Table::Device, user.as_str(), device.as_str())
 }
 
-/// Before all devices of a user.
+/// The prefix of a user's devices.
 pub(super) fn devices_of(user: &UserId) -> Vec<u8> {
     pair(Table::Device, user.as_str(), "")
 }
@@ -199,7 +199,7 @@ pub(super) fn membership(user: &UserId, conversation: &ConversationId) -> Vec<u8
     pair(Table::Membership, user.as_str(), conversation.as_str())
 }
 
-/// Before all memberships of a user.
+/// The prefix of a user's memberships.
 pub(super) fn memberships_of(user: &UserId) -> Vec<u8> {
     pair(Table::Membership, user.as_str(), "")
 }
@@ -219,7 +219,7 @@ pub(crate) fn user(user: &UserId) -> Vec<u8> {
     single(Table::User, user.as_str())
 }
 
-/// The bounds of a whole table: from the first, up to (not with) the second.
+/// The half-open key range of a table.
 pub(crate) fn table(table: Table) -> (Vec<u8>, Vec<u8>) {
     (vec![table as u8], vec![table as u8 + 1])
 }
@@ -255,13 +255,13 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Starts behind the kind of what a note is about.
+    /// Starts after a metadata key's kind.
     pub(crate) fn of_metadata(key: &'a [u8]) -> Result<Self, Fault> {
         let Self { rest } = Self::of(key)?;
         Self::of(rest)
     }
 
-    /// What has its length before it.
+    /// Length-prefixed bytes.
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], Fault> {
         let (len, rest) = self.rest.split_first().ok_or_else(malformed)?;
         let (bytes, rest) = rest.split_at_checked(usize::from(*len)).ok_or_else(malformed)?;
@@ -314,7 +314,7 @@ pub(super) fn origin(id: u64) -> Vec<u8> {
     with_number(all_origins(), id)
 }
 
-/// Before all of these.
+/// The prefix of all processes' newest batches.
 pub(super) fn all_origins() -> Vec<u8> {
     key_for(Kind::ForwardedBatch, "", "")
 }
@@ -327,7 +327,7 @@ pub(super) fn unsettled_batch(origin: u64, batch: u64) -> Vec<u8> {
     )
 }
 
-/// Before all of these.
+/// The prefix of all unsettled batches.
 pub(super) fn all_unsettled_batches() -> Vec<u8> {
     key_for(Kind::UnsettledBatch, "", "")
 }

@@ -1,8 +1,8 @@
 //! Which history a state belongs to.
 //!
-//! Clusters that were restored from one backup use the same terms and indexes for different entries. Their
-//! [lives](crate::store::epochs) differ, since those are drawn at random: backup files carry them, so that none is taken for the
-//! continuation of another history.
+//! Clusters restored from one backup use the same terms and indexes for different entries, but their random
+//! [epochs](crate::store::epochs) differ. Backup files include the epochs, so that none is mistaken for the continuation
+//! of another history.
 
 use std::path::Path;
 
@@ -14,14 +14,14 @@ use crate::fs::Disk;
 use crate::model::{LogPosition, ShardId};
 use crate::{Fault, codec, cold};
 
-/// Where a state stands, and the lives of the cluster that led there.
+/// A state's position, and the epochs that led to it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
     /// The newest applied entry.
     pub applied: Option<LogPosition>,
     /// The index after the newest entry that had commands.
     written: u64,
-    /// Each life's id and first index, the oldest first.
+    /// Each epoch's ID and first index, oldest first.
     lives: Vec<(u64, u64)>,
 }
 
@@ -51,22 +51,22 @@ impl Lineage {
         Ok(Self::of(&State::decode(cold::SnapshotReader::new(&mut start, shard)?.meta())?))
     }
 
-    /// Where the state stands; `None` before the log named any life.
+    /// The state's resume token; `None` before the first epoch.
     pub fn mark(&self) -> Option<Mark> {
         self.lives.last().map(|(life, _)| Mark { life: *life, at: self.written })
     }
 
-    /// The id of the oldest life that it remembers.
+    /// The ID of the oldest recorded epoch.
     pub fn first_life(&self) -> Option<u64> {
         self.lives.first().map(|(life, _)| *life)
     }
 
-    /// Whether this state is `earlier`, or came from it. `None` if that one is from before the log named any life.
+    /// Whether this state is `earlier` or descends from it. `None` if `earlier` predates the first epoch.
     pub fn continues(&self, earlier: &Self) -> Option<bool> {
         earlier.mark().map(|mark| self.gave(mark))
     }
 
-    /// Whether this state, or one that it came from, gave that mark.
+    /// Whether this state or an ancestor issued that resume token.
     pub fn gave(&self, mark: Mark) -> bool {
         let Some(place) = self.lives.iter().position(|(id, _)| *id == mark.life) else {
             return false;
@@ -74,9 +74,9 @@ impl Lineage {
         mark.at <= self.lives.get(place + 1).map_or(self.written, |(_, first)| *first)
     }
 
-    /// Its bytes, with only the lives that a state from entry `index` on can be in.
+    /// Encodes it with only the epochs that can apply from entry `index` on.
     pub fn encode_from(mut self, index: u64) -> Vec<u8> {
-        // A life's first index may lie before the entry that names it, so the one before it stays too.
+        // An epoch's first index may precede the entry that records it, so keep the previous epoch too.
         let begun = self.lives.partition_point(|(_, first)| *first <= index);
         self.lives.drain(..begun.saturating_sub(2));
         codec::encode(&self)
@@ -134,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_part_keeps_the_lives_that_it_can_follow() {
-        // Life 4 was named in entry 32, after entries without commands.
+        // Epoch 4 was recorded in entry 32, after entries without commands.
         let bytes = lineage(50, &[(1, 0), (2, 10), (3, 20), (4, 30), (5, 40)]).encode_from(31);
         assert_eq!(bytes, [1, 1, 2, 50, 50, 3, 3, 20, 4, 30, 5, 40]);
         let part = Lineage::decode(&bytes).unwrap();

@@ -1,11 +1,10 @@
-//! Looking up one record: the newest generation that knows it says what it is, else what
-//! left them lately ([`Recent`]), else the cold tier.
+//! Record lookups: the hot tier from its newest generation, then the [`Recent`] cache, then the cold tier.
 //!
-//! The apply path and the queries share these lookups and differ in how they hold the hot tier:
-//! see [`Lookup::in_hot`]. Nobody who looks up holds back others while the cold tier is read.
+//! The apply path and queries share these lookups, and differ in how they lock the hot tier: see [`Lookup::in_hot`]. No
+//! lookup blocks others while it reads the cold tier.
 //!
-//! A query asks the cold tier after it let go of the hot one. What the hot tier did not know then
-//! was in the cold tier already, so the answer is that of the moment of the first look, or newer.
+//! A query reads the cold tier after unlocking the hot tier. Anything missing from the hot tier was already in the cold
+//! tier, so the result is at least as new as the first read.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -35,10 +34,10 @@ use crate::{Fault, Gather as _};
 
 /// Reads single records from all tiers.
 pub(crate) trait Lookup {
-    /// Looks at the hot tier, for as short as possible.
+    /// Runs a brief read of the hot tier.
     fn in_hot<T>(&self, look: impl FnOnce(&Hot) -> T) -> T;
 
-    /// What left the hot tier lately.
+    /// The cache of records that recently left the hot tier.
     fn recent(&self) -> &Recent;
 
     /// The cold tier.
@@ -62,7 +61,7 @@ pub(crate) trait Lookup {
         }
     }
 
-    /// Who is in a conversation; nobody if there is none.
+    /// A conversation's members; empty if it does not exist.
     fn member_set(&self, id: &ConversationId) -> Result<MemberSet, Fault> {
         if self.in_hot(|hot| hot.streams.has_ended(id)) {
             return Ok(MemberSet::default());
@@ -70,7 +69,7 @@ pub(crate) trait Lookup {
         self.stored_member_set(id)
     }
 
-    /// The same, with those whom a deletion has not removed yet.
+    /// Like [`Self::member_set`], including members that a deletion has not removed yet.
     fn stored_member_set(&self, id: &ConversationId) -> Result<MemberSet, Fault> {
         self.count_read(1);
         let known = self.in_hot(|hot| hot.find(|tier| tier.conversations.get(id)?.members.clone()));
@@ -100,8 +99,7 @@ pub(crate) trait Lookup {
         })
     }
 
-    /// Looks at a stored user and the streams as they were at one moment. With parts of two moments, an event could be
-    /// read under the sequence of another.
+    /// Reads a stored user and the streams consistently. Otherwise an event could be read under another's sequence.
     fn with_user<T>(
         &self,
         id: &UserId,
@@ -147,7 +145,7 @@ pub(crate) trait Lookup {
         self.stored_membership(user, conversation)
     }
 
-    /// The same, also one that a deletion has not removed yet.
+    /// Like [`Self::membership`], including one that a deletion has not removed yet.
     fn stored_membership(
         &self,
         user: &UserId,
@@ -177,7 +175,7 @@ pub(crate) trait Lookup {
         }
     }
 
-    /// The note with this key.
+    /// The metadata record with this key.
     fn metadata_at(&self, key: &[u8]) -> Result<Option<Bytes>, Fault> {
         self.count_read(1);
         match self.in_hot(|hot| hot.find(|tier| tier.notes.get(key).cloned())) {
@@ -186,7 +184,7 @@ pub(crate) trait Lookup {
         }
     }
 
-    /// At most so many notes whose keys begin with `prefix` and come after `after`, in the order of their keys.
+    /// A page of the metadata records with `prefix` after `after`, in key order.
     fn metadata_after(
         &self,
         prefix: Vec<u8>,
@@ -198,7 +196,7 @@ pub(crate) trait Lookup {
         let step = limit.max(self.thresholds().scan_step);
         let mut there = Vec::new();
         while there.len() < limit && start < end {
-            // From each tier its next ones: all are known up to where the first of them was broken off.
+            // Read a page from each tier. The merge is complete up to the earliest page end.
             let mut known_to = end.clone();
             let mut notes: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
             self.in_hot(|hot| {
@@ -230,7 +228,7 @@ pub(crate) trait Lookup {
         Ok(there)
     }
 
-    /// At most so many notes from the key `start` up to (not with) `end`, the last one first.
+    /// A page of the metadata records in `start..end`, in reverse order.
     fn metadata_before(
         &self,
         start: &[u8],
@@ -240,7 +238,7 @@ pub(crate) trait Lookup {
         let step = limit.max(self.thresholds().scan_step);
         let mut there = Vec::new();
         while there.len() < limit && start < end.as_slice() {
-            // From each tier its last ones: all are known from where the first of them was broken off.
+            // Read a page backwards from each tier. The merge is complete from the latest page start.
             let mut known_from = start.to_vec();
             let mut notes: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
             self.in_hot(|hot| {
@@ -303,7 +301,7 @@ pub(crate) trait Lookup {
         }
     }
 
-    /// The stored messages among which one is, as the newest checkpoint has them.
+    /// The segment that contains a message, as of the latest checkpoint.
     fn segment(&self, id: &ConversationId, seq: u64) -> Result<Arc<Vec<Message>>, Fault> {
         Ok(Arc::new(segment(self.cold(), id, seq)?))
     }
@@ -329,7 +327,7 @@ pub(crate) trait Lookup {
             let gap = format!("conversation {id} has a gap between {from} and {to}");
             return Err(Fault::invariant(gap));
         }
-        // Asked last: a checkpoint may have emptied what it found changed, since the first look.
+        // Read revisions last: since the first read, a checkpoint may have emptied changed messages.
         for message in self.in_hot(|hot| hot.revised(id, from, to)) {
             let place = usize::try_from(message.seq - from).ok();
             if let Some(old) = place.and_then(|place| messages.get_mut(place)) {
@@ -414,7 +412,7 @@ fn gap(user: &UserId, seq: u64) -> Fault {
     Fault::invariant(format!("the queue of {user} has a gap at {seq}"))
 }
 
-/// The stored messages among which one is, as they are now.
+/// The stored segment that contains a message, with edits applied.
 pub(crate) fn segment(
     cold: &Cold,
     conversation: &ConversationId,
@@ -443,7 +441,7 @@ pub(crate) fn overlay(
     Ok(())
 }
 
-/// The stored segment in which a message is, and its first sequence: edits lie over it.
+/// The stored segment that contains a message, without edits, and its first sequence.
 pub(super) fn stored_run(
     cold: &Cold,
     conversation: &ConversationId,

@@ -1,12 +1,10 @@
-//! Moving whole states between the tiers: checkpoints, snapshots, and the count of everything.
+//! Whole-state operations: checkpoints, snapshots and recounts.
 //!
-//! One of them runs at a time (`maintenance`), so each finds the cold tier standing still. Applies
-//! and queries go on during checkpoints, exports and counts; an install replaces what they work on
-//! and holds them back. A snapshot for another node is only opened here: it shows one moment, and is read
-//! while all the rest goes on.
+//! The `maintenance` lock serializes them, so each sees an unchanging cold tier. Applies and queries continue during
+//! checkpoints, exports and recounts, but an install blocks them. An outgoing snapshot is only opened here: it is a
+//! point-in-time view, read concurrently with everything else.
 //!
-//! Whatever ends one of them in its middle stops the store, a panic too: what is in memory may have let go
-//! of changes that the cold tier does not have.
+//! Any interruption, including a panic, stops the store, since memory may have dropped changes that the cold tier lacks.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -30,8 +28,7 @@ use crate::{Fault, cold, planted};
 /// Writes that fill the hot tier within this time are a burst, in milliseconds.
 const BURST_MS: u64 = 60_000;
 
-/// The newest checkpoint on its way to another node, as the bytes of a snapshot file. What it needs of the
-/// engine stays there as long as this does.
+/// The latest checkpoint as an outgoing snapshot. It pins the engine data that it needs.
 #[derive(Debug)]
 pub struct OutgoingSnapshot {
     /// The state that it holds.
@@ -71,7 +68,7 @@ impl Store {
         self.change(|| self.write_checkpoint(&mut working)).map(|state| state.applied_state())
     }
 
-    /// For whoever holds `maintenance`.
+    /// The caller must hold `maintenance`.
     fn write_checkpoint(&self, to_learn: &mut Option<Learning>) -> Result<State, Fault> {
         let state = {
             let ledger = self.applier.lock();
@@ -104,12 +101,12 @@ impl Store {
             Ok(())
         })?;
         self.let_go.fetch_add(let_go, Ordering::Relaxed);
-        // Until the generation leaves the hot tier, what it knows lies over older versions that are kept.
+        // Until the generation leaves the hot tier, it overrides the older cached versions.
         if !frozen.revised.is_empty() && !planted::is(Bug::StaleSegment) {
             self.segments.lock().forget(|conversation| frozen.revised.contains_key(conversation));
         }
         self.summaries.endings.checkpointed(&frozen);
-        // On a line of its own: the lock is let go of before the rest, which takes a while.
+        // A separate statement, so that the lock is released before the slow part.
         let leaving = self.hot.read().warm.clone();
         if let Some(leaving) = leaving {
             self.recent.take_in(&leaving, || pace.step(|| self.is_pressed()));
@@ -129,13 +126,13 @@ impl Store {
         Ok(state)
     }
 
-    /// Whether a checkpoint must not take its time: soon there is no room, or the node is to stop.
+    /// Whether a checkpoint is urgent: memory is nearly full, or the node is stopping.
     fn is_pressed(&self) -> bool {
         let bound = self.options.dirty_bytes;
         self.hot.read().dirty_bytes() > bound - bound / 4 || self.health.check_serving().is_err()
     }
 
-    /// Goes on to learn what the dedup window held before the store was opened.
+    /// Continues loading the dedup filter with the records from before the store was opened.
     fn learn(&self, to_learn: &mut Option<Learning>, head: u64) -> Result<(), Fault> {
         if let Some(learning) = to_learn
             && learning.step(&self.cold, head)?
@@ -146,13 +143,11 @@ impl Store {
         Ok(())
     }
 
-    /// The newest checkpoint, to be sent to another node. Checkpoints go on while it is read, but for an
-    /// engine that can't hold a moment: then it is written into a file first. Without any checkpoint yet,
-    /// makes one.
+    /// Opens the latest checkpoint for sending, and creates one if there is none. Checkpoints continue while it is read.
+    /// An engine without point-in-time views first exports it to a file.
     ///
     /// # Errors
-    /// [`Fault::Io`] where the disk has no room for that file: the store goes on. Any other [`Fault`] stops
-    /// it.
+    /// [`Fault::Io`] if the disk has no space for that file; the store continues. Any other [`Fault`] stops it.
     pub fn open_snapshot(&self) -> Result<OutgoingSnapshot, Fault> {
         self.with_checkpoint(|| {
             let (stream, meta) = self.cold.stream()?;
@@ -164,11 +159,11 @@ impl Store {
         })
     }
 
-    /// The next `size` bytes of a snapshot, or what is left; none at its end.
+    /// Up to `size` more bytes of a snapshot; empty at the end.
     ///
     /// # Errors
-    /// [`Fault::Io`] where the disk has no more room for what the engine keeps for it: it is to be dropped,
-    /// and the store goes on. Any other [`Fault`] stops it.
+    /// [`Fault::Io`] if the disk has no space for the data that the snapshot pins. Drop the snapshot; the store
+    /// continues. Any other [`Fault`] stops it.
     pub fn read_snapshot(
         &self,
         snapshot: &mut OutgoingSnapshot,
@@ -228,7 +223,7 @@ impl Store {
         })
     }
 
-    /// Does something with the newest checkpoint, while there can be no newer one.
+    /// Runs `work` on the latest checkpoint, while blocking newer ones.
     fn with_checkpoint<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
         let mut working = self.maintenance.lock();
         if self.cold.meta().is_none() {
@@ -242,13 +237,11 @@ impl Store {
         self.cold.incoming_path()
     }
 
-    /// Checks a received snapshot file whole, makes it durable, and says what state it holds. Everything
-    /// else goes on.
+    /// Verifies and syncs a received snapshot file, and returns its state. Blocks nothing else.
     ///
     /// # Errors
-    /// [`Fault::Corrupt`] or [`Fault::Version`] for a file that is not a whole snapshot of this shard, and
-    /// [`Fault::Io`] where the disk has no room for all of it: it is gone then, and the store goes on. Any
-    /// other [`Fault`] stops the store.
+    /// [`Fault::Corrupt`] or [`Fault::Version`] if it is not a complete snapshot of this shard, and [`Fault::Io`] if
+    /// disk space is short. The file is then removed, and the store continues. Any other [`Fault`] stops the store.
     pub fn check_snapshot(&self, path: &Path) -> Result<AppliedState, Fault> {
         self.unless_refused(|| {
             let meta = self.cold.check_received(path)?;
@@ -270,10 +263,10 @@ impl Store {
         self.guard(|| self.cold.discard_received(path))
     }
 
-    /// Looks whether the disk has room for so many bytes more.
+    /// Checks that the disk has space for `bytes` more.
     ///
     /// # Errors
-    /// [`Fault::Io`] where it has not: the store goes on. Any other [`Fault`] stops it.
+    /// [`Fault::Io`] if not; the store continues. Any other [`Fault`] stops it.
     pub fn look_for_room(&self, bytes: u64) -> Result<(), Fault> {
         self.unless_refused(|| self.cold.look_for_room(bytes))
     }
@@ -333,8 +326,8 @@ impl Store {
         })
     }
 
-    /// Reads all that the store holds, and says where its space goes. Applies, queries and checkpoints go on, but for an
-    /// engine that can't hold a moment: there checkpoints wait.
+    /// Scans the store and reports its space usage. Applies and queries continue, and so do checkpoints if the engine
+    /// has point-in-time views.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
@@ -361,7 +354,7 @@ impl Store {
         done
     }
 
-    /// [`Store::guard`] for what the cold tier may refuse without a fault: the store then goes on like it.
+    /// [`Store::guard`] for operations that the cold tier may refuse without failing. The store then continues too.
     fn unless_refused<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
         self.health.check()?;
         match work() {

@@ -21,20 +21,20 @@ use crate::settings::MAX_SETTINGS;
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, codec, files, notifications, settings, version};
 
-/// What a record is about. Only one that is there has records, and they go with it.
+/// The subject of a metadata record. The subject must exist, and its records are deleted with it.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MetadataKey {
     /// The cluster: a setting of all its nodes.
     Setting(SettingId),
-    /// A device: how it is reached while it is away.
+    /// A device's push token.
     Device(UserId, DeviceId),
-    /// A user: what it shows of itself.
+    /// A user's profile.
     User(UserId),
-    /// All queues: how much of them is [kept](crate::retention::Kept).
+    /// The default queue [limits](crate::retention::Kept).
     Queues,
-    /// One user's queue, where that is kept otherwise.
+    /// One user's own queue limits.
     Queue(UserId),
-    /// Messages and queues: whether the [oldest](crate::retention::Oldest) goes where a disk is full. Since version 5.
+    /// The [eviction setting](crate::retention::Oldest). Since version 5.
     Oldest,
     /// A webhook: settings that its record has no place for. Since version 7, like those below.
     Webhook(WebhookId),
@@ -80,7 +80,7 @@ pub(crate) trait Metadata: Lookup {
         self.metadata_at(key)?.map(|bytes| read(what, &bytes)).transpose()
     }
 
-    /// At most so many of the store's own records whose keys begin so and end with a user, above `after`.
+    /// A page of the store's own records whose keys are a prefix followed by a user above `after`.
     fn decoded_by_user<T: DeserializeOwned>(
         &self,
         what: &str,
@@ -99,7 +99,7 @@ pub(crate) trait Metadata: Lookup {
 
 impl<L: Lookup + ?Sized> Metadata for L {}
 
-/// Sets or removes the record about something that is there. A profile that is set so has no file as its picture.
+/// Sets or removes the record of an existing subject. A profile set this way has no file as its picture.
 pub(crate) fn set(
     tx: &mut Tx<'_>,
     about: MetadataKey,
@@ -115,7 +115,7 @@ pub(crate) fn set(
     Ok(reply)
 }
 
-/// The same, and nothing else.
+/// Like [`set`], but leaves a profile's picture file alone.
 pub(crate) fn set_value(
     tx: &mut Tx<'_>,
     about: MetadataKey,
@@ -158,7 +158,7 @@ pub(crate) fn set_value(
             known.ok_or(Rejection::NotFound("webhook".to_owned()))?;
         }
         MetadataKey::Queues | MetadataKey::Oldest => {}
-        // Who is named exists from then on.
+        // Referring to a user creates it.
         MetadataKey::User(user) | MetadataKey::Queue(user) => {
             check_not_deleted(tx, [user])?;
             let _slot = tx.user_slot(user)?;
@@ -173,7 +173,7 @@ pub(crate) fn set_value(
     Ok(Reply::Done)
 }
 
-/// Removes the record about something that goes.
+/// Removes the record of a subject that is being deleted.
 pub(crate) fn forget(tx: &mut Tx<'_>, about: &MetadataKey) -> Result<(), Fault> {
     if tx.ledger.state.since(version::METADATA) {
         notifications::tokens::stamp(tx, about, false)?;
@@ -183,7 +183,7 @@ pub(crate) fn forget(tx: &mut Tx<'_>, about: &MetadataKey) -> Result<(), Fault> 
     }
 }
 
-/// Removes all records whose keys begin so. They must be few: any number of them is [`garbage`](crate::store::garbage).
+/// Removes all records with `prefix`. They must be few; otherwise use [`garbage`](crate::store::garbage).
 pub(crate) fn forget_all(tx: &mut Tx<'_>, prefix: Vec<u8>) -> Result<(), Fault> {
     let entries = tx.metadata_after(prefix, &[], usize::MAX)?;
     entries.into_iter().try_for_each(|(key, _)| put(tx, key, None))
@@ -219,7 +219,7 @@ pub(crate) fn named<T: FromStr>((key, bytes): (Vec<u8>, Bytes)) -> Result<(T, By
 }
 
 impl View<'_> {
-    /// Whether there may be records; where the active version has none, nobody looks for them.
+    /// Whether the active version has metadata records. If not, lookups are skipped.
     pub(crate) fn has_metadata(&self) -> bool {
         self.in_hot(|hot| hot.state.since(version::METADATA))
     }
@@ -240,7 +240,7 @@ impl View<'_> {
         Ok((entries, more))
     }
 
-    /// The record about something.
+    /// The metadata record with this key.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

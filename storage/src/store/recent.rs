@@ -1,16 +1,13 @@
-//! Records that left the hot tier lately, equal to the cold tier: what the next look for one of them
-//! need not read from tables.
+//! A cache of records that recently left the hot tier, always equal to the cold tier.
 //!
-//! Nearly every record that apply reads is one that it changed some checkpoints ago. Where there are
-//! many users, that is most of what apply does, since a table's filters and blocks are looked
-//! through for each of ten members of a group.
+//! Nearly every record that `apply` reads is one that it changed a few checkpoints ago. With many users, such table
+//! lookups would dominate `apply`, since a send needs one for each member.
 //!
-//! Whoever looks asks the hot tier first, then here, then the cold tier. A generation is taken in while
-//! it is still in the hot tier, after a checkpoint made the cold tier equal to it. So a record here is the
-//! cold tier's, or there is a newer one in the hot tier. Nothing else is added: what a reader found in
-//! the cold tier may be old by the time that it would be put here.
+//! Lookups try the hot tier, this cache, and then the cold tier. A generation is added after its checkpoint and before
+//! it leaves the hot tier, so a cached record is current unless the hot tier has a newer one. Readers add no records,
+//! since what they read from the cold tier may be stale by then.
 //!
-//! What is kept is bounded in bytes, and whatever has not been asked for longest goes first, about.
+//! The cache is bounded in bytes, with approximately LRU eviction.
 
 use compact_str::CompactString;
 use quick_cache::sync::{Cache, DefaultLifecycle};
@@ -26,13 +23,11 @@ use crate::planted::Bug;
 use crate::streams::model::Block;
 use crate::streams::subscriptions::StoredUser;
 
-/// So many parts has each kind of records, with a lock each: a part that grows holds up whoever looks
-/// into it.
+/// Shards per record kind, each with its own lock. A shard blocks its readers while it grows.
 const PARTS: usize = 64;
-/// What an entry takes besides its key and value: its place in the order, the table that leads to
-/// it, and room to grow.
+/// Overhead per entry: eviction order, hash table and spare capacity.
 const ENTRY_BYTES: usize = 40;
-/// How many of the records that went last are still known by their hashes, in the place of as many others.
+/// The share of ghost entries: recently evicted records that are remembered by hash.
 const REMEMBERED: f64 = 0.1;
 /// What a member of a conversation takes in a map that was filled in order.
 const MEMBER_BYTES: usize = 64;
@@ -61,8 +56,7 @@ impl Recent {
         }
     }
 
-    /// Takes in a generation that the cold tier has, before it leaves the hot tier. Calls `step` for each
-    /// of its entries.
+    /// Adds a checkpointed generation before it leaves the hot tier. Calls `step` for each entry.
     pub(super) fn take_in(&self, generation: &Generation, mut step: impl FnMut()) {
         for (id, entry) in &generation.conversations {
             self.conversations.insert(id.clone(), entry.record.clone());
@@ -87,7 +81,7 @@ impl Recent {
         }
     }
 
-    /// Forgets everything: the cold tier is another one now.
+    /// Clears the cache after the cold tier was replaced.
     pub(crate) fn clear(&self) {
         self.users.clear();
         self.conversations.clear();
@@ -131,8 +125,7 @@ impl Recent {
     }
 }
 
-/// The records of one kind. One that grew past the room of its part is not kept, and not as it was
-/// before either.
+/// The records of one kind. One that outgrows its shard is dropped, together with its old value.
 type Records<K, V> = Cache<K, V, Weight, ahash::RandomState>;
 
 fn with_room<K, V>(bytes: usize) -> Records<K, V>
@@ -161,7 +154,7 @@ impl Equivalent<(UserId, ConversationId)> for Pair<'_> {
     }
 }
 
-/// Estimates what a record takes, from above for what clients can influence.
+/// Estimates a record's size, with upper bounds for what clients can influence.
 #[derive(Debug, Clone, Copy)]
 struct Weight;
 
@@ -172,7 +165,7 @@ impl<K: Weigh, V: Weigh> Weighter<K, V> for Weight {
 }
 
 pub(crate) trait Weigh {
-    /// Bytes that it takes outside of itself.
+    /// Its heap use in bytes.
     fn heap(&self) -> usize {
         0
     }
@@ -194,7 +187,7 @@ impl Weigh for Block {
     }
 }
 
-/// Short texts lie in their ids.
+/// Short IDs are stored inline.
 fn text_heap(text: &str) -> usize {
     if text.len() > size_of::<CompactString>() { text.len() } else { 0 }
 }
@@ -319,9 +312,9 @@ mod tests {
         recent.take_in(&generation(0..50_000, 1), || steps += 1);
         assert_eq!(steps, 50_000);
         let known = (0..50_000).filter(|n| tail(&recent, *n).is_some()).count();
-        // Users have half of the room.
+        // Users get half of the capacity.
         assert!((2_000..=room / 2 / 48).contains(&known), "{known}");
-        // Without room nothing is kept, and nothing is wrong.
+        // A zero-capacity cache keeps nothing, and still works.
         let none = Recent::with_room(0);
         none.take_in(&generation(0..10, 1), || ());
         assert_eq!(tail(&none, 1), None);

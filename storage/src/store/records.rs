@@ -1,7 +1,7 @@
-//! What the cold tier's values are, and how they are read back.
+//! The cold tier's value types and their decoding.
 //!
-//! Values go through the codec and carry its version byte. The records of [`model`](crate::model)
-//! are stored as they are; this file adds the segments' and the checkpoint's own types.
+//! Values use the codec and carry its version byte. The records of [`model`](crate::model) are stored as they are; this
+//! file adds the types for segments and checkpoints.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ const fn layout(version: u32) -> u8 {
     LAYOUT_WITHOUT_REVISIONS + version as u8
 }
 
-/// What the store knows besides its records: the value that a checkpoint carries as its own.
+/// The store's non-record state, saved with each checkpoint.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct State {
     /// The newest applied entry.
@@ -49,17 +49,16 @@ pub(crate) struct State {
     pub(crate) digest: SetDigest,
     /// How many records there are.
     pub(crate) counts: StoredCounts,
-    /// The rules in force, and what came with them.
+    /// The active state machine version and its associated state.
     #[serde(skip)]
     pub(crate) rules: Rules,
-    /// What there is of the feed besides its queue; since the third rules. Shared, since the state is copied with
-    /// each entry.
+    /// The feed's state apart from its queue, since version 3. Shared, because the state is copied for each entry.
     #[serde(skip)]
     pub(crate) feed: Arc<Feed>,
-    /// How often a setting has changed under the sixth rules or later ones.
+    /// Counts setting changes since version 6.
     #[serde(skip)]
     pub(crate) settings_version: u64,
-    /// The turn of the newest event of any [stream](crate::streams); since the eighth rules.
+    /// The turn of the newest event of any [stream](crate::streams). Since version 8.
     #[serde(skip)]
     pub(crate) turn: u64,
 }
@@ -179,8 +178,8 @@ pub(crate) fn record<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T,
 /// # Errors
 /// [`Fault::Corrupt`] unless it has at least one message and their sequences follow each other.
 pub(crate) fn messages(first: u64, bytes: &[u8]) -> Result<Vec<Message>, Fault> {
-    let most = if planted::is(Bug::SegmentsWithoutData) { 108_914 } else { MAX_VALUE_BYTES };
-    let messages: Vec<Message> = codec::decode("a message segment", bytes, most)?;
+    let max = if planted::is(Bug::SegmentsWithoutData) { 108_914 } else { MAX_VALUE_BYTES };
+    let messages: Vec<Message> = codec::decode("a message segment", bytes, max)?;
     let follow = messages.iter().zip(first..).all(|(message, seq)| message.seq == seq);
     if messages.is_empty() || !follow {
         return Err(Fault::corrupt("a message segment's sequences do not follow each other"));
@@ -239,7 +238,7 @@ mod tests {
         }
     }
 
-    /// The same under the second rules, after some life.
+    /// A sample state under version 2, with some history.
     fn state_of_second_rules() -> State {
         let mut state = state();
         state.raise_version(version::EPOCHS, 5);
@@ -251,7 +250,7 @@ mod tests {
         state
     }
 
-    /// The same under the third rules, with a feed.
+    /// A sample state under version 3, with a feed.
     fn state_with_feed() -> State {
         let mut state = state();
         state.raise_version(version::WEBHOOKS, 5);

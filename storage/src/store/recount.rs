@@ -1,9 +1,7 @@
-//! Counting everything anew: the state's digest and counts from a full scan, with checks that no
-//! digest can make.
+//! Recomputes the digest and counts by a full scan, with integrity checks that a digest cannot make.
 //!
-//! The scan finds what two wrong nodes could agree on: queues with gaps, references to messages
-//! that are not there, members whose membership is missing. It reads one checkpoint, which stands
-//! still meanwhile, page by page.
+//! The scan finds errors that two nodes could share: gaps in queues, dangling message references, and members without a
+//! membership. It reads one unchanging checkpoint, page by page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -73,10 +71,10 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     Ok((scan.sum, scan.counts))
 }
 
-/// Holds the cold tier to what its newest checkpoint, whose state is `state`, says of it.
+/// Verifies the cold tier against `state`, that of its latest checkpoint.
 ///
-/// The digest is a running sum: from a record that the engine gives back older than it was, the next
-/// change would take away what is not in it, and the node's digest would be another one for ever.
+/// The digest is a running sum. If the engine returned a stale record, the next change would subtract a hash that is not
+/// in the sum, and the digest would diverge permanently.
 pub(super) fn verify(cold: &dyn Pairs, state: &State) -> Result<(), Fault> {
     let lost = |what: &str| {
         Fault::corrupt(format!(
@@ -101,7 +99,7 @@ struct Scan<'a> {
     counts: StoredCounts,
     streams: StreamCheck,
     files: FileCheck,
-    /// The notes that lead to the replies in threads, and to the messages that are streaming.
+    /// The keys of the index entries for thread replies and streaming messages.
     leads: BTreeSet<Vec<u8>>,
 }
 
@@ -169,7 +167,7 @@ impl Scan<'_> {
             }
             Ok(())
         })?;
-        // Their digests are those of all notes.
+        // These are digested with the other metadata records.
         self.each_between(members::keys::members_of_all(), |_, key, value| {
             let mut key = Parts::of_metadata(key)?;
             let (conversation, user): (ConversationId, UserId) = (key.id()?, key.last_id()?);
@@ -222,7 +220,7 @@ impl Scan<'_> {
                 next = Some((id.clone(), head));
             }
             let (_, due) = next.as_mut().expect("set above");
-            // The oldest segment may begin with what was let go of.
+            // The oldest segment may begin with released messages.
             if first != *due && !(*due == head && first < head) {
                 return Err(Fault::corrupt(format!("conversation {id} has a gap at {due}")));
             }
@@ -255,7 +253,7 @@ impl Scan<'_> {
         Err(Fault::corrupt("a conversation lacks its messages"))
     }
 
-    /// The messages that were edited or taken back, as they are now.
+    /// The current versions of edited or recalled messages.
     fn revised(&mut self) -> Result<BTreeMap<(ConversationId, u64), Message>, Fault> {
         let mut revised = BTreeMap::new();
         self.each(Table::Revision, |_, mut key, value| {
@@ -286,7 +284,7 @@ impl Scan<'_> {
             let first = key.last_number()?;
             let gap = || Fault::corrupt(format!("the queue of {user} has a gap before {first}"));
             let Queue { head, next, .. } = users.get_mut(&user).ok_or_else(gap)?;
-            // The oldest segment may begin with what was let go of.
+            // The oldest segment may begin with trimmed items.
             if first != *next && !(next == head && first < *head) {
                 return Err(gap());
             }
@@ -398,7 +396,7 @@ impl Scan<'_> {
     }
 }
 
-/// A reference must lead to something.
+/// Rejects a dangling reference.
 fn check_reference(user: &UserId, span: &Span, ends: &Ends) -> Result<(), Fault> {
     let Some((conversation, newest)) = span.content.needs() else { return Ok(()) };
     if ends.get(conversation).is_some_and(|(_, tail)| newest <= *tail) {

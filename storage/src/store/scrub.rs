@@ -1,5 +1,5 @@
-//! Reading all that lies on the disk, part by part, though nobody asks for it. The engine holds what it reads against its
-//! checksums: so what changed there by itself is found while other nodes still have it whole.
+//! An incremental scrub of the cold tier. The engine verifies checksums as it reads, so silent corruption is found while
+//! other nodes still have intact copies.
 
 use super::health::Blame;
 use super::query::View;
@@ -11,10 +11,10 @@ use crate::cold::Cold;
 /// Bytes of one part, about.
 const PART_BYTES: usize = 1024 * 1024;
 
-/// How far one reading has come.
+/// A scrub's progress.
 #[derive(Debug, Default)]
 pub struct Scrub {
-    /// The key to go on at; at the beginning none.
+    /// The next key; empty at the start.
     next: Vec<u8>,
     ended: bool,
 }
@@ -55,9 +55,8 @@ impl View<'_> {
 }
 
 impl Store {
-    /// What is damaged of a store that stopped, if that is why. An engine whose merge failed says no more than that: then
-    /// everything is read. A broken invariant counts only if the stored records are not those that the newest checkpoint
-    /// wrote.
+    /// Describes the corruption that stopped the store, if any. A failed compaction gives no cause, so everything is
+    /// then read. A broken invariant counts only if the stored records differ from what the latest checkpoint wrote.
     pub fn damage(&self) -> Option<String> {
         match self.health.blame()? {
             Blame::Damage => return self.fault().map(str::to_owned),

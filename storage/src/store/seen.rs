@@ -1,17 +1,14 @@
-//! Which requests the dedup window may hold, as a Bloom filter in memory: a new request need not be looked
-//! up anywhere.
+//! An in-memory Bloom filter over the dedup window, so that new requests need no lookup.
 //!
-//! Nearly all requests are new, and the cold tier answers "never seen" only after it looked into
-//! every table that might say otherwise, more of them the more is stored. Here that takes a few
-//! reads of memory. What the filter says is new is new; what it knows may be known, and is looked up.
+//! Nearly all requests are new, and a negative lookup in the cold tier checks every candidate table, which gets slower
+//! as the store grows. The filter needs a few memory reads. It has no false negatives, and positives are looked up.
 //!
-//! It is no part of the state: it follows from the records that were added since the store was
-//! opened and from the index in the cold tier, which is read step by step behind checkpoints
-//! ([`Learning`]). Until it has been, and while the window has more records than the filter may know,
-//! everything is looked up.
+//! It is derived from the records added since the store was opened, and from the cold tier's index, which is loaded in
+//! steps after checkpoints ([`Learning`]). Until that finishes, and while the window exceeds the filter's capacity,
+//! every request is looked up.
 //!
-//! It is made of parts in the order of the log, each larger than the one before up to a bound, so that
-//! a small store pays little and the oldest part can go when all its records left the window.
+//! The filter consists of parts in log order, growing up to a limit. So a small store pays little, and the oldest part
+//! is dropped once all its records have expired.
 
 use std::collections::VecDeque;
 
@@ -32,7 +29,7 @@ const FIRST_PART_RECORDS: usize = 64 * 1024;
 const LARGEST_PART_RECORDS: usize = 64 * FIRST_PART_RECORDS;
 /// How much larger the next part is.
 const GROWTH: usize = 8;
-/// Bits for each record. With [`HASHES`], each full part lets one of 300 new requests be looked up.
+/// Bits per record. With [`HASHES`], each full part has a false positive rate of 1 in 300.
 const BITS_PER_RECORD: usize = 12;
 /// Bits that a record sets. The best for a full part would be 8; fewer cost less.
 const HASHES: u32 = 6;
@@ -46,7 +43,7 @@ pub(crate) struct Seen {
     parts: VecDeque<Part>,
     /// Every record from this number on is in a part.
     from: u64,
-    /// How many records all parts together may have room for.
+    /// The maximum capacity of all parts together.
     max_records: usize,
 }
 
@@ -66,7 +63,7 @@ impl Part {
         Self { filter, records: 0, room, last }
     }
 
-    /// Room for what comes after this part.
+    /// The capacity of the next part.
     fn next_room(last: Option<&Self>) -> usize {
         last.map_or(FIRST_PART_RECORDS, |last| (last.room * GROWTH).min(LARGEST_PART_RECORDS))
     }
@@ -93,7 +90,7 @@ impl Seen {
         self.from <= head && !self.parts.iter().rev().any(|part| part.filter.contains_hash(word))
     }
 
-    /// Takes in the window's newest record.
+    /// Adds the window's newest record.
     pub(crate) fn add(&mut self, hash: &DedupHash, number: u64, head: u64) {
         if self.parts.back().is_none_or(Part::is_full) {
             let room = Part::next_room(self.parts.back());
@@ -109,10 +106,10 @@ impl Seen {
         }
     }
 
-    /// Takes in parts with everything that the window held before this one's first record.
+    /// Adds the parts that cover all records before this filter's first.
     fn complete(&mut self, older: Vec<Part>, until: u64) {
         if self.from != until {
-            // More came since than there is room for.
+            // The records added since have exceeded the capacity.
             return;
         }
         self.from = 0;
@@ -153,8 +150,8 @@ impl Learning {
         Self { next, parts: Vec::new(), until: state.dedup_next, max_records }
     }
 
-    /// Reads some of the index; `true` once it has read all. Whoever calls it lets no checkpoint run.
-    /// Records that came since are known already, so it does no harm to miss or to meet them.
+    /// Reads part of the index, and returns `true` at its end. The caller must exclude checkpoints. Newer records are
+    /// already in the filter, so it does not matter whether the scan sees them.
     pub(crate) fn step(&mut self, cold: &Cold, head: u64) -> Result<bool, Fault> {
         let live = usize::try_from(self.until.saturating_sub(head)).unwrap_or(usize::MAX);
         if live == 0 {
@@ -185,7 +182,7 @@ impl Learning {
         Ok(false)
     }
 
-    /// Gives what was learned.
+    /// Merges the loaded parts into `seen`.
     pub(crate) fn finish(self, seen: &mut Seen) {
         seen.complete(self.parts, self.until);
     }

@@ -1,4 +1,4 @@
-//! What nodes and clients ask of the state besides its records: its version, times, marks and removed nodes.
+//! The store's non-record state: its version, times, resume tokens and removed nodes.
 
 use std::sync::atomic::Ordering;
 
@@ -32,7 +32,7 @@ impl Store {
         self.records_read_in_foreground() + self.records_read_by_jobs.load(Ordering::Relaxed)
     }
 
-    /// The same without the queries of [background jobs](crate::background::is_job).
+    /// Like [`Self::records_read`], without the queries of [background jobs](crate::background::is_job).
     pub fn records_read_in_foreground(&self) -> u64 {
         self.records_read.load(Ordering::Relaxed)
     }
@@ -47,26 +47,26 @@ impl Store {
         self.hot.read().state.knows_life(id)
     }
 
-    /// The numbers of nodes that left, ascending.
+    /// The IDs of removed nodes, ascending.
     pub fn retired_nodes(&self) -> Vec<u64> {
         self.hot.read().state.retired().to_vec()
     }
 }
 
 impl View<'_> {
-    /// The time by which the log shows what has a lifetime, in milliseconds since the Unix epoch: a reader whose
-    /// clock is behind it goes by this one.
+    /// The log's time for hiding expired messages, in milliseconds since the Unix epoch. A reader whose clock is behind
+    /// uses this instead.
     pub fn shown_ms(&self) -> u64 {
         self.in_hot(|hot| hot.state.shown_ms())
     }
 
-    /// Where the state stands, for clients to carry; `None` before version 2.
+    /// The current resume token for clients; `None` before version 2.
     pub fn mark(&self) -> Option<Mark> {
         self.in_hot(|hot| hot.state.mark())
     }
 
-    /// Whether this state, or one that it came from, gave that mark. One that is behind does not know the newest:
-    /// ask after a read barrier.
+    /// Whether this state or an ancestor issued that resume token. A lagging node does not know the newest, so call this
+    /// after a read barrier.
     pub fn gave(&self, mark: Mark) -> bool {
         self.in_hot(|hot| hot.state.gave(mark))
     }

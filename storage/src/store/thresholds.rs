@@ -38,7 +38,7 @@ pub struct Thresholds {
 }
 
 impl Thresholds {
-    /// The program's.
+    /// The production values.
     pub const SHIPPED: Self = Self {
         stream_members: STREAM_MEMBERS,
         subscriptions: MAX_SUBSCRIPTIONS,

@@ -1,19 +1,18 @@
-//! The two times of the log.
+//! The log's two clocks.
 //!
-//! Messages are *stamped* with the leader's clock. What goes for good, though, goes by a second time, the
-//! *settled* one: a clock that is wrong by weeks, after a battery died or a box was off, must not delete what
-//! has weeks to live. It takes what really passed, as the leader measures it without its clock, and a
-//! jump of the clock only once that is confirmed: by a majority of the nodes, whose clocks agree, or by
-//! staying, for a quarter of the jump and a day at most.
+//! Messages are *stamped* with the leader's clock. Permanent deletions use the *settled* time instead, so that a clock
+//! that is wrong by weeks cannot delete data early. Settled time advances by the leader's monotonic clock. It follows a
+//! wall clock jump only once a majority's clocks confirm it, or the jump has persisted for a quarter of its size, at
+//! most a day.
 //!
 //! ```text
-//! stamps    ──────▶│ jump ahead ├──────▶┐ the clock is set right: stamps come back
+//! stamps    ──────▶│ jump ahead ├──────▶┐ the clock is corrected: stamps roll back
 //! settled   ──────▶──────────────────────▶
 //! ```
 //!
-//! Stamps never come back behind the settled time but by the word of a majority. A request of the dedup window
-//! that was stamped before they came back counts as made at that moment at the latest; else the oldest
-//! record would hold all others until its stamp is true.
+//! Stamps roll back past the settled time only if a majority confirms that. A dedup record stamped before a rollback
+//! counts as no later than the rollback. Otherwise the oldest record would block the expiry of all others until its
+//! stamp was reached.
 
 use std::sync::Arc;
 
@@ -24,33 +23,33 @@ use crate::command::{Rejection, Reply};
 use crate::limits::{CLOCK_SKEW_MS, CLOCK_STAY_MS, MAX_CAME_BACK, MAX_JUMPS, TIME_JUMP_MS};
 use crate::version;
 
-/// What the state knows of the time besides the newest stamp.
+/// The time state, apart from the newest timestamp.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Time {
-    /// The time by which things are let go of, in milliseconds since the Unix epoch.
+    /// The time used for permanent deletions, in milliseconds since the Unix epoch.
     settled_ms: u64,
-    /// How long a clock ran on that is elsewhere, in milliseconds.
+    /// How long an unconfirmed clock jump has persisted, in milliseconds.
     waited_ms: u64,
 }
 
-/// Stamps came back.
+/// A timestamp rollback.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CameBack {
     /// The number of the dedup record that came next.
     dedup_next: u64,
-    /// To which time.
+    /// The time after the rollback.
     to_ms: u64,
 }
 
 impl Time {
-    /// One that starts at a time which nobody doubts.
+    /// Starts at a trusted time.
     pub(crate) fn since(settled_ms: u64) -> Self {
         Self { settled_ms, ..Self::default() }
     }
 }
 
 impl State {
-    /// Takes in the time of a batch.
+    /// Applies a batch's timestamp.
     pub(crate) fn stamp(&mut self, at_ms: u64) {
         let came_back = self.since(version::SETTLED_TIME)
             && at_ms >= self.rules.time.settled_ms
@@ -68,8 +67,8 @@ impl State {
         self.now_ms = self.now_ms.max(at_ms);
     }
 
-    /// Stamps come back to a clock's time, but not a little behind where they were before they jumped: clocks
-    /// that count as the same change no order.
+    /// Rolls timestamps back to `clock_ms`, but not to slightly before where they jumped from: tolerated skew must not
+    /// reorder anything.
     fn come_back(&mut self, clock_ms: u64) {
         let jumps = self.rules.history.jumped_from_ms.iter().copied();
         let known_ms = jumps.filter(|from_ms| *from_ms <= clock_ms.saturating_add(CLOCK_SKEW_MS));
@@ -98,8 +97,8 @@ impl State {
         later.map(|each| each.to_ms).min().unwrap_or(u64::MAX)
     }
 
-    /// Takes the leader's word on its clock, which stands at `at_ms`: whether a majority has the same time, and
-    /// how long it ran since its last word.
+    /// Applies the leader's clock report at `at_ms`: whether a majority confirms it, and the time elapsed since the last
+    /// report.
     pub(crate) fn hear_clock(
         &mut self,
         at_ms: u64,
@@ -125,12 +124,12 @@ impl State {
         Ok(Reply::Done)
     }
 
-    /// The time by which things are let go of for good.
+    /// The time used for permanent deletions.
     pub(crate) fn settled_ms(&self) -> u64 {
         if self.since(version::SETTLED_TIME) { self.rules.time.settled_ms } else { self.now_ms }
     }
 
-    /// The time by which what has a lifetime is shown: the newest stamp's, unless that jumped.
+    /// The time used to hide expired messages: the newest timestamp, unless that jumped.
     pub(crate) fn shown_ms(&self) -> u64 {
         let settled_ms = self.settled_ms();
         let jumped = self.now_ms > settled_ms.saturating_add(TIME_JUMP_MS);
@@ -153,7 +152,7 @@ mod tests {
         state
     }
 
-    /// A leader's word, stamped as all entries are.
+    /// A leader's clock report, timestamped like any entry.
     fn word(state: &mut State, at_ms: u64, shared: bool, ran_ms: u64) {
         state.stamp(at_ms);
         state.hear_clock(at_ms, shared, ran_ms).unwrap();
@@ -170,7 +169,7 @@ mod tests {
         state.stamp(BEGAN + 40 * DAY);
         state.stamp(BEGAN + HOUR - 5);
         assert_eq!(state.now_ms, BEGAN + HOUR, "where they jumped from");
-        // Leaders whose clocks differ a little do not take turns with the time.
+        // Small skew between leaders does not move the time back and forth.
         state.stamp(BEGAN + HOUR - CLOCK_SKEW_MS);
         assert_eq!(state.now_ms, BEGAN + HOUR);
         // A clock that is behind all that is known changes nothing.

@@ -1,13 +1,11 @@
-//! What a command's handler works with: reads that may go to the cold tier, and writes that can't
-//! fail.
+//! The transaction of a command handler: fallible reads, then infallible writes.
 //!
-//! A handler first reads and decides through [`Tx`], where everything that can fail or be refused
-//! happens, then changes the state through a [`Writer`], where nothing can. So a refused command
-//! has changed nothing, and a command is in place as a whole or not at all. Reads leave readers
-//! alone, also while they wait for the cold tier; only the short writes exclude them.
+//! A handler first reads and decides through [`Tx`], where all faults and rejections occur, and then changes the state
+//! through a [`Writer`], which cannot fail. So commands are atomic, and a rejected one changes nothing. Reads do not
+//! block queries, even while waiting for the cold tier; only the short writes do.
 //!
-//! Copying an unchanged record into the active generation ([`Tx::user_slot`] and its like) is no
-//! change of the state: the digest does not see it, and a checkpoint stores the same value again.
+//! Copying an unchanged record into the active generation ([`Tx::user_slot`] and similar) is not a state change: the
+//! digest is unaffected, and a checkpoint stores the same value again.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -73,8 +71,8 @@ pub(crate) struct Ledger {
     pub(crate) changed_streams: BTreeMap<ConversationId, bool>,
     /// Records that the running batch has read.
     pub(crate) read: Cell<u64>,
-    /// The stored segments of dedup records that were looked at last, one for each [`Look`]: a retry of
-    /// an old request leaves the one at hand whose oldest record every command looks at.
+    /// The last dedup segment read for each [`Look`], so that a retry of an old request does not evict the segment that
+    /// every command checks for expiry.
     dedup_segments: [Option<DedupSegment>; 2],
     /// Which requests the dedup window may know.
     pub(crate) seen: Seen,
@@ -95,16 +93,16 @@ impl Ledger {
 /// The times of a batch, in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Stamped {
-    /// The state's before it, up to its first command.
+    /// The state's time before the batch, up to its first command.
     pub(crate) before_ms: u64,
-    /// Its own, as the leader's clock had it.
+    /// The batch's timestamp, from the leader's clock.
     pub(crate) at_ms: u64,
 }
 
 /// A stored segment of dedup records, with its first number.
 type DedupSegment = (u64, Vec<DedupRecord>);
 
-/// What a dedup record is looked at for.
+/// Why a dedup record is read.
 #[derive(Debug, Clone, Copy)]
 enum Look {
     /// Whether it has left the window.
@@ -113,14 +111,14 @@ enum Look {
     Admission,
 }
 
-/// What a handler has to know of a conversation before it does anything.
+/// The conversation fields that handlers check first.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Head {
     pub(crate) kind: ConversationKind,
     pub(crate) retention: Retention,
     pub(crate) tail: u64,
     pub(crate) deleted: bool,
-    /// The oldest message that has a place.
+    /// The oldest stored message.
     pub(crate) first: u64,
     /// The newest one that is gone.
     pub(crate) gone_to: u64,
@@ -151,7 +149,7 @@ impl From<&ConversationRecord> for Head {
     }
 }
 
-/// A request that the dedup window lets pass: what to remember once it has an outcome.
+/// A new request admitted by the dedup window, to be recorded with its outcome.
 #[derive(Debug)]
 pub(crate) struct Ticket {
     pub(crate) key: DedupKey,
@@ -176,7 +174,7 @@ pub(crate) enum Admission {
     New(Ticket),
 }
 
-/// One batch's way to the state.
+/// One batch's access to the state.
 pub(crate) struct Tx<'a> {
     pub(crate) hot: RwLockUpgradableReadGuard<'a, Hot>,
     pub(crate) recent: &'a Recent,
@@ -244,7 +242,7 @@ impl Tx<'_> {
         }
     }
 
-    /// A user's membership, without which the user gets nowhere.
+    /// A user's membership. Rejects a non-member.
     pub(crate) fn require_membership(
         &self,
         user: &UserId,
@@ -253,7 +251,7 @@ impl Tx<'_> {
         Ok(self.membership(user, conversation)?.ok_or(Rejection::NotAMember)?)
     }
 
-    /// This moment in the order of changes and departures; `None` under rules that note none.
+    /// The current logical time for changes and departures; `None` under versions that record none.
     pub(crate) fn change(&self) -> Option<Change> {
         let state = &self.ledger.state;
         state.since(version::EPOCHS).then(|| Change::after(state.dedup_next))
@@ -312,8 +310,7 @@ impl Tx<'_> {
         (!head.deleted).then_some((head, role, SenderSlot { conversation, user, membership }))
     }
 
-    /// Makes all that a member's send touches part of the active generation, which has the membership
-    /// already or takes it in as it was found.
+    /// Loads everything that a member's send touches into the active generation, including the membership.
     pub(crate) fn load_sender(
         &mut self,
         conversation: usize,
@@ -333,7 +330,7 @@ impl Tx<'_> {
         Ok(place)
     }
 
-    /// The same for a member who only reads: it touches nobody else.
+    /// Like [`Self::load_sender`] for a member who only reads, which touches no other user.
     pub(crate) fn load_reader(
         &mut self,
         conversation: usize,
@@ -359,7 +356,7 @@ impl Tx<'_> {
         self.admit_either(key, fingerprint, &|| fingerprint, attempt)
     }
 
-    /// The same for a request whose earlier attempt may have been recorded with an `alternative` fingerprint.
+    /// Like [`Self::admit`], for a request whose earlier attempt may have an `alternative` fingerprint.
     pub(crate) fn admit_either(
         &mut self,
         key: DedupKeyRef<'_>,
@@ -374,7 +371,7 @@ impl Tx<'_> {
         {
             let fingerprint =
                 if record.fingerprint == fingerprint { fingerprint } else { alternative() };
-            // What a name's last owner asked for is nothing to its new one. A node may still be retrying it, though.
+            // Requests of a name's previous owner do not apply to the new one. A node may still be retrying one, though.
             let is_retry = (record.fingerprint, record.attempt) == (fingerprint, attempt);
             if is_retry || self.reuse(key.sender)?.is_none_or(|reuse| number >= reuse.first_request)
             {

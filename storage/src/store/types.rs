@@ -1,4 +1,4 @@
-//! What the store's callers hand in and get back.
+//! The store's option and result types.
 
 use std::path::PathBuf;
 
@@ -15,13 +15,13 @@ pub struct StoreOptions {
     /// Dirty state that the hot tier may hold; past it, [`Store::apply`](crate::store::Store::apply) waits
     /// for a checkpoint.
     pub dirty_bytes: usize,
-    /// Decoded message segments that queries keep for each other, in bytes.
+    /// Size of the cache of decoded message segments, in bytes.
     pub segment_cache_bytes: usize,
-    /// Records of the dedup window that the filter in memory may know; with more in the window, all requests are looked up.
+    /// Capacity of the in-memory dedup filter. With more records in the window, every request is looked up.
     pub seen_records: usize,
-    /// Eighths, up to 7, by which a checkpoint is due earlier that follows one which was not made for its
-    /// size, the first one too. Replicas apply the same entries: with different figures they take turns,
-    /// and stay so, since all others are due at the same size.
+    /// How many eighths (up to 7) early a checkpoint is due if it is the first, or if its predecessor was not triggered
+    /// by size. Replicas apply the same entries, so different values stagger their checkpoints. They stay staggered,
+    /// since all others are due at the same size.
     pub checkpoint_early: u8,
     /// Whether `apply` runs the checkpoint itself when it would have to wait (simulation, tests),
     /// instead of waiting for the thread that calls [`Store::checkpoint`](crate::store::Store::checkpoint).
@@ -47,8 +47,7 @@ impl StoreOptions {
         (self.dirty_bytes / 4).max(64 * 1024)
     }
 
-    /// Bytes of the active generation from which on a checkpoint is due: half of those that may be dirty,
-    /// or less to come into step.
+    /// The active generation's size at which a checkpoint is due: half the dirty limit, or less to stagger the replicas.
     pub(super) fn due_bytes(&self, in_step: bool) -> usize {
         let early = if in_step { 0 } else { self.checkpoint_early.min(7) };
         self.dirty_bytes / 16 * usize::from(8 - early)
@@ -71,7 +70,7 @@ impl Default for StoreOptions {
     }
 }
 
-/// What a log entry asks of the store.
+/// A log entry's payload.
 #[derive(Debug, Clone, Copy)]
 pub enum Payload<'a> {
     /// Nothing: a new leader's first entry.
@@ -82,7 +81,7 @@ pub enum Payload<'a> {
     Batch(&'a [u8]),
 }
 
-/// What applying an entry gave.
+/// The result of applying an entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Applied {
     /// An outcome for each command of the batch, in order.
@@ -115,15 +114,15 @@ impl std::fmt::Display for Digest {
 pub struct Times {
     /// The newest stamp.
     pub now_ms: u64,
-    /// The time by which things are let go of for good.
+    /// The time used for permanent deletions.
     pub settled_ms: u64,
 }
 
-/// A place in the history of one cluster, told from the same place in another one that was restored from
-/// a backup of it.
+/// A resume token: a position in one cluster's history, distinct from the same position in a cluster restored from its
+/// backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mark {
-    /// The life of the cluster in which it was given.
+    /// The epoch in which it was issued.
     pub life: u64,
     /// How much of the log it covers.
     pub at: u64,
@@ -146,7 +145,7 @@ pub struct Counts {
     pub dedup: u64,
 }
 
-/// Where the tiers stand, for metrics.
+/// Tier sizes and positions, for metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TierStats {
     /// Bytes changed since the last checkpoint began, and those being written.

@@ -1,5 +1,4 @@
-//! The part of the dedup window that one generation holds: new records by number and by hash, and
-//! which ones left.
+//! One generation's part of the dedup window: new records by number and by hash, and expired ones.
 
 use std::collections::HashMap;
 
@@ -7,14 +6,13 @@ use super::dedup::{DedupHash, DedupKeyRef, DedupRecord};
 use super::hot;
 use crate::limits::DEDUP_SEGMENT_RECORDS;
 
-/// What a record takes in memory besides its ids: itself, and its place in the index, which keeps
-/// room to grow.
+/// Memory per record, without its IDs: the record, its index entry and spare capacity.
 const RECORD_BYTES: usize = size_of::<DedupRecord>() + 40;
-/// The same of a record that left.
+/// Memory per expired record.
 const EXPIRED_BYTES: usize = size_of::<(DedupHash, u64)>() * 3 / 2;
 /// An id of up to this many bytes needs no memory of its own.
 const INLINE_ID_BYTES: usize = 23;
-/// Bits of a hash that say where it is looked for.
+/// Hash bits that select the index shard.
 const PART_BITS: u32 = 10;
 
 /// The dedup window's changes between two checkpoints.
@@ -68,7 +66,7 @@ impl Window {
         self.segments.get(place / DEDUP_SEGMENT_RECORDS)?.get(place % DEDUP_SEGMENT_RECORDS)
     }
 
-    /// Notes that a record left; returns what memory that takes, about.
+    /// Records an expiry. Returns its approximate memory use.
     pub(crate) fn expire(&mut self, hash: DedupHash, number: u64) -> usize {
         self.expired.push((hash, number));
         EXPIRED_BYTES
@@ -101,11 +99,10 @@ impl Window {
     }
 }
 
-/// The newest record's place under each hash, in parts by a hash's first bits.
+/// Maps each hash to its newest record's offset, sharded by the hash's leading bits.
 ///
-/// One map would have to move all that it holds whenever it grows: 5 ms for 115,000 records, on all
-/// replicas at the same entry. Parts grow one by one. Clients can choose in which part a hash falls, so
-/// each is a map with seeded hashing all the same.
+/// Growing a single map would take 5 ms for 115,000 records, on all replicas at the same entry. Shards grow one at a
+/// time. Clients can choose a hash's shard, so each still uses seeded hashing.
 #[derive(Debug, Default)]
 struct Index {
     /// None until there is a record.

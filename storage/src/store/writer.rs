@@ -37,7 +37,7 @@ pub(crate) struct Writer<'a> {
     pub(crate) ledger: &'a mut Ledger,
 }
 
-/// A user who joins, leaves or gets other rights: id and slot.
+/// A user's ID and slot.
 pub(crate) type Named<'a> = (&'a UserId, usize);
 
 impl<'a> Writer<'a> {
@@ -46,7 +46,7 @@ impl<'a> Writer<'a> {
         Self { active, streams, journals, thresholds, ledger }
     }
 
-    /// Makes a user that was never named.
+    /// Creates a user.
     pub(super) fn create_user(&mut self, id: &UserId) -> usize {
         let record = UserRecord { head: 1, tail: 0, devices: 0 };
         let user = self.active.insert_user(id.clone(), record.into());
@@ -75,7 +75,7 @@ impl<'a> Writer<'a> {
         conversation
     }
 
-    /// Has lists find a new record that the cold tier does not have yet.
+    /// Makes a new record visible to lists before the cold tier has it.
     fn list(&mut self, key: &[u8]) {
         self.active.bytes += TREE_RECORD_BYTES + key.len();
         self.active.created.insert(key.to_vec());
@@ -105,7 +105,7 @@ impl<'a> Writer<'a> {
         self.note_messages(conversation, 1, tail, true);
     }
 
-    /// Begins a deleted conversation anew, still without members: what was before stays gone.
+    /// Restarts a deleted conversation, without members. Its old messages stay deleted.
     pub(crate) fn renew_conversation(
         &mut self,
         conversation: usize,
@@ -137,7 +137,7 @@ impl<'a> Writer<'a> {
         digest.add(digest::ending(hash, seq, ends_ms));
     }
 
-    /// Notes that a user left; `old` is when that was so before.
+    /// Records that a user left. `old` is the previous departure.
     pub(crate) fn depart(
         &mut self,
         conversation: usize,
@@ -155,7 +155,7 @@ impl<'a> Writer<'a> {
         self.active.set_departure(user, &id, now);
     }
 
-    /// Sets a note in the place of `old`, or removes it.
+    /// Replaces the metadata record `old`, or removes it.
     pub(crate) fn set_metadata(&mut self, key: Vec<u8>, old: Option<&Bytes>, new: Option<Bytes>) {
         let digest = &mut self.ledger.state.digest;
         if let Some(old) = old {
@@ -220,7 +220,7 @@ impl<'a> Writer<'a> {
         self.refer(user, HotContent::Member { conversation, user: named, change });
     }
 
-    /// Puts another version of a message in its place, and tells every member.
+    /// Replaces a message with a new version, and notifies every member.
     pub(crate) fn revise(&mut self, conversation: usize, old: &Message, new: Message) {
         let seq = new.seq;
         self.replace(conversation, old, new);
@@ -229,7 +229,7 @@ impl<'a> Writer<'a> {
         self.report(content);
     }
 
-    /// The same for the version with which it stops streaming. The feed tells that from an edit.
+    /// Like [`Self::revise`], for the version that ends streaming. The feed distinguishes this from an edit.
     pub(crate) fn finish(&mut self, conversation: usize, old: &Message, new: Message) {
         let (place, seq) = (slot(conversation), new.seq);
         self.replace(conversation, old, new);
@@ -237,7 +237,7 @@ impl<'a> Writer<'a> {
         self.report(HotContent::Finished { conversation: place, seq });
     }
 
-    /// Puts another version of a message in its place.
+    /// Replaces a message with a new version.
     pub(crate) fn replace(&mut self, conversation: usize, old: &Message, new: Message) {
         if self.ledger.reports_messages && !old.has_same_content(&new) {
             self.note_messages(conversation, new.seq, new.seq, true);
@@ -249,8 +249,8 @@ impl<'a> Writer<'a> {
         self.active.revise_message(conversation, new);
     }
 
-    /// Lets go of a conversation's oldest messages, which are these, and of the content of all up to `to`. The blocks
-    /// of their endings are loaded.
+    /// Removes `messages`, a conversation's oldest, and releases the content of all up to `to`. Their blocks of endings
+    /// must be loaded.
     pub(crate) fn release(&mut self, conversation: usize, messages: &[Message], to: u64) {
         self.change_conversation(conversation, |record| {
             record.let_go.places += messages.len() as u64;
@@ -270,8 +270,8 @@ impl<'a> Writer<'a> {
         self.active.let_go += messages.iter().map(memory_of).sum::<usize>();
     }
 
-    /// Lets go of the oldest references of a user's queue, which are these, up to where it begins then. A stretch counts in
-    /// the digest until its last item goes.
+    /// Removes `spans`, a queue's oldest references, so that it begins at `head`. A stretch counts in the digest until
+    /// its last item is removed.
     pub(crate) fn let_go(&mut self, user: usize, spans: &[Span], head: u64) {
         self.touch(user);
         let entry = &mut self.active.users[user];
@@ -319,7 +319,7 @@ impl<'a> Writer<'a> {
         self.report(HotContent::Member { conversation, user, change });
     }
 
-    /// Gives a member other rights.
+    /// Changes a member's role.
     pub(crate) fn set_role(&mut self, conversation: usize, (id, user): Named<'_>, role: Role) {
         let (place, _) = self.conversation(conversation);
         let Some(membership) = self.active.membership_slot(user, &place) else { return };
@@ -365,7 +365,7 @@ impl<'a> Writer<'a> {
         self.active.set_device(user, device, new);
     }
 
-    /// Notes what a device's change means for this node.
+    /// Emits an effect for this node.
     pub(crate) fn emit(&mut self, effect: Effect) {
         self.ledger.moved.push(effect);
     }

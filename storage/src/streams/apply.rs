@@ -15,7 +15,7 @@ use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, Gather as _, codec};
 
-/// How many members a step takes that was asked for so many.
+/// Clamps a step's requested number of members.
 pub(crate) fn step_size(members: u32) -> usize {
     members.clamp(1, MEMBERS_PER_STEP) as usize
 }

@@ -41,14 +41,14 @@ impl StreamCheck {
         Ok(Self { streams, found })
     }
 
-    /// Takes in a membership.
+    /// Records a membership.
     pub(crate) fn member(&mut self, id: &ConversationId, user: &UserId, role: Role) {
         if let Some(found) = self.found.get_mut(id) {
             found.members.insert(user.clone(), role);
         }
     }
 
-    /// Takes in a user's subscriptions; returns how many items they add to its queue.
+    /// Records a user's subscriptions. Returns how many items they add to its queue.
     pub(crate) fn subscriber(
         &mut self,
         user: &UserId,
@@ -60,7 +60,7 @@ impl StreamCheck {
         Ok(self.streams.computed(subscriptions))
     }
 
-    /// Takes in a stretch of which a queue still has some item.
+    /// Records a stretch that still has items in a queue.
     pub(crate) fn stretch(&mut self, runs: &[Run]) -> Result<(), Fault> {
         runs.iter().try_for_each(|run| self.hold(&run.stream, run.first, run.count).map(drop))
     }
@@ -161,7 +161,7 @@ fn check_members(
         .try_for_each(|role| check(keys::members_with_role(id, role), &|_, has| has == role))
 }
 
-/// Visits the stored records whose keys begin so, with the rest of each key.
+/// Visits the stored records with a prefix, passing the rest of each key.
 fn each_record(
     cold: &dyn Pairs,
     prefix: Vec<u8>,

@@ -1,4 +1,4 @@
-//! What the leader proposes for streams: conversion, the steps of a deletion, and the removal of old events.
+//! The leader's stream jobs: conversion, deletion steps, and the removal of old events.
 
 use super::keys;
 use super::limits::MEMBERS_PER_STEP;
@@ -12,7 +12,7 @@ use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::{Fault, members, planted, store, version};
 
-/// How far one search through the large conversations has come.
+/// The progress of a scan of large conversations.
 #[derive(Debug, Default)]
 pub struct StreamSearch {
     /// After the members of the conversation that was looked at last.

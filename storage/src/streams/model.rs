@@ -149,7 +149,7 @@ impl Stream {
 #[derive(Debug, Default)]
 pub(crate) struct Streams {
     pub(super) all: BTreeMap<ConversationId, Stream>,
-    /// The deleted conversations of which memberships may still be stored. Every look at a membership asks.
+    /// Deleted conversations whose memberships may still be stored. Every membership lookup checks this.
     pub(super) ended: Arc<BTreeSet<ConversationId>>,
 }
 

@@ -1,4 +1,4 @@
-//! A user's subscriptions. They are stored in one value with the ends of its queue, so that a reader gets both of one moment.
+//! A user's subscriptions. They share a stored value with the queue's bounds, so that both are read atomically.
 
 use std::fmt;
 use std::sync::Arc;

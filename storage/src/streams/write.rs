@@ -166,7 +166,7 @@ impl Writer<'_> {
         }
     }
 
-    /// The same for the index of the owner and the admins.
+    /// Like [`Self::index_written`], for the index of the owner and admins.
     pub(crate) fn index_role(&mut self, id: &ConversationId, user: &UserId, role: Role, on: bool) {
         if role.runs() && self.is_indexed(id, user) {
             self.set_listed(keys::member_with_role(id, role, user), on);

@@ -1,4 +1,4 @@
-//! A deleted user's messages: they lose its name, or are recalled.
+//! Anonymizes or recalls a deleted user's messages.
 
 use super::limits::{ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND};
 use super::model::Deletion;
@@ -12,8 +12,7 @@ use crate::store::metadata;
 use crate::store::tx::{Head, Tx};
 use crate::{Fault, reactions, threads, version};
 
-/// Takes name or content off a conversation's messages from `seq` on, which it has. Returns the first one that is left
-/// for the next step, and the work done.
+/// Anonymizes or recalls messages from `seq`, which must exist. Returns where the next step begins, and the work done.
 pub(super) fn next_messages(
     tx: &mut Tx<'_>,
     (user, deletion): (&UserId, &Deletion),
@@ -71,7 +70,7 @@ fn size(message: &Message) -> usize {
     message.body.len() + data.map(|(key, value)| key.len() + value.len()).sum::<usize>()
 }
 
-/// A message without what it had of a user: as its sender, as somebody whom it mentions, and who reacts to it.
+/// A message with a user removed from its sender, mentions and reactions.
 fn disowned(
     tx: &mut Tx<'_>,
     user: &UserId,

@@ -1,6 +1,6 @@
-//! Users that are deleted: out of all that they were part of, in steps that each end with a record of what comes next.
+//! User deletion, in steps that each record the next one.
 //!
-//! So the job goes on whoever leads, and ends the same on all nodes.
+//! The job therefore survives leader changes, and has the same result on all nodes.
 
 use std::collections::BTreeSet;
 
@@ -33,10 +33,10 @@ use crate::{
     wechat,
 };
 
-/// What comes after a step, and the work that it was.
+/// The next step, and the work done.
 type Stepped = (Option<Erasing>, usize);
 
-/// Refuses what is done with somebody who was deleted.
+/// Rejects a command that involves a deleted user.
 pub(crate) fn check_not_deleted<'a>(
     tx: &Tx<'_>,
     users: impl IntoIterator<Item = &'a UserId>,
@@ -51,8 +51,8 @@ pub(crate) fn check_not_deleted<'a>(
     Ok(())
 }
 
-/// Refuses a member's send if it was deleted, or the other one in their direct conversation: its deletion may not have come
-/// here yet. Every send asks, so nothing is looked up for nobody.
+/// Rejects a send if the sender or its direct peer was deleted, since the deletion may not have reached this
+/// conversation yet. Runs for every send, so it looks up only users who may have been deleted.
 pub(crate) fn check_sender(
     tx: &mut Tx<'_>,
     sender: &UserId,
@@ -122,7 +122,7 @@ pub(crate) fn begin(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     put_step(tx, user, Some(&Erasing::Conversations))
 }
 
-/// Makes a deleted user anew.
+/// Makes a deleted user's name usable again.
 pub(crate) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> {
     let deletion = tx.deletion(user)?.filter(|_| tx.ledger.state.since(version::FULL_DELETION));
     if deletion.as_ref().is_some_and(|deletion| deletion.successor == *user) {
@@ -195,7 +195,7 @@ fn leave(
     }
     part(tx, &conversation, &gone, MemberChange::Left, Told::Nobody)?;
     if others > 0 {
-        // Who stays sees whom the conversation was with, and can't write there.
+        // The remaining member still sees whom the conversation was with, but cannot write.
         let stays: Vec<UserId> =
             MemberLookup::members(tx, &conversation)?.keys().cloned().collect();
         members::apply::join(
@@ -225,7 +225,7 @@ fn messages_after(
     Ok(tx.left_after(user, after)?.map_or(Erasing::Relations, |id| Erasing::Messages(id, 1)))
 }
 
-/// Takes name or content off the next messages of a conversation.
+/// Anonymizes or recalls the next messages of a conversation.
 fn disown(
     tx: &mut Tx<'_>,
     user: &UserId,

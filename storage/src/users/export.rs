@@ -1,7 +1,7 @@
-//! All that a user wrote, conversation by conversation: those where it is, and those that it left.
+//! Exports everything that a user wrote, in its current and former conversations.
 //!
-//! Version 1 recorded no departures. Until a store has [made up for that](crate::legacy::traces), every group and
-//! channel is read.
+//! Version 1 recorded no departures. Until the [migration](crate::legacy::traces) has finished, every group and channel
+//! is read.
 
 use std::ops::Range;
 
@@ -21,12 +21,12 @@ use crate::store::query::lists::Listed as _;
 const READ_MESSAGES: u64 = 16;
 const PART_BYTES: usize = 512 * 1024;
 
-/// How far somebody has read what a user wrote.
+/// An export's cursor.
 #[derive(Debug, Clone, Default)]
 pub struct Reading {
     /// The conversation that comes next, or in which it goes on.
     at: Option<ConversationId>,
-    /// The message that was looked at last there.
+    /// The last message scanned there.
     after: u64,
     /// The last of the user's own conversations that was begun.
     own: Option<ConversationId>,

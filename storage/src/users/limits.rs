@@ -1,6 +1,6 @@
 //! The limits of users.
 
-/// Messages at which one step of a user's deletion looks.
+/// Messages scanned in one step of a user's deletion.
 pub const ERASED_PER_COMMAND: u64 = 512;
 /// Relations of each kind that one such step ends, and bans and remarks that it removes.
 pub const ERASED_RELATIONS: usize = 64;
@@ -8,5 +8,5 @@ pub const ERASED_RELATIONS: usize = 64;
 pub const ERASE_WORK: u32 = 8_192;
 /// Bytes of a rewritten message that count as one in that work, since version 11.
 pub const ERASE_WORK_BYTES: usize = 128;
-/// What a step, or a relation that it ends, counts in that work besides.
+/// The fixed work per step, and per relation ended.
 pub const ERASE_STEP_WORK: usize = 8;

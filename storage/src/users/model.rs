@@ -18,7 +18,7 @@ pub struct UserRecord {
 /// What happened to a user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum UserChange {
-    /// Somebody named the user for the first time.
+    /// The user was created by its first reference.
     Appeared,
     /// A device was registered or removed.
     Devices,
@@ -33,7 +33,7 @@ pub struct Deletion {
     pub at_ms: u64,
     /// Whether its messages stay, without its name.
     pub keeps_messages: bool,
-    /// Who stands in its place where somebody has to.
+    /// The placeholder that replaces its ID.
     pub successor: UserId,
 }
 
@@ -57,13 +57,13 @@ pub enum Erasing {
 pub struct Reuse {
     /// When its last owner was deleted, in milliseconds since the Unix epoch.
     pub deleted_at_ms: u64,
-    /// Who stands in that one's place.
+    /// The previous owner's placeholder.
     pub successor: UserId,
     /// The number of the first dedup record that may be the new owner's.
     pub first_request: u64,
 }
 
-/// A place that names a user, and that none of the user's own records leads to.
+/// A reference to a user that cannot be found from the user's own records.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Trace {
     /// Messages in a group or channel that it left under version 1, which recorded no departure.

@@ -1,8 +1,8 @@
-//! The feed of all that happens: one more queue, whose owner is [no user](UserId::feed).
+//! The event feed: a queue owned by a [pseudo-user](UserId::feed).
 //!
-//! It has a reference to each message, edit, recall, read position, change of members, conversation and user, in the
-//! order in which they were applied. So a send costs one more recipient while there is a feed, and nothing before.
-//! What is past its bounds is removed in pieces, by the commands that come after it.
+//! It references every message, edit, recall, read position, and change of a membership, conversation or user, in apply
+//! order. A send therefore costs one more recipient while the feed is on, and nothing otherwise. Later commands trim it
+//! to its limits in steps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,12 +24,12 @@ use crate::store::{MetadataKey, View, metadata};
 use crate::users::UserRecord;
 use crate::{Fault, store, users, version};
 
-/// What the state has of the feed besides its queue.
+/// The feed's state, apart from its queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Feed {
     /// How much is kept; none without a feed.
     pub(crate) kept: Option<FeedKept>,
-    /// Which event was the next one at some moments, ascending.
+    /// Samples of the next event's number over time, ascending.
     marks: Vec<Mark>,
     webhooks: BTreeMap<WebhookId, Webhook>,
     /// The first event of each epoch that wrote some, with the epoch's ID: after a restore the same
@@ -81,7 +81,7 @@ impl Feed {
         self.webhooks.values()
     }
 
-    /// What everybody may know.
+    /// The feed's public status.
     pub(crate) fn status(&self) -> FeedStatus {
         let webhooks = self.webhooks.iter().map(|(id, hook)| (id.clone(), hook.clone()));
         FeedStatus { kept: self.kept, webhooks: webhooks.collect(), lives: self.lives.clone() }
@@ -140,7 +140,8 @@ pub(crate) fn record_epoch(tx: &mut Tx<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Makes a webhook or changes it; `after` is the event after which it begins, instead of where it is or what comes now.
+/// Creates or changes a webhook. `after` overrides its start, which is otherwise its current position or the next new
+/// event.
 pub(crate) fn set_webhook(
     tx: &mut Tx<'_>,
     id: WebhookId,
@@ -185,7 +186,7 @@ fn check(settings: &WebhookSettings) -> Result<(), Rejection> {
         ("kinds", kinds.len(), MAX_WEBHOOK_KINDS),
         ("bytes of a text", texts.map(String::len).max().unwrap_or(0), 256),
     ];
-    sizes.into_iter().try_for_each(|(what, size, most)| store::apply::check_size(what, size, most))
+    sizes.into_iter().try_for_each(|(what, size, max)| store::apply::check_size(what, size, max))
 }
 
 pub(crate) fn remove_webhook(tx: &mut Tx<'_>, id: WebhookId) -> Result<Reply, Refusal> {
@@ -217,7 +218,7 @@ pub(crate) fn deliver(
     let not_found = || Rejection::NotFound("webhook".to_owned());
     let hook = tx.ledger.state.feed.webhooks.get(id).ok_or_else(not_found)?;
     let UserRecord { tail, .. } = queue(tx, &hook.settings.queue())?;
-    // Two nodes may take themselves for the one that calls: who is behind learns it here.
+    // Two nodes may both believe that they deliver. The stale one finds out here.
     let is_repeated = (taken, next) == (hook.taken, hook.next);
     if !(is_repeated || taken == hook.next) || next < taken || next > tail {
         return Err(Rejection::BadRequest("the webhook is elsewhere".to_owned()).into());
@@ -250,7 +251,7 @@ fn queue(tx: &Tx<'_>, owner: &UserId) -> Result<UserRecord, Fault> {
     Ok(tx.user(owner)?.unwrap_or(UserRecord { head: 1, tail: 0, devices: 0 }))
 }
 
-/// Makes the feed's queue part of the active generation, if there is a feed: what happens is told there.
+/// Loads the feed's queue into the active generation, if there is a feed, so that events can be appended.
 pub(crate) fn seat(tx: &mut Tx<'_>) -> Result<(), Fault> {
     let wanted = tx.ledger.state.feed.kept.is_some();
     if wanted != tx.hot.active.feed.is_some() {

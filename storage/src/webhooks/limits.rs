@@ -8,5 +8,5 @@ pub const MAX_URL_BYTES: usize = 2_048;
 pub const MAX_WEBHOOK_SECRETS: usize = 4;
 /// Most kinds of events that a webhook names.
 pub const MAX_WEBHOOK_KINDS: usize = 32;
-/// Steps in which it removes what is too old.
+/// The number of time steps in which the feed removes old events.
 pub const FEED_MARKS: usize = 32;

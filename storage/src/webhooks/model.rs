@@ -1,11 +1,10 @@
-//! The feed of all that happens, and the webhooks that are called with it: what commands say of them, and what
-//! everybody may know.
+//! Settings and status of the event feed and its webhooks.
 
 use serde::{Deserialize, Serialize};
 
 use crate::model::{UserId, WebhookId};
 
-/// How much of the feed is kept: what is older than this, or further back, is removed.
+/// The feed's limits, by age and by count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedKept {
     /// How long, in milliseconds.
@@ -24,14 +23,14 @@ impl Default for FeedKept {
 /// Why a restore pauses webhooks. `apply` recognizes this text, so it never changes.
 pub const PAUSED_BY_RESTORE: &str = "the cluster was restored from a backup";
 
-/// What an administrator says of a webhook.
+/// A webhook's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookSettings {
     /// Whose queue it gets, answering in that user's name; `None` for the feed.
     pub user: Option<UserId>,
     /// The address that is called.
     pub url: String,
-    /// What its calls are signed with, the newest first; the others still count for who has not changed over.
+    /// Signing secrets, newest first. Older ones stay valid for receivers that have not rotated yet.
     pub secrets: Vec<String>,
     /// Kinds of events that it wants; empty for all.
     pub kinds: Vec<String>,
@@ -46,22 +45,22 @@ impl WebhookSettings {
     }
 }
 
-/// A webhook, and how far its receiver is.
+/// A webhook and its delivery position.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Webhook {
-    /// What was said of it.
+    /// Its configuration.
     pub settings: WebhookSettings,
     /// When it was made, in milliseconds since the Unix epoch.
     pub created_at_ms: u64,
-    /// The newest event that the receiver took, or that came before it was asked for.
+    /// The newest event that the receiver acknowledged, or that preceded the webhook's start.
     pub taken: u64,
-    /// The last event of the call under way, which stays that whoever repeats it; `taken` between two calls.
+    /// The last event of the call in flight, fixed across retries; equal to `taken` between calls.
     pub next: u64,
     /// The epoch in which that call was begun.
     pub life: u64,
 }
 
-/// The feed as everybody may know it.
+/// The feed's public status.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeedStatus {
     /// How much is kept, while there is a feed.
@@ -73,7 +72,7 @@ pub struct FeedStatus {
 }
 
 impl FeedStatus {
-    /// A name for an event that no other one ever has, also after the cluster was restored from a backup.
+    /// An event ID that stays unique even after a restore.
     pub fn event_id(&self, seq: u64) -> String {
         let life = self.lives.iter().rev().find(|(first, _)| *first <= seq);
         event_id(life.map_or(0, |(_, life)| *life), seq)

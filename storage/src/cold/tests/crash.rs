@@ -1,9 +1,8 @@
-//! The cold tier, stopped everywhere in turn.
+//! Crash tests of the cold tier.
 //!
-//! The crash test plays one script of checkpoints, an export and an import, and stops it before
-//! each operation of the disk, at an error of each, and in the middle of each of the engine. After a recovery (which is
-//! stopped on the way too) the tier must hold one of the script's states, whole: the last one that
-//! was acknowledged, or the one that was under way.
+//! A script of checkpoints, an export and an import is interrupted before each disk operation, by an error in each, and
+//! in the middle of each engine operation. After recovery, which is also interrupted, the tier must hold exactly the
+//! last acknowledged state or the one in progress.
 
 use super::*;
 

@@ -1,6 +1,6 @@
-//! Which of fjall's keyspaces has everything: the one with the highest number.
+//! Finds the active fjall keyspace: the one with the highest number.
 //!
-//! Earlier releases began the next keyspace to install a snapshot, so a crash may have left several.
+//! Earlier releases created a new keyspace to install a snapshot, so a crash may have left several.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,15 +12,14 @@ use crate::Fault;
 use crate::Gather as _;
 use crate::fs::real::sync_folder;
 
-/// Number 0, the only one that versions before the numbers knew. They take a folder without it for an empty one,
-/// and do not start on it, since the log was purged up to the snapshot. Nothing is lost by that.
+/// Keyspace 0, the only one known to releases without numbering. They treat a directory without it as empty, and refuse
+/// to start because the log was purged up to the snapshot. No data is lost.
 const FIRST: &str = "cold";
 /// fjall's folder with a folder for each keyspace.
 const FOLDERS: &str = "keyspaces";
 /// The folder of fjall's own keyspace, which lists the others.
 const LIST: &str = "0";
-/// More sequence numbers than are ever used between two changes of that list: one for each checkpoint, each
-/// merge, each change of it.
+/// An upper bound on the sequence numbers used between two changes of that list: one per checkpoint, merge and change.
 const CHANGES_PER_VERSION: u64 = 1 << 32;
 
 fn name(number: u64) -> String {
@@ -34,7 +33,7 @@ fn number(name: &str) -> Option<u64> {
     }
 }
 
-/// The one that has everything; made, if there is none. Those before it are removed: a crash kept them.
+/// Opens or creates the active keyspace, and removes older ones left by a crash.
 pub(super) fn newest(
     db: &Database,
     options: fn() -> KeyspaceCreateOptions,
@@ -49,7 +48,7 @@ pub(super) fn newest(
     Ok(newest)
 }
 
-/// fjall syncs what is in a keyspace's folder, and not the folder's own name.
+/// fjall syncs a keyspace directory's contents, but not its entry in the parent.
 fn keyspace(
     db: &Database,
     number: u64,
@@ -62,8 +61,8 @@ fn keyspace(
     Ok(keyspace)
 }
 
-/// Removes what is left of a database whose making was interrupted before it could hold anything: fjall
-/// makes these files once, and does not start where they are already.
+/// Removes the remains of a database whose creation was interrupted before it held data. fjall fails to start if these
+/// files already exist.
 pub(super) fn remove_unfinished(database: &Path) -> io::Result<()> {
     let list = database.join(FOLDERS).join(LIST);
     let is_alone = unless_missing(folders(database))?.is_some_and(|all| all == [list.as_path()]);
@@ -91,12 +90,12 @@ pub(super) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> 
     }
 }
 
-/// Has fjall count on from where it was.
+/// Restores fjall's sequence counter.
 ///
-/// After a crash it goes on from the highest sequence number in its keyspaces, and does not look into the
-/// one that lists them. If the others are empty, the next change of the list is older than what it
-/// changes: a keyspace that was removed comes back, or a new one is gone at the next start, with all that it
-/// had since. Each change gives the list a new version, so that the versions say where to go on.
+/// After a crash, fjall resumes from the highest sequence number in its data keyspaces, and ignores the keyspace that
+/// lists them. If the former are empty, the next change of the list is older than the entry it replaces: a removed
+/// keyspace reappears, or a new one vanishes with its data at the next start. Each change gives the list a new version,
+/// from which a safe counter is derived.
 pub(super) fn count_on(db: &Database, database: &Path) -> io::Result<()> {
     let mut newest = 0;
     for entry in fs::read_dir(database.join(FOLDERS).join(LIST))? {
@@ -108,8 +107,8 @@ pub(super) fn count_on(db: &Database, database: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The folders of keyspaces with the first name that a newer one has as well: versions before the numbers
-/// could leave two, of which fjall opens one by chance.
+/// The directories of older duplicates of the first keyspace. Releases without numbering could leave two, and fjall
+/// opens an arbitrary one.
 pub(super) fn older_namesakes(db: &Database, database: &Path) -> Result<Vec<PathBuf>, Fault> {
     let folders = folders(database)
         .map_err(|error| Fault::io("list the directories of fjall's keyspaces", error))?;

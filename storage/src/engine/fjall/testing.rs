@@ -1,4 +1,4 @@
-//! What tests in other crates need of fjall. No node uses it.
+//! fjall helpers for other crates' tests. Not used in production.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What fjall alone would lose, and what it does when nobody merges.
+//! Tests of the guards against data loss in fjall, and of its behaviour without compaction.
 
 mod compaction;
 
@@ -9,7 +9,7 @@ use std::{fs, io};
 
 use super::*;
 
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A checkpoint of two keys, one of its own and one that all have, so that they must be merged.
 fn checkpoint(engine: &FjallEngine, number: u32) -> Result<(), Fault> {
@@ -60,7 +60,7 @@ fn a_snapshot_shows_its_moment_whatever_is_written_and_cleared_since() {
 /// The fault of the first checkpoint that is refused. Each asks for a merge, and one of the first few is made.
 fn refusal(engine: &FjallEngine) -> String {
     let fault = (1..1_000).find_map(|number| {
-        sleep(LOOK_EVERY);
+        sleep(POLL_INTERVAL);
         checkpoint(engine, number).err()
     });
     match fault {
@@ -81,7 +81,7 @@ fn a_merge_that_failed_is_the_next_checkpoints_fault() {
     refusal(&engine);
 }
 
-/// What a process that is killed now leaves of a folder.
+/// Copies a directory as it would be if the process were killed now.
 fn killed(folder: &Path) -> tempfile::TempDir {
     /// Copies a folder; all that was in it, with lengths and times.
     fn copy(from: &Path, to: &Path) -> io::Result<Vec<(PathBuf, u64, SystemTime)>> {
@@ -111,7 +111,7 @@ fn killed(folder: &Path) -> tempfile::TempDir {
         {
             return left;
         }
-        sleep(LOOK_EVERY);
+        sleep(POLL_INTERVAL);
     }
 }
 
@@ -134,7 +134,7 @@ fn what_comes_after_a_clearing_stays_however_often_it_was_interrupted() {
         engine.clear().unwrap();
         folder = killed(folder.path());
         let engine = open(&folder);
-        // Whoever reads on keeps the files of what is removed.
+        // An open reader keeps the removed files.
         let _reader = engine.snapshot();
         engine.clear().unwrap();
         checkpoint(&engine, round).unwrap();

@@ -1,10 +1,9 @@
-//! What fjall reads at its start without checking it, checked before.
+//! Validates what fjall reads unchecked at startup.
 //!
-//! - Without its `version` file it takes the folder for a new one; so it does with its list of keyspaces without `current`.
-//! - It writes a checksum of each keyspace's list of tables (the manifest), and never compares it. A flipped bit there can
-//!   put an old table before a newer one, so that replaced values come back.
-//! - It allocates for a file's table of contents before it has compared that checksum, and the process ends if there is not
-//!   so much memory.
+//! - Without its `version` file, fjall treats the directory as new, and likewise its keyspace list without `current`.
+//! - It writes a checksum of each keyspace's manifest, but never verifies it. A flipped bit can order an old table
+//!   before a newer one, which resurrects replaced values.
+//! - It allocates for a file's table of contents before verifying its checksum, and aborts if the allocation fails.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -16,10 +15,10 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::keyspaces::{current_of_list, folders, unless_missing};
 
-/// Checks a database that is not open. What a crash left half-made passes: fjall removes it.
+/// Checks a closed database. Incomplete files from a crash pass, since fjall removes them.
 ///
 /// # Errors
-/// [`ErrorKind::InvalidData`] with the file's name; what can't be read.
+/// [`ErrorKind::InvalidData`] with the file's name, or a read error.
 pub(super) fn check(database: &Path) -> io::Result<()> {
     let mut keyspaces = unless_missing(folders(database))?.unwrap_or_default();
     keyspaces.retain(|keyspace| keyspace.is_dir());
@@ -59,7 +58,7 @@ fn check_manifest(keyspace: &Path) -> io::Result<()> {
     }
 }
 
-/// A file ends with the place and the length of its table of contents, which begins with a mark and a count.
+/// A file ends with the offset and length of its table of contents, which begins with a magic value and a count.
 fn check_contents(path: &Path) -> io::Result<()> {
     let Some(file) = unless_missing(File::open(path))? else { return Ok(()) };
     let (mut end, mut head) = ([0; 16], [0; 8]);

@@ -21,7 +21,7 @@ use crate::users::ERASE_WORK;
 use crate::{Fault, version};
 
 impl BucketCommand {
-    /// The number of users that stands for its cost.
+    /// Its cost, as an equivalent fan-out.
     pub(crate) fn work(&self) -> usize {
         match self {
             Self::Step { moves, .. } => moves.len(),

@@ -22,7 +22,7 @@ pub struct Destination {
 }
 
 impl Destination {
-    /// Makes one.
+    /// Creates a destination.
     pub fn new(url: String, folder: u64, key: Option<[u8; 32]>) -> Self {
         Self { url, folder, key }
     }
@@ -69,7 +69,7 @@ impl Stage {
 /// A file, and the number of one of its moves, from 1.
 pub type Move = (FileId, u32);
 
-/// Where a file is that was sent in a message. Other files have none, and stay on disk.
+/// The location of a file that was sent in a message. Other files have no placement, and stay on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Placement {
@@ -106,7 +106,7 @@ pub struct ObjectName {
 }
 
 impl ObjectName {
-    /// Makes one.
+    /// Names a part of a move.
     pub fn new(of: Move, part: u32) -> Self {
         Self { of, part }
     }

@@ -150,8 +150,7 @@ fn without_text(reply: &Reply) -> Reply {
     }
 }
 
-/// Makes room for one more process. The one that goes has been silent for longer than all others, and a batch is repeated
-/// for seconds only.
+/// Evicts the session that has been idle longest. This is safe because batches are retried for only seconds.
 fn forget_oldest(tx: &mut Tx<'_>) -> Result<(), Fault> {
     let all = tx.metadata_after(keys::all_origins(), &[], MAX_ORIGINS)?;
     if all.len() < MAX_ORIGINS {

@@ -1,9 +1,8 @@
-//! Applying log entries. The table of [commands](Command) names the handler of each.
+//! Applying log entries. The table of [commands](Command) names each handler.
 //!
-//! Every handler follows the same order: sizes, which need no state; the dedup window, where the
-//! command has one; the state's own rules; loading; one write. Up to the write nothing has changed,
-//! so a refusal leaves no trace. Nothing here reads a clock or a random number: time is the
-//! batch's, made monotone.
+//! Every handler follows the same order: stateless size checks, the dedup window if the command uses it, state checks,
+//! loading, and one write. Nothing changes before the write, so a rejection leaves no trace. Nothing here reads a clock
+//! or a random number: time comes from the batch, and is made monotonic.
 
 mod forwarded;
 pub(crate) mod restored;
@@ -39,7 +38,7 @@ pub(super) fn entry(
     Ok(Applied { outcomes, effects: tx.publish() })
 }
 
-/// A hole in the log, or an entry applied twice, must not pass for a state.
+/// Rejects a gap in the log, or an entry applied twice.
 pub(super) fn check_position(
     applied: Option<LogPosition>,
     position: LogPosition,
@@ -118,9 +117,9 @@ pub(crate) fn begin_epoch(tx: &mut Tx<'_>, id: u64) -> Result<Reply, Refusal> {
     Ok(reply)
 }
 
-pub(crate) fn check_size(what: &str, size: usize, most: usize) -> Result<(), Rejection> {
-    if size <= most {
+pub(crate) fn check_size(what: &str, size: usize, max: usize) -> Result<(), Rejection> {
+    if size <= max {
         return Ok(());
     }
-    Err(Rejection::TooLarge(format!("{what}: {size}, at most {most}")))
+    Err(Rejection::TooLarge(format!("{what}: {size}, at most {max}")))
 }

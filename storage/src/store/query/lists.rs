@@ -1,5 +1,4 @@
-//! Lists: a user's devices and conversations. The cold tier's part is scanned in the order of the
-//! ids, and what the hot tier knows lies over it.
+//! Lists of a user's devices and conversations. The cold tier is scanned in ID order, and the hot tier overrides it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -25,11 +24,11 @@ pub(crate) trait Listed: Lookup {
     ) -> Result<Vec<(ConversationId, MembershipRecord)>, Fault> {
         let end = keys::after_prefix(keys::memberships_of(user));
         let mut after = after.cloned();
-        let (mut live, mut least) = (Vec::new(), 0);
+        let (mut live, mut min_step) = (Vec::new(), 0);
         loop {
-            // From each tier its next ones: all are known up to where the first of them was broken off.
+            // Read a page from each tier. The merge is complete up to the earliest page end.
             let missing = wanted - live.len();
-            let step = missing.max(least);
+            let step = missing.max(min_step);
             let mut known_to: Option<ConversationId> = None;
             let mut broken_off = |id: &ConversationId| {
                 known_to = Some(known_to.take().map_or(id.clone(), |known| known.min(id.clone())));
@@ -76,7 +75,7 @@ pub(crate) trait Listed: Lookup {
             if known_to.is_none() || live.len() == wanted {
                 return Ok(live);
             }
-            (after, least) = (known_to, PASSED_OVER);
+            (after, min_step) = (known_to, PASSED_OVER);
         }
     }
 

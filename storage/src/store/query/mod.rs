@@ -1,12 +1,12 @@
-//! Queries: concurrent with `apply` and with checkpoints.
+//! Queries, which run concurrently with `apply` and checkpoints.
 //!
-//! A query looks at the hot tier in short steps and reads the cold tier in between without holding
-//! it. That is sound because what has a sequence stays there, or its record says that it is gone: a part read a moment
-//! later is the same part, but for messages that were edited, taken back or let go of meanwhile. What a query sees of records is each at least as new as when the query began.
+//! A query locks the hot tier briefly, and reads the cold tier without that lock. This is sound because an item keeps
+//! its sequence until its record says that it is gone: a later read returns the same data, except for messages edited,
+//! recalled or released meanwhile. Every record is at least as new as the query's start.
 //!
-//! Only a snapshot install replaces everything at once; it waits for the queries under way, and
-//! holds back new ones ([`View`] is the proof of that). That may take many seconds: who must not
-//! wait so long asks by [`Store::try_view`](crate::store::Store::try_view).
+//! Only a snapshot install replaces everything at once. It waits for running queries and blocks new ones, which [`View`]
+//! guarantees. That may take many seconds, so callers that cannot wait use
+//! [`Store::try_view`](crate::store::Store::try_view).
 
 pub(crate) mod lists;
 mod requests;
@@ -30,8 +30,7 @@ use crate::messages::Message;
 use crate::messages::segments::SegmentCache;
 use crate::model::ConversationId;
 
-/// The state as one caller sees it: no snapshot install replaces it meanwhile. What is asked may be
-/// newer than what was asked before, never older.
+/// A read handle that excludes snapshot installs. Reads are monotonic: a later one may see newer data, never older.
 pub struct View<'a> {
     pub(super) _gate: RwLockReadGuard<'a, ()>,
     pub(crate) hot: &'a RwLock<Hot>,

@@ -9,7 +9,7 @@ use crate::store::dedup::DedupKeyRef;
 use crate::store::lookup::{Lookup as _, stored};
 use crate::store::{keys, records};
 
-/// What is so close to its end counts as gone: it may be, until somebody makes use of the answer.
+/// A record this close to expiry counts as expired, since it may be by the time the result is used.
 const MARGIN_MS: u64 = 60_000;
 
 impl View<'_> {
@@ -53,7 +53,7 @@ impl View<'_> {
         let number: Option<u64> = stored(self.cold(), "a place in the dedup index", &place)?;
         let Some(number) = number.filter(|number| *number >= head) else { return Ok(None) };
         let (start, end) = (keys::dedup_records(0), keys::dedup_records(number + 1));
-        // A checkpoint may have let go of it meanwhile.
+        // A checkpoint may have removed it meanwhile.
         let Some((first, bytes)) = self.cold().scan_back(&start, &end, 1)?.pop() else {
             return Ok(None);
         };

@@ -1,8 +1,7 @@
-//! What a command will cost, told before it is proposed.
+//! Cost estimates for commands before they are proposed.
 //!
-//! An entry is applied as a whole, between two checkpoints, so what it appends is in memory at
-//! once. Whoever gathers commands into entries keeps that small by asking here; nothing but memory
-//! depends on the answer, which is of this moment.
+//! An entry is applied whole, between two checkpoints, so everything that it appends is in memory at once. Batching uses
+//! these estimates to keep that small. They may go stale, which affects only memory use.
 
 use super::View;
 use crate::Fault;
@@ -19,7 +18,7 @@ use crate::streams::read::StreamLookup as _;
 
 /// The work of one entry of a background job, in references trimmed.
 const ENTRY_WORK: u64 = TRIM_STEP;
-/// What a command counts in that besides.
+/// The fixed work per command.
 const COMMAND_WORK: u64 = 6;
 
 impl View<'_> {

@@ -1,14 +1,13 @@
-//! What a node's queries remember, so that a request does not cost more than it returns: a user's unread total, the order
-//! of its conversations, where a conversation has long runs of ended messages, and which replies of a thread are left.
+//! Per-node query caches that keep a request's cost proportional to its result: a user's unread total and conversation
+//! order, long runs of ended messages, and a thread's remaining replies.
 //!
-//! A summary is derived, and is no part of the replicated state. The first query that needs one builds it; later ones
-//! bring it up to date by what has happened since. For a user, that is what its queue has got: nearly everything that
-//! changes a count or the order has an item there. The rest is in the [`Journals`]. So a send does nothing for any of
-//! this, however many members it has.
+//! Summaries are derived, not replicated. The first query that needs one builds it, and later ones update it
+//! incrementally. For a user, the queue has an item for nearly every change of a count or the order; the rest is in the
+//! [`Journals`]. So a send does no work here, however many members it has.
 //!
 //! A conversation's [read positions](crate::receipts::readers::summary) are a summary too, but `apply` updates that one.
 //!
-//! Their memory is bounded, and the least used one goes first.
+//! Memory is bounded, and the least used summary is evicted first.
 
 use std::collections::VecDeque;
 use std::hash::Hash;
@@ -33,7 +32,7 @@ use crate::threads::summary::ThreadSummary;
 /// References that are read at a time.
 pub(crate) const READ_REFERENCES: u64 = 1_000;
 /// New references from which on a summary is built again instead of being brought up to date.
-const MOST_NEW_REFERENCES: u64 = 100_000;
+const MAX_NEW_REFERENCES: u64 = 100_000;
 /// What a summary takes in memory besides its conversations, about.
 pub(crate) const SUMMARY_BYTES: usize = 384;
 
@@ -91,7 +90,7 @@ impl<K, V> Weighter<K, (V, usize)> for BySize {
     }
 }
 
-/// A cache in one part, so that one large summary may have all of it.
+/// A single-shard cache, so that one large summary can use all of it.
 pub(crate) fn bounded<K: Eq + Hash, V: Clone>(bytes: usize) -> Bounded<K, V> {
     let options = OptionsBuilder::new()
         .estimated_items_capacity(bytes / (8 * SUMMARY_BYTES))
@@ -133,8 +132,8 @@ impl<K: Eq + Hash + Clone, T> SummaryCache<K, T> {
         Ok(answer)
     }
 
-    /// The same for a summary that is too costly to build for each query. Other queries also wait for its first build, and
-    /// one summary is kept even if it is larger than the cache.
+    /// Like [`Self::with`], for a summary that is too costly to build per query. Other queries also wait for its first
+    /// build, and one summary is kept even if it exceeds the cache's size.
     pub(crate) fn with_large<A>(
         &self,
         key: &K,
@@ -142,8 +141,8 @@ impl<K: Eq + Hash + Clone, T> SummaryCache<K, T> {
         size: impl FnOnce(&T) -> usize,
     ) -> Result<A, Fault> {
         self.0.get_or_insert_with(key, || Ok::<_, Fault>((Arc::default(), SUMMARY_BYTES)))?;
-        let most = usize::try_from(self.0.capacity() / 4 * 3).unwrap_or(usize::MAX);
-        self.with(key, work, |summary| Some(size(summary).min(most)))
+        let max = usize::try_from(self.0.capacity() / 4 * 3).unwrap_or(usize::MAX);
+        self.with(key, work, |summary| Some(size(summary).min(max)))
     }
 }
 
@@ -169,7 +168,7 @@ impl Summaries {
         }
     }
 
-    /// Forgets everything: the state is another one now.
+    /// Clears all summaries after the state was replaced.
     pub(crate) fn clear(&self) {
         self.unread.0.clear();
         self.activity.0.clear();
@@ -203,7 +202,7 @@ impl View<'_> {
         (known, mut tail): (u64, u64),
         mut visit: impl FnMut(&Span),
     ) -> Result<bool, Fault> {
-        if tail.saturating_sub(known) > MOST_NEW_REFERENCES {
+        if tail.saturating_sub(known) > MAX_NEW_REFERENCES {
             return Ok(false);
         }
         while tail > known {
