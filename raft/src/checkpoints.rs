@@ -1,7 +1,7 @@
-//! When the store writes itself down, and the log is purged behind it.
+//! Checkpoint scheduling and the log purge that follows.
 //!
-//! A checkpoint is due when dirty memory passes half its bound, and by the store's [`Schedule`]. It is
-//! given to openraft as its newest snapshot, behind which the log is [purged](crate::purge).
+//! A checkpoint is due when dirty memory exceeds half its limit, or by the store's [`Schedule`]. openraft receives it as
+//! its latest snapshot, and the log before it is [purged](crate::purge).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,25 +26,25 @@ use crate::types::{NodeId, TypeConfig};
 const DUE_ENTRIES: u64 = 100_000;
 /// How often the store is asked to remove files that it no longer needs.
 const TIDY_EVERY: Duration = Duration::from_secs(10);
-/// How often all this is looked at.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Checkpoint poll interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How early a node checkpoints to come into step, in eighths of what makes one due, for
-/// [`StoreOptions::checkpoint_early`](roost_storage::store::StoreOptions::checkpoint_early). The replicas
-/// of a shard apply the same entries: else all of them would write at once, and none be quick to
-/// acknowledge meanwhile.
+/// How early a node checkpoints, in eighths of the threshold, for
+/// [`StoreOptions::checkpoint_early`](roost_storage::store::StoreOptions::checkpoint_early). All replicas apply the same
+/// entries, so without staggering they would checkpoint together, and all be slow to acknowledge.
 pub fn early(node_id: NodeId) -> u8 {
-    // Three nodes whose numbers follow each other, and five, are spread over the whole.
+    // Spreads both three and five consecutive IDs over the whole range.
     [0, 3, 6, 1, 4][usize::try_from(node_id % 5).unwrap_or_default()]
 }
 
-/// [`DUE_ENTRIES`] of a node: a quarter as early by entries as by size, since they never come into step.
+/// A node's [`DUE_ENTRIES`], staggered a quarter as much as the size threshold, since entry counts never settle into a
+/// fixed phase.
 pub(crate) fn due_entries(node_id: NodeId) -> u64 {
     DUE_ENTRIES / 32 * (32 - u64::from(early(node_id)))
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("checkpoints", LOOK_EVERY).limit_minutes(30)
+    Job::every("checkpoints", POLL_INTERVAL).limit_minutes(30)
 }
 
 /// Runs until the store stops, or openraft does.
@@ -97,7 +97,7 @@ pub(crate) async fn run(
         if chore.is_none() && !pressed {
             continue;
         }
-        // Not through openraft: it may itself be waiting for an apply that waits for room.
+        // Bypass openraft, which may be blocked on an apply that is waiting for memory.
         let working = store.clone();
         if jobs::report(host::background(move || working.checkpoint()).await).is_none() {
             continue;

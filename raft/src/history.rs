@@ -1,16 +1,14 @@
-//! Whether this node's log, its state and its leader tell one history.
+//! Checks that this node's log, state and leader belong to the same history.
 //!
-//! What a node has applied was committed, so no leader ever takes it back, and a log that is purged only
-//! behind checkpoints agrees with the state beside it. It is otherwise where files came back from a
-//! backup: the whole folder from a time that the other nodes do not share, or log and state from two
-//! times. Raft assumes that this does not happen and would go on, with a state of which others know
-//! nothing. So the node stops, before anything is cut off.
+//! Applied entries are committed, so no leader truncates them, and a log purged only up to checkpoints agrees with the
+//! state. Restored files can break this: the whole directory may be from a history that the peers do not share, or the
+//! log and state from different times. Raft would continue with a diverged state, so the node stops before anything is
+//! truncated.
 //!
-//! One difference is legitimate: **the log may end before the state does**. A node may have died
-//! after it installed a snapshot and before its log was purged up to there; or lost its power with a
-//! checkpoint of entries that a majority had written and its own log had not. openraft then purges up
-//! to the state. But a vote is durable before any entry of its term is taken in: a log whose vote is
-//! older than the state was not written beside it, and has forgotten whom it voted for.
+//! One difference is legitimate: **the log may end before the state does**. A node may have crashed between installing a
+//! snapshot and purging its log, or lost power after checkpointing entries that a majority had written but its own log
+//! had not. openraft then purges up to the state. However, a vote is durable before any entry of its term is accepted. A
+//! log whose vote is older than the state therefore does not belong to it, and has forgotten a vote.
 
 use roost_storage::log::Log;
 use roost_storage::model::LogPosition;
@@ -19,24 +17,24 @@ use roost_storage::store::Store;
 use crate::types::{NodeId, Vote};
 use crate::wire;
 
-/// What to do about all of them.
+/// Operator advice for every contradiction.
 const ADVICE: &str = "Files of this node, or of its peers, were restored from a backup. Remove this \
                       node from the cluster and add a new one, with a new node ID and an empty data \
                       directory";
 
-/// A leader that a majority voted for: its term, which no other one has, and its number.
+/// An elected leader's term and node ID.
 pub type Elected = (u64, NodeId);
 
-/// Two parts that do not belong together.
+/// An inconsistency between the log, the state and the leader.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Contradiction {
-    /// The leader's log is another one.
+    /// The leader's log conflicts with applied entries.
     #[error(
         "the leader has different entries from {first} on, but this node has applied its own up to \
          {applied}. {ADVICE}"
     )]
     Leader {
-        /// The first entry that would be cut off.
+        /// The first entry that would be truncated.
         first: u64,
         /// The newest applied entry.
         applied: u64,
@@ -68,7 +66,7 @@ pub enum Contradiction {
         /// The newest applied entry.
         applied: LogPosition,
     },
-    /// A leader shows up whose term was another one's.
+    /// A second leader has appeared in the same term.
     #[error(
         "node {other} is the leader of term {term}, but this node followed node {known} in that term. {ADVICE}"
     )]
@@ -77,7 +75,7 @@ pub enum Contradiction {
         term: u64,
         /// Its leader, as this node's log knows it.
         known: NodeId,
-        /// Who says to lead in it.
+        /// The node that claims to lead it.
         other: NodeId,
     },
 }
@@ -92,8 +90,8 @@ pub(crate) fn elected(log: &Log) -> Option<Elected> {
     elected_by(&wire::decode("vote", &log.state().vote?).ok()?)
 }
 
-/// Refuses a leader in whose term this node had another one. Raft has no answer to that: it would wait for
-/// ever, or take in entries that only look like those it knows.
+/// Rejects a second leader in the same term. Raft cannot handle that: it would wait forever, or mistake different
+/// entries for those it has.
 pub(crate) fn check_leader(log: &Log, vote: &Vote) -> Result<(), Contradiction> {
     match (elected(log), elected_by(vote)) {
         (Some((term, known)), Some((newest, other))) if term == newest && known != other => {
@@ -103,7 +101,7 @@ pub(crate) fn check_leader(log: &Log, vote: &Vote) -> Result<(), Contradiction> 
     }
 }
 
-/// Refuses to cut entries off the log that the state has.
+/// Refuses to truncate applied entries.
 pub(crate) fn check_truncation(
     store: &Store,
     last_kept: Option<LogPosition>,

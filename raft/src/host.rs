@@ -1,7 +1,7 @@
-//! What a node takes from its host: a wall clock, and threads that may wait for the disk.
+//! Host services: the wall clock and blocking threads.
 //!
-//! In the simulation all nodes run on one thread, in an order that a seed decides. The simulator
-//! then sets the clock of the node whose turn it is, and what may wait is done in place.
+//! The simulation runs all nodes on one thread, in a seeded order. It sets the clock for the current node, and runs
+//! blocking work inline.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -19,18 +19,17 @@ thread_local! {
     static INSTALL_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// From now on this thread is simulated, and its clock stands here, in milliseconds since the Unix
-/// epoch.
+/// Marks this thread as simulated and sets its clock, in milliseconds since the Unix epoch.
 pub fn simulate(unix_ms: u64) {
     SIMULATED_MS.set(Some(unix_ms));
 }
 
-/// From now on a simulated node on this thread takes so long to install a snapshot.
+/// Sets how long a simulated snapshot installation takes on this thread.
 pub fn simulate_install_time(time: Duration) {
     INSTALL_TIME.set(time);
 }
 
-/// Takes the time of the simulated installation of a snapshot.
+/// Sleeps for the simulated snapshot installation time.
 pub(crate) async fn install_time() {
     let time = INSTALL_TIME.get();
     if !time.is_zero() {
@@ -51,10 +50,10 @@ pub fn unix_ms() -> u64 {
     })
 }
 
-/// Runs work where it may wait for the disk.
+/// Runs `work` on a blocking thread.
 ///
 /// # Errors
-/// The work's own; another one if the runtime ends meanwhile.
+/// The work failed, or the runtime shut down.
 pub async fn blocking<T, E>(work: impl FnOnce() -> Result<T, E> + Send + 'static) -> io::Result<T>
 where
     T: Send + 'static,
@@ -64,10 +63,10 @@ where
     Ok(apart(work).await??)
 }
 
-/// [`blocking`] for work that gives anything.
+/// Like [`blocking`], for work with any return type.
 ///
 /// # Errors
-/// If the runtime ends meanwhile.
+/// The runtime shut down.
 pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     let done = on_thread(Box::new(move || Box::new(work()))).await?;
     Ok(*done.downcast().expect("it is what the work gave"))
@@ -75,7 +74,7 @@ pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static)
 
 type Anything = Box<dyn Any + Send>;
 
-/// Not generic: what a task is made of is much to compile for each kind of work.
+/// Not generic, so that the task machinery is compiled only once.
 async fn on_thread(work: Box<dyn FnOnce() -> Anything + Send>) -> io::Result<Anything> {
     if is_simulated() {
         jobs::note_progress();
@@ -91,10 +90,10 @@ async fn on_thread(work: Box<dyn FnOnce() -> Anything + Send>) -> io::Result<Any
     }
 }
 
-/// The same for work that may take its time, at a lower priority than what clients wait for.
+/// Runs non-urgent blocking work at a lower priority than client requests.
 ///
 /// # Errors
-/// The work's own; another one if the runtime ends meanwhile, or there is no thread for it.
+/// The work failed, the runtime shut down, or no thread could be spawned.
 pub async fn background<T, E>(work: impl FnOnce() -> Result<T, E> + Send + 'static) -> io::Result<T>
 where
     T: Send + 'static,

@@ -55,7 +55,7 @@ impl LogStore {
         Self { log, store, timeline: Timeline::default(), writes: Activity::default() }
     }
 
-    /// The same, which notes its writes there.
+    /// Records write times in `timeline`.
     pub(crate) fn timed(self, timeline: Timeline) -> Self {
         Self { timeline, ..self }
     }
@@ -83,13 +83,13 @@ impl LogStore {
     }
 }
 
-/// Reports at once, and leaves the log with nothing to report.
+/// Reports completion at once, and returns a no-op callback for the log.
 fn early(done: Done) -> Done {
     done(Ok(()));
     Box::new(|_| ())
 }
 
-/// What the log keeps of an entry.
+/// Converts an entry to its stored form.
 pub fn encode_entry(entry: &Entry) -> LogEntry {
     let (kind, payload) = match &entry.payload {
         EntryPayload::Blank => (KIND_BLANK, Bytes::new()),
@@ -99,7 +99,7 @@ pub fn encode_entry(entry: &Entry) -> LogEntry {
     LogEntry { position: position(&entry.log_id), kind, payload }
 }
 
-/// What a stored entry asks of the store; `None` for an unknown kind.
+/// A stored entry's payload; `None` for an unknown kind.
 pub fn entry_payload(kept: &LogEntry) -> Option<Payload<'_>> {
     match kept.kind {
         KIND_BLANK => Some(Payload::Blank),
@@ -109,7 +109,7 @@ pub fn entry_payload(kept: &LogEntry) -> Option<Payload<'_>> {
     }
 }
 
-/// The entry that the log keeps.
+/// Converts a stored entry to openraft's form.
 pub fn decode_entry(kept: &LogEntry) -> io::Result<Entry> {
     let corrupt = |what: &str| Fault::corrupt(format!("log entry {}: {what}", kept.position.index));
     let payload = match kept.kind {

@@ -99,7 +99,7 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Its number.
+    /// The peer's node ID.
     pub(crate) fn target(&self) -> NodeId {
         self.target
     }
@@ -288,7 +288,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         }
     }
 
-    /// A peer that comes back should be heard at once: the pause stays short.
+    /// The backoff stays short, so that a returning peer is reached quickly.
     fn backoff(&self) -> Option<Backoff> {
         Some(Backoff::new(std::iter::repeat(Duration::from_millis(100))))
     }

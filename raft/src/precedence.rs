@@ -1,10 +1,10 @@
-//! Who goes first when several nodes could win an election.
+//! Tie-breaking when several nodes could win an election.
 //!
-//! Both rules only make a node disregard pre-votes that it was granted, so they cannot affect safety, and peers need
-//! not know them.
+//! Both rules only make a node ignore pre-votes that it was granted, so they cannot affect safety, and peers need not
+//! know them.
 //!
-//! - Two nodes whose pre-vote requests cross would both become candidates and split the vote. On a slow link that is
-//!   the usual case. The one with the higher ID lets its round pass.
+//! - Two nodes whose pre-vote requests cross would both become candidates and split the vote, as is usual on a slow
+//!   link. The one with the higher ID skips its round.
 //! - A node that avoids leading counts a peer's pre-vote only after that peer has granted or requested them for several
 //!   election timeouts. The peer had no leader for all that time, so no other node can win.
 
@@ -16,8 +16,8 @@ use tokio::time::Instant;
 use crate::replica::ReplicaOptions;
 use crate::types::NodeId;
 
-/// Longest election timeouts for which the other nodes go first. A node may pause for three between two rounds.
-const PATIENCE_TIMEOUTS: u32 = 4;
+/// How long the other nodes have priority, in maximum election timeouts. A node may pause for three between rounds.
+const DEFER_TIMEOUTS: u32 = 4;
 
 /// What a node remembers of pre-votes.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(crate) struct Precedence {
     own_id: NodeId,
     avoids_leading: bool,
     patience: Duration,
-    /// Peers that avoid leading. They ask long before they mean to stand.
+    /// Peers that avoid leading. They request pre-votes long before they intend to campaign.
     pub(crate) avoiding: BTreeSet<NodeId>,
     /// For which term this node granted a pre-vote to one that goes first, and when.
     rival: Option<(u64, Instant)>,
@@ -40,7 +40,7 @@ impl Precedence {
         Self {
             own_id: options.node_id,
             avoids_leading: options.avoid_leading,
-            patience: options.timing.election().end * PATIENCE_TIMEOUTS,
+            patience: options.timing.election().end * DEFER_TIMEOUTS,
             avoiding: BTreeSet::new(),
             rival: None,
             leaderless: BTreeMap::new(),

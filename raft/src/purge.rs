@@ -1,23 +1,20 @@
-//! How far the log is purged behind a checkpoint.
+//! How far the log is purged after a checkpoint.
 //!
-//! It is kept back to a distance in entries, and to one in bytes, whichever is less. While the disk has space to spare, the
-//! default distance grows with the store, so that an absence costs what was missed. A leader keeps
-//! more, by one rule: **what a follower still needs stays, up to its allowance, and a follower that
-//! needs more than that gets a snapshot.** The allowance is
+//! Retention is limited in entries and in bytes, whichever is less. While the disk has spare space, the default grows
+//! with the store, so that a returning node needs only what it missed. A leader keeps more: **entries that a follower
+//! needs are kept up to its allowance, and a follower that needs more gets a snapshot.** The allowance is
 //!
-//! - `log_hold_bytes` for a follower that is sent entries. One that falls further behind is slower
-//!   than what is written: waited for, it would make the log grow without end;
-//! - the size of the state more while a snapshot is on its way. What is written meanwhile is needed
-//!   next: were it gone, the next snapshot would be due as soon as this one is installed, under load for
-//!   ever. More than the state's own size is not worth it, since then entries come faster than they
-//!   could be sent;
-//! - after that less and less, as the follower catches up: no more than twice what it still needs. So
-//!   it can go through all that came during the transfer, but not fall behind again;
+//! - `log_hold_bytes` for a follower that receives entries. One that falls further behind is slower than the write rate,
+//!   and would make the log grow without bound;
+//! - larger by the size of the state during a snapshot transfer. The follower next needs the entries written meanwhile;
+//!   without them it would need snapshot after snapshot under load. More would not help, since entries would then arrive
+//!   faster than they can be sent;
+//! - afterwards at most twice what the follower still needs, so that it can catch up but not fall behind again;
 //! - never more than `log_limit_bytes`, or than fits on the disk.
 //!
-//! A non-voting member has no allowance while the leader's disk is nearly full: it must not be why writes are refused.
+//! A non-voter has no allowance while the leader's disk is nearly full: it must not cause writes to be rejected.
 //!
-//! Only a leader knows who needs what: a new one has what it kept as a follower.
+//! Only the leader knows what followers need. A new leader has only what it kept as a follower.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +32,7 @@ use crate::snapshot::SnapshotSource;
 use crate::timing::Timing;
 use crate::types::{NodeId, TypeConfig, is_replica};
 
-/// A follower that was not heard for longer is not waited for: it may be away for days.
+/// No log is kept for a follower that has been silent for longer: it may be down for days.
 const HEARD_WITHIN: Duration = Duration::from_secs(10);
 
 /// By default, the log takes up to this share of the store's size.
@@ -45,12 +42,11 @@ const MAX_KEEP_BYTES: u64 = 1 << 30;
 /// Each entry takes 24 bytes of memory.
 const MAX_KEEP_ENTRIES: u64 = 900_000;
 
-/// Where the log begins, or will as soon as nobody is sent what lies before. Clones share it.
+/// The start of the log, including pending purges. Clones share it.
 ///
-/// openraft puts a purge off while any of what would go is being sent, and to a follower that it knows
-/// the place of it sends all that comes, as one stream without an end. So the
-/// [network](crate::network) sends nothing from before here: that stream ends, openraft purges, and
-/// finds that this follower needs a snapshot.
+/// openraft defers a purge while any affected entry is being sent, and replicates to a matched follower in one endless
+/// stream. The [network](crate::network) therefore sends nothing before this index: the stream ends, and openraft purges
+/// and finds that the follower needs a snapshot.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LogStart(Arc<AtomicU64>);
 
@@ -60,15 +56,15 @@ impl LogStart {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Entries up to and with `upto` may not be sent any more.
+    /// Stops entries up to and including `upto` from being sent.
     pub(crate) fn purge(&self, upto: u64) {
         self.0.fetch_max(upto + 1, Ordering::Relaxed);
     }
 }
 
-/// The first entry that no backup has yet, where backups follow the log. Clones share it.
+/// The first entry not yet backed up, if log backups are on. Clones share it.
 ///
-/// What they lack stays as what a follower lacks does: up to `log_hold_bytes`. Past it there is a new backup of all.
+/// As for a follower, up to `log_hold_bytes` are kept. Beyond that, a new full backup is taken.
 #[derive(Debug, Clone)]
 pub(crate) struct Unsaved(Arc<AtomicU64>);
 
@@ -79,7 +75,7 @@ impl Default for Unsaved {
 }
 
 impl Unsaved {
-    /// Notes it; `None` where no backup follows the log.
+    /// Sets the index; `None` if log backups are off.
     pub(crate) fn set(&self, first: Option<u64>) {
         self.0.store(first.unwrap_or(u64::MAX), Ordering::Relaxed);
     }
@@ -89,11 +85,11 @@ impl Unsaved {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Erasing {
     pub(crate) upto: Option<u64>,
-    /// Whether they go even if a follower or a backup needs them.
+    /// Whether they are purged even if a follower or a backup needs them.
     pub(crate) is_forced: bool,
 }
 
-/// Decides what may go, look by look.
+/// Decides at each poll what can be purged.
 pub(crate) struct Purge {
     log: Arc<Log>,
     store: Arc<Store>,
@@ -134,7 +130,7 @@ impl Purge {
         }
     }
 
-    /// The newest entry that may go now, if any that is still there may.
+    /// The newest entry that can be purged now, if any.
     pub(crate) fn upto(&mut self, metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
         *self.source.dispensable.lock() = dispensable(metrics, self.options.timing);
         let needed = self.first_needed(metrics).min(self.first_unsaved());
@@ -167,7 +163,7 @@ impl Purge {
         beyond(log_keep_entries, log_keep_bytes).min(beyond(entries, bytes.min(spare)))
     }
 
-    /// At most so many bytes of log, and no more than fit on the disk.
+    /// Caps `bytes` of log at what fits on the disk.
     fn fitting(&self, bytes: u64) -> u64 {
         bytes.min(self.space.lock().1.max(2 * self.log.segment_bytes()))
     }
@@ -182,7 +178,7 @@ impl Purge {
         }
     }
 
-    /// The first entry that a follower needs which is there to take it, and within its allowance.
+    /// The first entry needed by any responsive follower that is within its allowance.
     fn first_needed(&mut self, metrics: &RaftMetrics<TypeConfig>) -> u64 {
         let before = std::mem::take(&mut self.allowances);
         let mut needed = u64::MAX;

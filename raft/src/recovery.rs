@@ -1,18 +1,17 @@
-//! Going on with the one node that is left.
+//! Disaster recovery from a single surviving node.
 //!
-//! Where a majority is lost for good nobody can be elected, so nothing is read or stored any more. Then whoever runs the
-//! cluster may decide that what one node has is the cluster's state from now on. Raft has no such step, since it can
-//! lose what was acknowledged: all that only the lost nodes had.
+//! If a majority is permanently lost, no leader can be elected, so reads and writes stop. An operator may then declare
+//! one node's data to be the cluster's state. This is outside Raft, because it loses acknowledged writes that only the
+//! lost nodes had.
 //!
-//! On the open log of a node that is stopped, [`survey`] says how far that goes, and [`stand_alone`] appends two
-//! entries in a term above all that the node knows: a membership of this node alone, and that the numbers of the others
-//! are never given again. They are committed, since this node is a majority of its membership; so they are applied at the
-//! next start before any peer is heard, and openraft elects the node by itself.
+//! On a stopped node's log, [`survey`] reports how far its data goes. [`stand_alone`] appends two entries in a term
+//! above all known ones: a single-node membership, and the retirement of the other node IDs. This node is a majority of
+//! that membership, so they are committed. They are applied at the next start before any peer is heard, and openraft
+//! elects the node.
 //!
-//! A crash in the middle leaves the old membership, or the new one without the retired numbers. Both steps can be
-//! repeated.
+//! A crash midway leaves the old membership, or the new one without the retired IDs. Both steps can be repeated.
 //!
-//! Less is lost where a node's state is damaged alone: [`take_over`] makes its log go on behind a neighbour's.
+//! Less is lost if only a node's state is corrupt: [`take_over`] makes its log continue from a peer's state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -37,7 +36,7 @@ use crate::wire;
 /// Entries that are read at a time.
 const READ_ENTRIES: u64 = 64;
 
-/// What a node has that is stopped, and whom it knows.
+/// A stopped node's data and known members.
 #[derive(Debug, Clone)]
 pub struct Survey {
     /// Its newest entry.
@@ -45,7 +44,7 @@ pub struct Survey {
     /// When the newest message in its log was stamped, in milliseconds since the Unix epoch; `None` if the log
     /// reaches back to none.
     pub message_ms: Option<u64>,
-    /// All other nodes that there were, but those whose numbers are retired.
+    /// All other past and present members, except those with retired IDs.
     pub others: BTreeMap<NodeId, MemberNode>,
     /// Whether it is a cluster of its own already.
     pub is_alone: bool,
@@ -53,9 +52,9 @@ pub struct Survey {
     own: MemberNode,
     /// The highest term that it knows.
     term: u64,
-    /// The newest stamp.
+    /// The newest timestamp.
     stamp_ms: u64,
-    /// What the log begins with besides.
+    /// Additional commands with which the log begins.
     first: Vec<Command>,
 }
 
@@ -116,10 +115,10 @@ pub fn drain_log(log: &Log, store: &Store) -> io::Result<()> {
     }
 }
 
-/// Looks at the log and the state of a stopped node.
+/// Inspects a stopped node's log and state.
 ///
 /// # Errors
-/// What can't be read; that the node never belonged to a cluster.
+/// A read failed, or the node never belonged to a cluster.
 pub fn survey(id: NodeId, log: &Log, store: &Store) -> io::Result<Survey> {
     let (state, applied) = (log.state(), store.applied_state());
     let nothing = || io::Error::other("this node never belonged to a cluster");
@@ -162,7 +161,7 @@ pub fn survey(id: NodeId, log: &Log, store: &Store) -> io::Result<Survey> {
 
     let newest = memberships.values().next_back().ok_or_else(nothing)?;
     let is_alone = newest.nodes().all(|(node, _)| *node == id);
-    // The newest word on each.
+    // The latest record of each node wins.
     let mut others = BTreeMap::new();
     for (node, member) in memberships.values().rev().flat_map(Membership::nodes) {
         others.entry(*node).or_insert_with(|| member.clone());
@@ -176,14 +175,14 @@ pub fn survey(id: NodeId, log: &Log, store: &Store) -> io::Result<Survey> {
     Ok(Survey { last, message_ms, others, is_alone, id, own, term, stamp_ms, first })
 }
 
-/// Makes the node a cluster of its own, durably. Its replica must not run.
+/// Durably turns the node into a single-node cluster. Its replica must not be running.
 ///
 /// # Errors
-/// What can't be written. The same call may be repeated, after another [`survey`].
+/// A write failed. The call may be retried after another [`survey`].
 pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
     let Survey { last, id, .. } = *survey;
     if log.state().last.map(|last| last.index) < Some(last.index) {
-        // A snapshot was taken in, and the log was not cut yet.
+        // A snapshot was installed, but the log was not yet purged.
         durable(|done| log.purge(last, done))?;
     }
     let term = survey.term + 1;
@@ -192,7 +191,7 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
     // The first version that records removed nodes. No other member is left that would have to support it.
     let activate = Command::Rules { version: roost_storage::version::EPOCHS };
     let retired = survey.others.keys().map(|node| Command::RetireNode { node: *node });
-    // Stamped like the newest entry: this machine's clock, which nobody compared, must make nothing expire.
+    // Reuse the newest entry's timestamp: this machine's unverified clock must not expire anything.
     let commands = [activate].into_iter().chain(retired).chain(survey.first.iter().cloned());
     let batch = Batch { at_ms: survey.stamp_ms, commands: commands.collect() };
     let batch = codec::encode_batch(&batch).map_err(io::Error::other)?;
@@ -203,7 +202,7 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
     let entries: Vec<_> = entries.collect();
     let end = entries.last().map(|entry| entry.position);
 
-    // As of a leader of that term which was killed.
+    // The vote of a leader that crashed in that term.
     let vote = Bytes::from(codec::encode(&Vote::new_committed(term, id)));
     durable(|done| log.save_vote(vote.clone(), done))?;
     durable(|done| log.append(entries, done))?;
@@ -212,12 +211,12 @@ pub fn stand_alone(log: &Log, survey: &Survey) -> io::Result<()> {
     durable(|done| log.save_vote(vote, done))
 }
 
-/// Prepares the log of a node that lost its state, and whose replica does not run, for one that a neighbour had applied:
-/// the log goes on behind it, with all that this node had promised. `elected` is the leader that the neighbour follows.
+/// Prepares the log of a stopped node that lost its state to continue from a peer's state, keeping all that the node has
+/// promised. `elected` is the leader that the peer follows.
 ///
 /// # Errors
-/// The log begins after that state, has committed other entries, or followed another leader: it is unchanged then. What
-/// can't be read or written. The same call may be repeated.
+/// The log begins after that state, has committed other entries, or followed another leader; it is then unchanged. Or a
+/// read or write failed. The call may be retried.
 pub fn take_over(
     id: NodeId,
     log: &Log,
@@ -261,7 +260,7 @@ pub fn take_over(
         return Err(io::Error::other(why));
     }
     if disagrees {
-        // A leader that was replaced had sent them, and no majority took them.
+        // These came from a deposed leader and were never committed.
         let before = state.index.checked_sub(1).map(position_at).transpose()?.flatten();
         durable(|done| log.truncate_after(before, done))?;
     }
@@ -269,7 +268,7 @@ pub fn take_over(
         Some((newer, leader)) if newer > term || newer == term && !is_elected => {
             Vote::new_committed(newer, leader)
         }
-        // As of a candidate that nobody heard: in that term there was another leader.
+        // The vote of a failed candidate, since another node led that term.
         _ if term < state.term => Vote::new(state.term, id),
         _ => return Ok(()),
     };

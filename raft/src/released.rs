@@ -2,21 +2,20 @@
 
 pub use self::WaitBackoff as Patience;
 
-/// Chances that are not taken after waits in vain, at most.
+/// Maximum waits skipped after unproductive ones.
 const MAX_SKIPPED: u32 = 256;
 
-/// Decides whether to wait where more may come: always while that pays, and after each wait in vain
-/// ever more rarely.
+/// Decides whether to wait for more work: always while that pays off, and less often after each unproductive wait.
 #[derive(Debug, Default)]
 pub struct WaitBackoff {
-    /// Chances that will not be taken.
+    /// Waits still to be skipped.
     skip: u32,
-    /// Grows with each wait in vain.
+    /// Grows with each unproductive wait.
     penalty: u32,
 }
 
 impl WaitBackoff {
-    /// Whether to wait this time. Whoever does then says how it ended.
+    /// Whether to wait this time. If so, the caller must report the result.
     pub fn waits(&mut self) -> bool {
         match self.skip.checked_sub(1) {
             Some(left) => self.skip = left,
@@ -25,7 +24,7 @@ impl WaitBackoff {
         false
     }
 
-    /// A wait ended: with what it was for, or in vain.
+    /// Records whether a wait paid off.
     pub fn waited(&mut self, paid: bool) {
         self.penalty = if paid { 0 } else { (2 * self.penalty + 1).min(2 * MAX_SKIPPED) };
         self.skip = self.penalty / 2;

@@ -1,4 +1,4 @@
-//! What came after a backup, applied to the state that was restored from it.
+//! Replays backed-up log entries onto a restored state.
 
 use std::io::Read;
 
@@ -11,11 +11,11 @@ use crate::log_store::decode_entry;
 use crate::state_machine::apply;
 use crate::types::Proposal;
 
-/// Applies a part of the log to a store that nobody else uses, up to a moment in milliseconds since the Unix epoch. What the
-/// store has is passed over. Returns whether the part ends before that moment.
+/// Applies a part of the log to an otherwise unused store, up to `until_ms` since the Unix epoch. Skips entries that are
+/// already applied. Returns whether the part ends before that time.
 ///
 /// # Errors
-/// What is wrong with the part; that entries are missing before it; those of [`Store::apply`].
+/// The part is invalid, entries before it are missing, or [`Store::apply`] failed.
 pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<bool, Fault> {
     let mut is_whole = true;
     let read = read_part(part, |kept| {
@@ -31,7 +31,7 @@ pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<bool, Fau
             return Ok(false);
         }
         apply(store, &entry)?;
-        // There is nobody else who makes room.
+        // No background job checkpoints this store.
         if store.is_checkpoint_due() {
             store.checkpoint()?;
         }

@@ -1,5 +1,5 @@
-//! The handle to this node's replica: propose, read, report; in [`answer`] answer peers, in
-//! [`nodes`] change who belongs to the cluster; in `backup` what backups take of the log.
+//! The handle to this node's Raft instance: proposals, reads and status. [`answer`] handles peer requests, [`nodes`]
+//! membership changes, and `backup` log backups.
 
 mod answer;
 mod config;
@@ -89,7 +89,7 @@ impl From<RaftError<TypeConfig, ClientWriteError<TypeConfig>>> for ProposeError 
     }
 }
 
-/// What a replica is at the moment.
+/// A replica's current Raft role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Takes proposals.
@@ -116,10 +116,10 @@ impl fmt::Display for Role {
     }
 }
 
-/// Where a replica stands.
+/// A replica's Raft status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// What it is.
+    /// Its current role.
     pub role: Role,
     /// The leader that it knows.
     pub leader: Option<NodeId>,
@@ -137,7 +137,7 @@ pub struct ReplicaStatus {
     pub purged: Option<u64>,
     /// All members.
     pub members: BTreeMap<NodeId, MemberNode>,
-    /// Those who vote.
+    /// The voting members.
     pub voters: Vec<NodeId>,
     /// On the leader: how far each member's log is known to match.
     pub matched: BTreeMap<NodeId, Option<LogPosition>>,
@@ -269,10 +269,10 @@ impl Replica {
         history::elected(&self.log)
     }
 
-    /// Forms the cluster: once in its life, on one node without any state.
+    /// Bootstraps the cluster. Called once, on one node without state.
     ///
     /// # Errors
-    /// The reason, as text, if this node has state already.
+    /// This node already has state.
     pub fn initialize(
         &self,
         members: BTreeMap<NodeId, MemberNode>,
@@ -417,7 +417,7 @@ impl Replica {
         metrics.borrow_watched().membership_config.membership().nodes().nth(1).is_some()
     }
 
-    /// Where this replica stands.
+    /// This replica's current status.
     pub fn status(&self) -> ReplicaStatus {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();

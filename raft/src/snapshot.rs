@@ -1,11 +1,11 @@
-//! Moving a whole state to a follower whose log ends before ours begins.
+//! Snapshot transfer to a follower whose log ends before the leader's begins.
 //!
-//! The leader streams its newest checkpoint from the engine, as the bytes of a snapshot file. The follower spools them, and
-//! verifies all before openraft hears of it, since any later error stops the node. After an interruption the leader asks
-//! where the follower stands, and resumes there.
+//! The leader streams its latest checkpoint from the engine, in the snapshot file format. The follower spools and
+//! verifies it before passing it to openraft, since any later error stops the node. After an interruption, the leader
+//! resumes at the follower's offset.
 //!
-//! A follower whose disk fails meanwhile stops, as at any other fault. One whose disk is full, or whose spool is corrupt,
-//! discards it and says so. Nothing that it had promised depends on the spool.
+//! A disk failure stops the follower, like any fault. If the disk is full or the spool is corrupt, the follower discards
+//! it and reports that. Nothing that it has promised depends on the spool.
 
 pub(crate) mod offer;
 mod outgoing;
@@ -30,12 +30,12 @@ pub(crate) use self::receive::{ReceiveError, SnapshotReceiver};
 use crate::types::{NodeId, StoredMembership, log_id};
 use crate::wire;
 
-/// What openraft holds of a snapshot.
+/// openraft's snapshot handle.
 #[derive(Debug)]
 pub enum SnapshotData {
     /// A store's newest checkpoint, wherever that is by the time it is read.
     Checkpoint(SnapshotSource),
-    /// A file that arrived, and is right in every byte.
+    /// A received and fully verified file.
     File(ReceivedFile),
 }
 

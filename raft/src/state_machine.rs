@@ -1,9 +1,9 @@
 //! openraft's state machine over [`Store`].
 //!
-//! Entries are applied in order: small ones in place, since another thread costs more than they do;
-//! large ones, and all of them while the store is at its memory bound and waits for a checkpoint,
-//! on a thread of their own (`applier`). The state is in place before anybody hears of it: first the
-//! store, then the applied index, then the observer, then the proposer's reply.
+//! Entries are applied in order. Small ones are applied inline, since a thread switch would cost more. Large ones go to
+//! a dedicated thread (`applier`), as do all while the store is at its memory limit and awaits a checkpoint. The state
+//! is updated before anyone is notified: first the store, then the applied index, the observer, and the proposer's
+//! reply.
 
 use std::io;
 use std::sync::Arc;
@@ -26,16 +26,16 @@ use crate::snapshot::{SnapshotData, SnapshotSource, membership_of};
 use crate::timeline::{Step, Timeline};
 use crate::types::{Entry, LogId, Response, StoredMembership, TypeConfig, log_id, position};
 
-/// Entries applied between two visits of the async runtime.
+/// Entries applied between yields to the async runtime.
 const APPLY_CHUNK: usize = 64;
 
-/// Bytes of proposals that are applied in place, between two visits of the async runtime.
+/// Bytes of proposals applied inline between yields to the async runtime.
 const IN_PLACE_BYTES: usize = 64 * 1024;
 
 /// Entries to apply, with whoever waits for each.
 type Chunk = Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>;
 
-/// What is told about applied entries. Called on the apply path, in order: it must not block.
+/// Observes applied entries. Called in order on the apply path, so it must not block.
 pub trait ApplyObserver: Send + Sync + 'static {
     /// An entry was applied.
     fn applied(&self, index: u64, effects: &[Effect]);
@@ -70,7 +70,7 @@ impl StateMachine {
         Self { source, observer, applied, given: Arc::new(given), timeline, applier, activity }
     }
 
-    /// The same, which notes there when it applies entries.
+    /// Records apply times in `timeline`.
     pub(crate) fn timed(self, timeline: Timeline) -> Self {
         Self { timeline, ..self }
     }
@@ -89,7 +89,7 @@ impl StateMachine {
         Ok(Response { outcomes: applied.outcomes })
     }
 
-    /// Applies from the front what neither waits nor takes long; gives back the rest.
+    /// Applies the leading entries that are fast and cannot block. Returns the rest.
     fn apply_in_place(&self, chunk: Chunk) -> Result<Chunk, Fault> {
         let mut bytes = 0;
         let mut chunk = chunk.into_iter();

@@ -1,9 +1,8 @@
-//! Stops the replica at a fault that openraft has not met itself.
+//! Stops the replica on faults that openraft does not see.
 //!
-//! openraft stops where its own storage calls fail. But a store also meets faults elsewhere: while a
-//! client reads, while a snapshot is exported for a peer or arrives from one; and a log meets them in
-//! work that nobody waits for, such as removing what was purged. A leader that neither applies nor
-//! appends anything at the moment would lead on with such a disk; so somebody looks.
+//! openraft stops when its own storage calls fail. But the store can also fail during client reads and snapshot
+//! transfers, and the log during background work such as removing purged files. An idle leader would keep leading on
+//! such a disk, so a job polls for faults.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -18,8 +17,8 @@ use crate::jobs::{self, Job, Jobs};
 use crate::state_machine::StateMachine;
 use crate::types::TypeConfig;
 
-/// How often store and log are looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Fault poll interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Stops one replica. Clones share the reason.
 #[derive(Clone)]
@@ -31,7 +30,6 @@ pub(crate) struct Stopper {
 }
 
 impl Stopper {
-    /// Nothing has stopped yet.
     pub(crate) fn new(
         raft: Raft<TypeConfig, StateMachine>,
         store: Arc<Store>,
@@ -40,7 +38,7 @@ impl Stopper {
         Self { raft, store, log, reason: Arc::default() }
     }
 
-    /// The fault that it stopped the replica at.
+    /// The fault that stopped the replica.
     pub(crate) fn reason(&self) -> Option<String> {
         self.reason.get().cloned()
     }
@@ -68,7 +66,7 @@ impl Stopper {
 
     /// Starts the job that stops the replica at a fault, or after a critical job has panicked.
     pub(crate) fn start(&self, jobs: &Jobs) {
-        let job = Job::every("watchdog", LOOK_EVERY);
+        let job = Job::every("watchdog", POLL_INTERVAL);
         jobs.spawn(job, (self.clone(), jobs.clone()), |(it, jobs)| it.watch(jobs).boxed());
     }
 

@@ -1,4 +1,4 @@
-//! When this node wrote and applied its newest entries, for traces. Nothing is noted until somebody asks for that.
+//! Write and apply times of recent entries, for traces. Recording is off until requested.
 
 use std::collections::VecDeque;
 use std::ops::{Range, RangeInclusive};
@@ -31,12 +31,12 @@ struct Taken {
 pub struct Timeline(Arc<OnceLock<Mutex<VecDeque<Taken>>>>);
 
 impl Timeline {
-    /// Notes steps from now on.
+    /// Enables recording.
     pub fn keep(&self) {
         self.0.get_or_init(Mutex::default);
     }
 
-    /// A step begins; what is returned is to be called at its end.
+    /// Begins a step. Call the returned closure when it ends.
     pub(crate) fn begin(&self, step: Step, entries: RangeInclusive<u64>) -> impl FnOnce() + use<> {
         let begun = self.0.get().map(|_| (self.clone(), SystemTime::now()));
         move || {
@@ -54,7 +54,7 @@ impl Timeline {
         all.push_back(taken);
     }
 
-    /// When a step was last taken with an entry: an earlier entry of that index may have been cut off.
+    /// The latest time of this step for `index`. An earlier entry with that index may have been truncated.
     pub fn time_of(&self, step: Step, index: u64) -> Option<Range<SystemTime>> {
         let all = self.0.get()?.lock();
         let newest =

@@ -10,7 +10,7 @@ use roost_storage::planted::{self, Bug};
 
 /// Up to this latency, timeouts other than those of elections need no more time than on a local network.
 const UNSCALED: Duration = Duration::from_millis(100);
-/// Bytes a second that a call with much data may count on: 4 Mbit/s.
+/// The bandwidth assumed for large calls, in bytes per second: 4 Mbit/s.
 const SLOWEST_RATE: u64 = 500_000;
 
 /// The timers of a node.

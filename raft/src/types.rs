@@ -1,7 +1,7 @@
-//! What openraft is told about Roost: entry, reply, node, vote.
+//! openraft's type configuration: entry, response, node and vote.
 //!
-//! A proposal travels as the bytes that the leader encoded once; followers store and forward them
-//! without decoding, and `apply` decodes them on each node.
+//! The leader encodes a proposal once. Followers store and forward the bytes as they are, and `apply` decodes them on
+//! each node.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use roost_storage::command::Outcome;
 use roost_storage::model::LogPosition;
 use serde::{Deserialize, Serialize};
 
-/// A node's number, unique for ever in its cluster.
+/// A node's ID, never reused within its cluster.
 pub type NodeId = u64;
 
 /// An encoded [`Batch`](roost_storage::command::Batch).
@@ -24,7 +24,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// What applying an entry answers to its proposer.
+/// The result of applying an entry, returned to its proposer.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Response {
     /// An outcome for each command of the batch; none for other entries.
@@ -39,7 +39,7 @@ pub struct MemberNode {
     pub peer_addr: String,
     /// Where clients reach it, `host:port`.
     pub client_addr: String,
-    /// The random id of its data folder: a wiped node must not come back under its old number.
+    /// The random ID of its data directory. A wiped node must not return under its old node ID.
     pub store_id: u64,
     /// Whether it is meant to stay without a vote. Only set from state machine version 7 on.
     pub replica: bool,

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::types::{Entry, LogId, Membership, Proposal, StoredMembership, TypeConfig, Vote};
 
 /// Largest peer message, in bytes: a read for replication, or one entry of the largest size, with
-/// room for the envelope.
+/// space for the envelope.
 pub const MAX_MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 
 const _: () = assert!(roost_storage::limits::MAX_ENTRY_BYTES * 3 / 2 <= MAX_MESSAGE_BYTES);
@@ -29,20 +29,20 @@ pub(crate) const MAX_APPEND_ENTRIES: u64 = 4_096;
 /// Bytes of a snapshot that one message carries.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1024 * 1024;
 
-/// What a node asks of a peer's replica.
+/// A Raft request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
     /// Entries, or a heartbeat without any.
     Append(AppendEntriesRequest<TypeConfig>),
     /// A candidate asks for a vote.
     Vote(#[serde(with = "vote_request")] VoteRequest<TypeConfig>),
-    /// Would you vote for me?
+    /// A pre-vote request.
     PreVote(#[serde(with = "vote_request")] VoteRequest<TypeConfig>),
     /// The leader hands over.
     TransferLeader(TransferLeaderRequest<TypeConfig>),
     /// A part of a snapshot file.
     SnapshotChunk {
-        /// Names the transfer; drawn by the sender.
+        /// The transfer's ID, chosen by the sender.
         transfer: u64,
         /// Where the part belongs. A transfer starts with 0 and goes on without a hole.
         offset: u64,
@@ -57,14 +57,14 @@ pub enum Request {
         len: u64,
         /// The leader's vote.
         vote: Vote,
-        /// Up to where the snapshot goes.
+        /// The last entry that the snapshot includes.
         last: Option<LogPosition>,
         /// The membership at that point.
         membership: StoredMembership,
     },
 }
 
-/// What the replica answers.
+/// A Raft response.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Reply {
     /// To [`Request::Append`].
@@ -79,7 +79,7 @@ pub enum Reply {
     SnapshotInstall(SnapshotResponse<TypeConfig>),
     /// The replica could not do it; nothing more is known.
     Failed(String),
-    /// To parts of a snapshot: the disk has no room for it, and the transfer is given up.
+    /// To a snapshot chunk: the disk is full, and the transfer is aborted.
     NoRoom,
 }
 
@@ -140,7 +140,7 @@ mod vote_request {
     }
 }
 
-/// Which kind of request an append is, and the kinds of an entry's payload, as `serde` counts them.
+/// The `serde` variant indexes of an append request and of the entry payloads.
 const APPEND: u32 = 0;
 const BLANK: u32 = 0;
 const BATCH: u32 = 1;

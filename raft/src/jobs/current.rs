@@ -1,4 +1,4 @@
-//! What a running job calls. Outside a job, as in a request that shares its code, these functions only wait.
+//! Functions for the currently running job. Outside a job, as in a request that shares its code, they only wait.
 
 use std::fmt::Display;
 use std::future::{pending, poll_fn};

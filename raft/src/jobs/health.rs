@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::Job;
 
-/// A job is failing from so many failures in a row.
+/// Consecutive failures after which a job counts as failing.
 const FAILURES: u32 = 3;
 /// Errors must also last this long, since an election causes some.
 const ERRORS_FOR: Duration = Duration::from_secs(60);
@@ -31,7 +31,7 @@ pub struct JobStatus {
     pub problem: Option<JobProblem>,
 }
 
-/// What an operator must hear about a job.
+/// A job problem that needs an operator's attention.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum JobProblem {

@@ -160,7 +160,7 @@ impl Jobs {
         *self.stopped.borrow()
     }
 
-    /// Returns once it is.
+    /// Waits until this group is stopped.
     pub async fn stopped(&self) {
         until(&self.stopped, true).await;
     }
@@ -251,7 +251,7 @@ async fn supervise(entry: Arc<Entry>, mut body: Box<dyn Body>) -> Option<()> {
     }
 }
 
-/// Is in a step for as long as the thread is, and panics after it.
+/// Mirrors the thread's steps and panics.
 async fn follow_thread(activity: &Activity) {
     while tick_after(THREAD_POLL).await {
         let step = activity.pending();

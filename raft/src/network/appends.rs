@@ -44,9 +44,9 @@ struct Appends<'a> {
     peer: &'a Peer,
     kind: Kind,
     requests: Fuse<BoxStream<'static, Request>>,
-    /// What the window had no space for.
+    /// The remainder that did not fit in the window.
     rest: Option<Request>,
-    /// Each gives back its bytes.
+    /// Each call yields its size in bytes.
     calls: FuturesOrdered<BoxFuture<'a, (usize, Appended)>>,
     bytes_in_flight: usize,
     has_sent: bool,

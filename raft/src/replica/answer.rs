@@ -1,4 +1,4 @@
-//! What a replica answers its peers.
+//! Handlers for Raft requests from peers.
 
 use std::fmt;
 use std::pin::pin;
@@ -92,7 +92,7 @@ impl Replica {
                 if let Err(error) = history::check_leader(&self.log, &vote) {
                     return failed(error);
                 }
-                // Asked again, it waits for the first time's end.
+                // A retry waits for the first installation to finish.
                 let _installing = self.receiver.installing.lock().await;
                 let reply = match self.has_already(vote, last).await {
                     Some(reply) => reply,
@@ -167,14 +167,14 @@ impl Replica {
         VoteRequest { leadership_transfer_from, ..rpc }
     }
 
-    /// The answer to a snapshot that comes late: this log has its last entry by now, and perhaps more.
-    /// openraft would take it in anyway, and go back in what it knows to be written.
+    /// Answers a late snapshot whose last entry is already in this log. openraft would install it anyway, and move its
+    /// written position back.
     ///
-    /// An append without entries at the snapshot's end says just what the snapshot says, that the log up
-    /// to there is the leader's and committed; a log that does not reach there, or is another one, refuses.
+    /// An empty append at the snapshot's end makes the same claim: that the log up to there is the leader's and is
+    /// committed. A shorter or conflicting log rejects it.
     async fn has_already(&self, vote: Vote, last: Option<LogPosition>) -> Option<Reply> {
         let last = last.map(log_id)?;
-        // What openraft reports may be of just before a snapshot was installed.
+        // openraft's metrics may predate a snapshot that was just installed.
         let newest = self.raft.metrics().borrow_watched().last_log_index.max(self.applied());
         if newest < Some(last.index) {
             return None;
@@ -195,7 +195,7 @@ impl Replica {
         Some(Reply::SnapshotInstall(SnapshotResponse::new(theirs)))
     }
 
-    /// What a leader is told whose snapshot was not taken. A fault stops this replica first.
+    /// The reply for a rejected snapshot. A fault stops this replica first.
     pub(super) async fn not_received(&self, error: ReceiveError) -> Reply {
         match &error {
             ReceiveError::OutOfStep(_) => {}

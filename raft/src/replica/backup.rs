@@ -1,4 +1,4 @@
-//! What backups take of the log.
+//! Log access for backups.
 
 use std::io::Write;
 
@@ -8,11 +8,11 @@ use roost_storage::model::LogPosition;
 use super::Replica;
 
 impl Replica {
-    /// Writes what this node applied behind an entry, as [`Log::write_part`](roost_storage::log::Log::write_part) does.
-    /// With `names_history` the part carries the store's lineage. Blocks on the disk.
+    /// Writes the applied entries after a given one, like [`Log::write_part`](roost_storage::log::Log::write_part). With
+    /// `names_history` the part includes the store's lineage. Blocks on disk I/O.
     ///
     /// # Errors
-    /// What can't be read or written.
+    /// A read or write failed.
     pub fn write_part(
         &self,
         after: LogPosition,
@@ -25,7 +25,7 @@ impl Replica {
         self.log.write_part(after, upto, history.as_deref(), to)
     }
 
-    /// Notes the first entry that no backup has yet, which the log keeps for a while; `None` where none follows it.
+    /// Records the first entry not yet backed up, which the log retains for a while; `None` if log backups are off.
     pub fn keep_for_backup(&self, first: Option<u64>) {
         self.unsaved.set(first);
     }

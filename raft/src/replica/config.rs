@@ -7,10 +7,10 @@ use openraft::{Config, SnapshotPolicy};
 use crate::timing::Timing;
 use crate::wire::MAX_APPEND_ENTRIES;
 
-/// A leader that no majority answers any more is silent for so many of the longest election timeouts, then sends
-/// heartbeats for as long, and so on. Whoever still hears it would else never vote for another one,
-/// though a majority may be connected without it. Their lease ends within the longest election
-/// timeout, and an election begins within another; the rest is room for one that fails.
+/// A leader that has lost its quorum alternates between silence and heartbeats, each for this many maximum election
+/// timeouts. Otherwise the followers that still hear it would never vote for another node, even if a majority is
+/// connected without it. Their lease ends within one timeout, and an election begins within another; the rest allows for
+/// a failed election.
 const QUORUM_LOSS_TIMEOUTS: u32 = 4;
 /// Entries in one append message at most; its bytes are bounded by the log reader.
 const APPEND_ENTRIES: u64 = 256;
@@ -26,9 +26,9 @@ pub(super) fn for_timing(timing: Timing) -> Result<Config, String> {
         election_timeout_min: ms(timing.election().start),
         election_timeout_max: ms(timing.election().end),
         max_payload_entries: APPEND_ENTRIES,
-        // Checkpoints are the snapshots, and they say themselves when one is due.
+        // Checkpoints serve as snapshots, and have their own schedule.
         snapshot_policy: SnapshotPolicy::Never,
-        // They purge the log too, with regard to more than entries.
+        // They also drive purging, which considers more than the entry count.
         max_in_snapshot_log_to_keep: u64::MAX,
         enable_pre_vote: Some(true),
         quorum_loss_probe_interval: Some(ms(timing.election().end * QUORUM_LOSS_TIMEOUTS)),

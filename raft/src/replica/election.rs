@@ -1,8 +1,8 @@
-//! Whether this node stands for election.
+//! Whether this node campaigns for leadership.
 //!
-//! A node that is not fit to lead stands aside, so that another one is elected. It may be the only one that can
-//! win all the same: a candidate needs every committed entry, and a majority that it reaches. Who asks for
-//! votes again and again hears no leader that could store anything, so after a while this node stands too.
+//! A node that is unfit to lead does not campaign, so that another is elected. But it may be the only one that can win,
+//! since a candidate needs every committed entry and a reachable majority. Repeated vote requests show that peers have
+//! no working leader, so after a while this node campaigns too.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use crate::state_machine::StateMachine;
 use crate::timing::Timing;
 use crate::types::{NodeId, TypeConfig};
 
-/// For how long others may ask for votes in vain before a node that stands aside stands too; who has not
-/// asked for as long has a leader.
+/// How long peers may request votes without success before an unfit node campaigns too. Peers that have not asked for
+/// this long have a leader.
 const ASIDE_FOR: Duration = Duration::from_secs(3);
 
-/// What decides whether a node stands for election.
+/// The state that decides whether a node campaigns.
 #[derive(Debug)]
 pub(super) struct Standing {
     /// [`ASIDE_FOR`], scaled.
@@ -52,7 +52,7 @@ impl Standing {
 }
 
 impl Replica {
-    /// This node's number.
+    /// This node's ID.
     pub fn node_id(&self) -> NodeId {
         self.options.node_id
     }
@@ -77,8 +77,8 @@ impl Replica {
         }
     }
 
-    /// Whether this node leaves it to others to ask for votes, as long as one of them can win. It votes in any
-    /// case, and if it leads it goes on.
+    /// Sets whether this node refrains from campaigning while another can win. It still votes, and a leader keeps
+    /// leading.
     pub fn stand_aside(&self, aside: bool) {
         let (mut standing, now) = (self.standing.lock(), Instant::now());
         standing.is_aside = aside;

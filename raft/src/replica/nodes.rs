@@ -1,7 +1,7 @@
-//! Who belongs to the cluster, and changing that, which only the leader does.
+//! Membership queries, and membership changes on the leader.
 //!
-//! A node joins without a vote first: it counts for no majority until it has what the others have. From one set
-//! of voters to another openraft goes by joint consensus (Raft's paper, section 6).
+//! A node joins as a learner, and counts towards no majority until it has caught up. openraft changes the voters by
+//! joint consensus (Raft paper, section 6).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -17,10 +17,10 @@ use super::{ProposeError, Replica};
 use crate::snapshot::membership_of;
 use crate::types::{MemberNode, NodeId, TypeConfig};
 
-/// How far a node may be behind when it gets its vote.
+/// Maximum lag at which a node becomes a voter.
 const CLOSE_BEHIND: Duration = Duration::from_secs(1);
-/// How often that is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// Catch-up poll interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why the members did not change.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -28,7 +28,7 @@ pub enum MembershipError {
     /// As with a proposal.
     #[error(transparent)]
     Propose(#[from] ProposeError),
-    /// Another change is under way, or this one can't be.
+    /// Another change is in progress, or this one is invalid.
     #[error("{0}")]
     Refused(String),
 }
@@ -56,16 +56,15 @@ impl Replica {
             && sets.iter().all(|voters| 2 * voters.intersection(nodes).count() > voters.len())
     }
 
-    /// Whether a node left for good, as committed entries say. They are never taken back, so this is true on every
-    /// node that says so.
+    /// Whether committed entries show that a node was permanently removed. A `true` is therefore final.
     ///
-    /// A node that is merely unknown here may be new, and even lead by now. But new ones get numbers above all
-    /// that there ever were: who is unknown and below a member has left, and so has who is retired.
+    /// An unknown node may be new, and may even lead. But new IDs exceed all earlier ones, so a node has left if it is
+    /// retired, or is unknown and has a lower ID than a member.
     pub fn has_left(&self, id: NodeId) -> bool {
         if self.is_member(id) {
             return false;
         }
-        // What does not decode has stopped the replica already.
+        // A decoding error has already stopped the replica.
         let Ok(committed) = membership_of(&self.store.applied_state()) else { return false };
         let committed = committed.membership();
         let is_below = committed.nodes().any(|(member, _)| id < *member);
@@ -94,10 +93,10 @@ impl Replica {
         })
     }
 
-    /// Makes a node a member without a vote; one that is a member stays as it is.
+    /// Adds a learner. An existing member is unchanged.
     ///
     /// # Errors
-    /// [`MembershipError`] if that is not committed, or nobody knows.
+    /// [`MembershipError`] if the change failed or its outcome is unknown.
     pub fn add_learner(
         &self,
         id: NodeId,
@@ -107,11 +106,11 @@ impl Replica {
         Box::pin(written(move || self.raft.add_learner(id, node.clone(), false), deadline))
     }
 
-    /// Makes a node a member, and gives it a vote once it has caught up: `false` if it has not by the deadline.
-    /// Then, and after an unknown outcome, the same call goes on.
+    /// Adds a node, and makes it a voter once it has caught up; `false` if it has not by the deadline. After that or an
+    /// unknown outcome, call again to continue.
     ///
     /// # Errors
-    /// [`MembershipError`] if the members did not change, or nobody knows.
+    /// [`MembershipError`] if the change failed or its outcome is unknown.
     pub fn add_node(
         &self,
         id: NodeId,
@@ -136,10 +135,10 @@ impl Replica {
         })
     }
 
-    /// Notes where a member is from now on.
+    /// Updates a member's address.
     ///
     /// # Errors
-    /// [`MembershipError`] if nobody noted it, or nobody knows.
+    /// [`MembershipError`] if the change failed or its outcome is unknown.
     pub fn move_node(
         &self,
         id: NodeId,
@@ -168,17 +167,17 @@ impl Replica {
             if round.1.elapsed() >= self.timing().scale(CLOSE_BEHIND) {
                 round = (status.last_log, Instant::now());
             }
-            if Instant::now() + LOOK_EVERY >= deadline {
+            if Instant::now() + POLL_INTERVAL >= deadline {
                 return false;
             }
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Ends a node's membership.
+    /// Removes a member.
     ///
     /// # Errors
-    /// [`MembershipError`] if the members did not change, or nobody knows.
+    /// [`MembershipError`] if the change failed or its outcome is unknown.
     pub fn remove_node(
         &self,
         id: NodeId,
@@ -211,10 +210,10 @@ where
             ))) => {}
             written => break written,
         }
-        if Instant::now() + LOOK_EVERY >= deadline {
+        if Instant::now() + POLL_INTERVAL >= deadline {
             return Err(ProposeError::Unknown.into());
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     };
     written.map(drop).map_err(|error| match error {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(

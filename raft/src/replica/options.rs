@@ -1,25 +1,25 @@
-//! How a replica is set up.
+//! Replica configuration.
 
 use crate::timing::Timing;
 use crate::types::NodeId;
 use crate::{checkpoints, host};
 
-/// Entries that are kept in the log behind the newest checkpoint, unless somebody says how many.
+/// Default number of log entries kept before the latest checkpoint.
 pub const LOG_KEEP_ENTRIES: u64 = 20_000;
 
 /// How a replica is set up.
 #[derive(Clone)]
 pub struct ReplicaOptions {
-    /// This node's number.
+    /// This node's ID.
     pub node_id: NodeId,
     /// Entries kept in the log behind the newest checkpoint, for followers that were away.
     pub log_keep_entries: u64,
     /// Bytes of log files that these may take, at most, once a checkpoint covers them.
     pub log_keep_bytes: u64,
-    /// Bytes of log files that are kept, at most, for a follower that needs them; while it gets a
-    /// snapshot and goes through what came meanwhile, as many more as the [state](crate::purge) takes.
+    /// Maximum bytes of log kept for a follower that needs them. While it receives a snapshot and catches up, the size
+    /// of the [state](crate::purge) is added.
     pub log_hold_bytes: u64,
-    /// Bytes of log files that are kept for a follower in any case, at most: room that the disk must have.
+    /// Hard limit on the bytes of log kept for a follower. The disk must have this much space.
     pub log_limit_bytes: u64,
     /// Entries applied since the newest checkpoint that make the next one due.
     pub checkpoint_entries: u64,

@@ -50,10 +50,11 @@ impl Replica {
         self.is_scarce.store(is_scarce, Ordering::Relaxed);
     }
 
-    /// Makes a member a voter, once it has caught up: `false` if it has not by the deadline, and nothing has changed.
+    /// Makes a member a voter once it has caught up. Returns `false`, with nothing changed, if it has not by the
+    /// deadline.
     ///
     /// # Errors
-    /// [`MembershipError`] if the members did not change, or nobody knows. The same call finishes the change.
+    /// [`MembershipError`] if the change failed or its outcome is unknown. A retry finishes it.
     pub fn promote(
         &self,
         id: NodeId,
@@ -67,10 +68,10 @@ impl Replica {
         })
     }
 
-    /// Makes a member a permanent non-voting one. It must not be this node: openraft lets a learner go on leading.
+    /// Makes a member a permanent non-voter. It must not be this node: openraft lets a learner keep leading.
     ///
     /// # Errors
-    /// [`MembershipError`] if the members did not change, or nobody knows. The same call finishes the change.
+    /// [`MembershipError`] if the change failed or its outcome is unknown. A retry finishes it.
     pub fn demote(
         &self,
         id: NodeId,

@@ -12,10 +12,10 @@ use super::Replica;
 use crate::host;
 use crate::purge::Erasing;
 
-/// Between two looks at how far the log is purged.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// After this many looks, a follower or a backup must still need the rest.
-const MAX_LOOKS: usize = 10;
+/// Poll interval for purge progress.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// After this many polls, assume that a follower or a backup needs the rest.
+const MAX_POLLS: usize = 10;
 
 impl Replica {
     /// [Seals](roost_storage::log::Log::seal) the log.
@@ -61,10 +61,10 @@ impl Replica {
             return;
         }
         self.is_short.store(true, Ordering::Relaxed);
-        for _ in 0..MAX_LOOKS {
+        for _ in 0..MAX_POLLS {
             let is_purged = self.status().purged >= wanted;
             // The files are free a moment after the purge is noted.
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             if is_purged {
                 break;
             }

@@ -1,4 +1,4 @@
-//! The transfers of the state that this replica takes part in.
+//! This replica's incoming and outgoing snapshot transfers.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[doc(hidden)]
 impl Replica {
-    /// What it sends.
+    /// The outgoing transfers.
     pub fn outgoing(&self) -> &Outgoing {
         &self.outgoing
     }
@@ -26,7 +26,7 @@ impl Replica {
         self.receiver.offer()
     }
 
-    /// Signals each new one.
+    /// Signals each new offer.
     pub fn offers(&self) -> watch::Receiver<()> {
         self.receiver.offered.subscribe()
     }

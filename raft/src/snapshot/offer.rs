@@ -1,4 +1,4 @@
-//! What sender and recipient ask each other before a transfer. An earlier release answers with a failure, and then cannot resume.
+//! Negotiation before a snapshot transfer. Earlier releases reply with a failure, and cannot resume.
 
 use roost_storage::codec;
 use roost_storage::model::LogPosition;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::types::NodeId;
 use crate::wire;
 
-/// Stands where a [`Request`](wire::Request) or a [`Reply`](wire::Reply) has its variant.
+/// Takes the position of the variant tag of a [`Request`](wire::Request) or [`Reply`](wire::Reply).
 const TAG: u32 = 100;
 
 /// What a sender says about its state.
@@ -24,7 +24,7 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// The message with which a node that does not run asks for one.
+    /// The message with which a stopped node requests an offer.
     pub fn request(own: NodeId) -> Vec<u8> {
         encode(&Query::Offer(own))
     }
@@ -37,7 +37,7 @@ impl Offer {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Query {
-    /// The leader asks where a follower stands. The reply is a `Result<Position, String>`.
+    /// The leader asks for a follower's position. The reply is a `Result<Position, String>`.
     Position(Offer),
     /// The reply is an [`Offer`] for this node.
     Offer(NodeId),

@@ -31,7 +31,7 @@ const MIN_CHUNK_BYTES: usize = 32 * 1024;
 pub enum Recipient {
     /// A peer.
     Node(NodeId),
-    /// A backup, by a number that its reader has drawn.
+    /// A backup, identified by a random number from its reader.
     Backup(u64),
 }
 
@@ -52,12 +52,12 @@ pub struct Progress {
     is_finished: bool,
 }
 
-/// One snapshot on its way. It does not expire while somebody holds it.
+/// An outgoing snapshot. It does not expire while it is referenced.
 #[derive(Debug)]
 pub struct Transfer {
-    /// What it holds.
+    /// The state that it contains.
     pub state: AppliedState,
-    /// What a follower knows it by.
+    /// Identifies the transfer to a follower.
     pub(crate) id: u64,
     store: Arc<Store>,
     snapshot: Mutex<Option<OutgoingSnapshot>>,
@@ -152,7 +152,7 @@ impl Outgoing {
     /// Those of [`Store::checkpoint`] and [`Store::open_snapshot`].
     pub async fn begin(&self, to: Recipient) -> io::Result<Arc<Transfer>> {
         let store = self.store.clone();
-        // Somebody waits for it: in the background it would take pauses.
+        // The recipient is waiting, so avoid the background throttle.
         host::blocking(move || store.checkpoint()).await?;
         self.open(to, 0).await
     }

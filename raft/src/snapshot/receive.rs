@@ -1,7 +1,7 @@
-//! Taking in a snapshot that a leader sends, part by part, and checking it before it can do harm.
+//! Receives a snapshot in chunks, and verifies it before installation.
 //!
-//! Only a fault of this node's own disk stops the node. Where there is no room, or the file is not right, what
-//! has arrived is removed and the leader is told.
+//! Only a local disk fault stops the node. If the disk is full or the file is invalid, the received data is removed and
+//! the leader is notified.
 
 use std::io;
 use std::sync::Arc;
@@ -23,19 +23,19 @@ const ACTIVE_FOR: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub struct ReceivedFile {
     incoming: OwnedMutexGuard<Incoming>,
-    /// What it holds.
+    /// The state that it contains.
     pub(crate) state: AppliedState,
 }
 
 impl ReceivedFile {
-    /// Puts it in the place of the whole state. Blocks on the disk.
+    /// Replaces the whole state. Blocks on disk I/O.
     pub(crate) fn install(mut self) -> Result<AppliedState, Fault> {
         let spool = self.incoming.spool.take().expect("it was verified under this lock");
         self.incoming.store.install_spool(spool)
     }
 }
 
-/// Why a part of a snapshot was not taken.
+/// Why a snapshot chunk was rejected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReceiveError {
     /// The part is not the next one of this transfer: the sender starts over.
@@ -44,7 +44,7 @@ pub(crate) enum ReceiveError {
     /// The disk is full. What had arrived is removed.
     #[error("not enough disk space for a snapshot")]
     NoRoom,
-    /// The file is not right. It is removed.
+    /// The file is invalid, and is removed.
     #[error("the snapshot is refused: {0}")]
     Refused(Fault),
     /// The disk failed: the node stops.
@@ -102,12 +102,12 @@ fn is_full(fault: &Fault) -> bool {
     matches!(fault, Fault::Io { source, .. } if [StorageFull, QuotaExceeded].contains(&source.kind()))
 }
 
-/// Takes a snapshot in, part by part.
+/// Receives a snapshot in chunks.
 pub(crate) struct SnapshotReceiver {
     incoming: Arc<Mutex<Incoming>>,
     /// The leader's latest offer.
     pending: parking_lot::Mutex<Offer>,
-    /// That of the running transfer, and when its last part came.
+    /// The running transfer's offer, and when its last chunk arrived.
     offer: parking_lot::Mutex<Option<(Offer, Instant)>>,
     pub(crate) offered: watch::Sender<()>,
     /// Held while one is installed.

@@ -31,7 +31,7 @@ const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a leader waits before it asks again for the outcome of an installation.
 const ASK_AGAIN_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long a leader waits before it begins again where there was no room, or the file was refused.
+/// Retry delay after the follower had no disk space or rejected the file.
 const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 
 /// The time between the beginnings of two transfers grows by this with each that fails, up to [`REFUSED_PAUSE`].
@@ -40,8 +40,8 @@ const BACKOFF_STEP: Duration = Duration::from_millis(100);
 type Sent<T> = Result<T, StreamingError<TypeConfig>>;
 
 impl SnapshotSource {
-    /// Brings a follower up to `wanted`. After a failure openraft tries again at once and says nothing, so this warns of the first
-    /// one in a row, and takes longer with each.
+    /// Brings a follower up to `wanted`. openraft retries a failure immediately and silently, so this logs the first in
+    /// a row and backs off.
     pub(crate) async fn send_or_back_off(
         &self,
         peer: &mut Peer,
@@ -183,7 +183,7 @@ async fn install(
             .await
         {
             Ok(Reply::SnapshotInstall(response)) => return Ok(response),
-            // All of it was sent in vain, and would be again.
+            // An immediate retry would waste another whole transfer.
             Ok(other) => return Err(refused_for_now(other).await),
             Err(error @ TransportError::Unreachable(_)) => return Err(not_sent(&error)),
             Err(error) => {
@@ -231,7 +231,7 @@ fn local(error: impl Into<io::Error>) -> StreamingError<TypeConfig> {
     StreamingError::Unreachable(Unreachable::new(&error.into()))
 }
 
-/// Has a follower take one part; the first one begins the transfer.
+/// Sends one chunk. The first begins the transfer.
 async fn send_part(
     peer: &Peer,
     pacing: &mut Pacing,
@@ -261,7 +261,7 @@ fn not_sent(error: &TransportError) -> StreamingError<TypeConfig> {
     }
 }
 
-/// [`refused`], once there was time for a change.
+/// [`refused`], after a pause in which the cause may clear.
 async fn refused_for_now(reply: Reply) -> StreamingError<TypeConfig> {
     tokio::time::sleep(REFUSED_PAUSE).await;
     refused(reply)
