@@ -1,5 +1,5 @@
-//! The cluster's certificate authority among the nodes: members give each other its key, so that none of them is special,
-//! and take up new certificates while they run.
+//! Sharing the cluster CA. Members give each other its key, so that no node is special, and load new certificates at
+//! runtime.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::wire::{Answer, Call, CertificateRequest};
 /// How long a peer may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The cluster's certificate authority, as a node has it. All calls may wait for the disk.
+/// A node's access to the cluster CA. All calls may block on disk I/O.
 pub trait Authority: Send + Sync + 'static {
     /// Whether its key is on this machine.
     fn is_here(&self) -> bool;
@@ -20,10 +20,10 @@ pub trait Authority: Send + Sync + 'static {
     /// The private key of the authority with this fingerprint in PEM, if it is on this machine.
     fn key(&self, fingerprint: &str) -> Option<String>;
 
-    /// Certifies that a key is this node's, in PEM.
+    /// Issues a certificate for `node`, in PEM.
     ///
     /// # Errors
-    /// Why not, in words.
+    /// A description of the failure.
     fn certify(&self, node: NodeId, request: &CertificateRequest) -> Result<String, String>;
 }
 

@@ -1,7 +1,7 @@
-//! Linearizable reads by Raft's read index: what must be applied here to show everything acknowledged so far.
+//! Linearizable reads with Raft's read index: the index that this node must apply to see every acknowledged write.
 //!
-//! Barriers that wait at the same time share one round: a round that begins after a barrier was
-//! asked for covers it. One round costs the leader one exchange with a majority.
+//! Concurrent barriers share a round, since a round covers every barrier requested before it began. A round costs the
+//! leader one round trip to a majority.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,7 +30,7 @@ struct Waiting {
     reply: oneshot::Sender<Result<ReadPoint, SubmitError>>,
 }
 
-/// The way in. Clones share the queue.
+/// Handle for requesting read barriers. Clones share the queue.
 #[derive(Clone)]
 pub(crate) struct Barrier {
     group: Group,
@@ -48,7 +48,7 @@ impl Barrier {
         Self { group, queue }
     }
 
-    /// A point that covers everything acknowledged before the call.
+    /// A read point that covers every write acknowledged before the call.
     pub(crate) async fn point(&self, deadline: Instant) -> Result<ReadPoint, SubmitError> {
         let (reply, point) = oneshot::channel();
         self.queue.try_send(Waiting { deadline, reply }).map_err(|_| SubmitError::Overloaded)?;
@@ -59,14 +59,14 @@ impl Barrier {
         }
     }
 
-    /// Waits until this node shows everything that was acknowledged anywhere before the call.
+    /// Waits until this node has applied every write acknowledged anywhere before the call.
     pub(crate) async fn wait(&self, deadline: Instant) -> Result<ReadPoint, SubmitError> {
         let point = self.point(deadline).await?;
         self.reach(point, deadline).await?;
         Ok(point)
     }
 
-    /// Waits until this node shows what a point covers.
+    /// Waits until this node has applied up to a read point.
     pub(crate) async fn reach(
         &self,
         point: ReadPoint,
@@ -149,7 +149,7 @@ impl ReadIndex {
         };
         let answer = tokio::select! {
             answer = self.group.transport.call(leader, node.as_ref(), &call, deadline) => answer,
-            // A leader that has lost its power does not answer, and another one is known by now.
+            // Stop waiting for a dead leader once another is known.
             Some(_) = self.group.replica.wait_leader(|newest| newest != leader, deadline) => return Err(()),
         };
         match answer {

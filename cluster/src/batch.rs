@@ -1,7 +1,7 @@
-//! Batches of commands: what bounds one, and how many are in flight.
+//! Command batching: size limits, and the window of batches in flight.
 //!
-//! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured time that one takes: its
-//! round trips and its sync. With nothing in flight, a batch leaves at once.
+//! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured commit time: round
+//! trips plus sync. With nothing in flight, a batch is sent at once.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,14 +14,14 @@ use roost_storage::limits::{
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
-/// Batches that leave within the time that one takes. Half of the limit, so that jitter does not close the window.
+/// Batches sent per commit time. Half of the limit, so that jitter does not close the window.
 const BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
-/// Turns of the runtime before a batch leaves. Its first item wakes it ahead of the other tasks that are ready to add theirs.
+/// Yields before a batch is sent. Its first item wakes the batcher ahead of other tasks that are ready to add theirs.
 const TURNS: usize = 4;
 /// The bytes and references in flight are at most those of so many full batches.
 const FULL_BATCHES: usize = 4;
 
-/// What of a batch is bounded, since it becomes one entry of the log.
+/// The quantities that limit a batch, which becomes one log entry.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Size {
     pub(crate) commands: usize,
@@ -54,12 +54,12 @@ impl Size {
         Self { commands: 1, batches: 0, bytes, references, joining, per_member }
     }
 
-    /// Of commands that follow each other.
+    /// The total size of consecutive commands.
     pub(crate) fn of_all(replica: &Replica, commands: &[Command]) -> Self {
         commands.iter().map(|command| Self::of(replica, command)).fold(Self::default(), Self::plus)
     }
 
-    /// Both together, this one first. Whoever joins in it counts as a member of every conversation in the other.
+    /// The combined size, with `self` first. Its joining users count as members of every conversation in `other`.
     fn plus(self, other: Self) -> Self {
         Self {
             commands: self.commands + other.commands,
@@ -78,7 +78,7 @@ impl Size {
     }
 }
 
-/// How many of these commands, from the first one on, make one entry: one at least.
+/// How many leading commands fit in one entry; at least one.
 pub(crate) fn fitting(replica: &Replica, commands: &[Command]) -> usize {
     let mut size = Size::default();
     let fit = commands.iter().take_while(|command| {
@@ -93,8 +93,8 @@ pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
     if let Reach::Users(count) = command.reach() {
         return count;
     }
-    // A store that can't tell any more refuses the command itself, and one that is being replaced is
-    // no leader's, who counts again.
+    // A failed store rejects the command anyway. One that is being replaced is not the leader's, and the leader
+    // recounts.
     let seen = replica.store().try_view(|view| view.fan_out(command));
     seen.map_or(0, |count| count.unwrap_or(0))
 }
@@ -110,7 +110,7 @@ pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     }
 }
 
-/// Makes batches of what comes through a queue, in its order.
+/// Groups queued items into batches, in order.
 #[derive(Debug)]
 pub(crate) struct Batches<T> {
     queue: mpsc::Receiver<T>,

@@ -1,9 +1,8 @@
 //! Bootstrapping a new cluster.
 //!
-//! The voters of a new cluster come from the configuration. The one with the lowest number waits
-//! until it reached all of them and none has any Raft state, then initializes with the random ids
-//! of their data folders in the membership. From then on a folder that is empty where it should not
-//! be is refused by the others, instead of joining with a vote that it forgot.
+//! The initial voters come from the configuration. The one with the lowest ID waits until all respond and none has Raft
+//! state. It then initializes the membership with the random IDs of their data directories. From then on, peers reject a
+//! wiped directory, which would have forgotten its vote.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,17 +16,16 @@ use tokio::time::Instant;
 use crate::options::{Founding, NodeOptions};
 use crate::transport::{Own, Transport};
 
-/// How often the forming node looks for the others.
+/// How often the founding node polls its peers.
 const FORM_EVERY: Duration = Duration::from_millis(200);
 /// How often another node greets them while it waits.
 const GREET_EVERY: Duration = Duration::from_secs(1);
-/// How long one look may take.
+/// Timeout of one poll.
 const FORM_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a node listens for former peers, who call several times a second, before it founds a cluster.
 const LISTEN_FIRST: Duration = Duration::from_secs(3);
 
-/// Forms the cluster if this node is the one to do it, else watches for Raft state to appear. What it waits for is
-/// said once.
+/// Forms the cluster if this node is the founder, and otherwise waits for Raft state. Logs once what it is waiting for.
 pub(crate) async fn run(
     options: NodeOptions,
     replica: Replica,
@@ -80,10 +78,11 @@ pub(crate) async fn run(
     }
 }
 
-/// Greets the others, who say so if this node has lost its data: without any, it asks them nothing else.
+/// Handshakes with all peers, so that they can report that this node has lost its data. An empty node makes no other
+/// calls.
 async fn greet_all(options: &NodeOptions, transport: &Transport) {
     for id in options.peers.keys().filter(|id| **id != options.node_id) {
-        // Whoever is not there yet is greeted again.
+        // Unreachable peers are retried.
         let _ = transport.hello(*id, Instant::now() + transport.scale(FORM_TIMEOUT)).await;
     }
 }

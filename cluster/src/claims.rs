@@ -1,7 +1,7 @@
-//! Telling the other members that a device is connected here, so that its older session ends. Best effort.
+//! Device claims: best-effort notices that a device has connected here, so that peers end its older session.
 //!
-//! Each peer has one call under way, and the claims that come meanwhile make the next one. So a wave of reconnects costs
-//! few calls, and a peer that is slow or gone costs one task and a bounded queue.
+//! Each peer has one call in flight, and claims that arrive meanwhile form the next. A wave of reconnects thus costs few
+//! calls, and a slow or dead peer costs one task and a bounded queue.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -62,7 +62,7 @@ impl Claims {
         Self { group, queues: Queues::default() }
     }
 
-    /// Tells every other member.
+    /// Sends a claim to all peers.
     pub(crate) fn tell(self: &Arc<Self>, claim: &Claim) {
         for (peer, _) in self.group.peers() {
             if self.queues.add(peer, claim.clone()) {

@@ -1,8 +1,8 @@
-//! The cluster's time, by which every node ends lifetimes and checks tokens.
+//! The cluster's time, which every node uses for expiry and token checks.
 //!
-//! It is the leader's clock, since that stamps the messages; or the majority's, if that contradicts the leader. A node reads
-//! it when it [compares clocks](crate::monitor), and lets it run on by its monotonic clock. So neither skew nor a jump of its
-//! own wall clock shows. After a start it serves no client until it has that time.
+//! It is the leader's clock, which timestamps messages, or the majority's if that disagrees. A node samples it when it
+//! [compares clocks](crate::monitor), and extrapolates with its monotonic clock, so local skew and wall clock jumps have
+//! no effect. After startup a node serves no clients until it has this time.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,16 +19,17 @@ use crate::group::Group;
 use crate::health::agreement::{ClockTrust, Clocks};
 use crate::wire::{Answer, Call, millis};
 
-/// A wall clock this close to the cluster's time counts as that, in milliseconds: synchronized machines agree exactly.
+/// A wall clock within this many milliseconds of the cluster's time is used directly, so that synchronized machines
+/// agree exactly.
 const SAME_MS: u64 = 20;
 /// How long the task that follows leaders may outlast its node.
 const LINGER: Duration = Duration::from_secs(1);
 /// Between two attempts to learn the time after a start.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// How long the leader may take to tell it.
+/// Timeout for reading the leader's clock.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a peer's clock said at a moment.
+/// A sample of a peer's clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reading {
     at: Instant,
@@ -36,8 +37,8 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// Of a peer whose answer has just arrived. It read its clock at some moment of the round trip. If this node's time is not
-    /// among those that it may have now, the earliest counts, so that nothing ends too soon.
+    /// Builds a reading from a response that has just arrived. The peer read its clock at some point in the round trip.
+    /// If the local time is outside the resulting range, the earliest time is used, so that nothing expires early.
     pub(crate) fn of(said_ms: u64, round_trip: Duration) -> Self {
         let possible = said_ms..=said_ms.saturating_add(millis(round_trip));
         let own_ms = Some(host::unix_ms()).filter(|own_ms| possible.contains(own_ms));
@@ -54,9 +55,9 @@ impl Reading {
 pub(crate) struct ClusterClock {
     /// The last comparison, and the peers that answered.
     compared: Mutex<(Clocks, BTreeMap<NodeId, Reading>)>,
-    /// The clock that counts; `None` for this node's own.
+    /// The reference clock; `None` for the local one.
     followed: RwLock<Option<Reading>>,
-    /// Whether any clock has counted since the start.
+    /// Whether a reference clock has been selected since startup.
     is_set: AtomicBool,
 }
 
@@ -72,12 +73,12 @@ impl ClusterClock {
         self.is_set.load(Ordering::Acquire)
     }
 
-    /// Takes in a comparison, for the next [`Self::follow`].
+    /// Records a comparison for the next [`Self::follow`].
     pub(crate) fn compared(&self, clocks: Clocks, readings: BTreeMap<NodeId, Reading>) {
         *self.compared.lock() = (clocks, readings);
     }
 
-    /// Chooses the clock that counts. Without a reading of it, the last one runs on.
+    /// Selects the reference clock. Without a reading of it, the previous one stays in use.
     pub(crate) fn follow(&self, own: NodeId, leader: Option<NodeId>) {
         let (clocks, readings) = &*self.compared.lock();
         let is_silent = leader.is_none_or(|id| id != own && !readings.contains_key(&id));
@@ -99,7 +100,7 @@ impl ClusterClock {
         self.is_set() || store.rules() == version::INITIAL
     }
 
-    /// Waits for that, so long at most.
+    /// Waits up to `timeout` for the cluster's time to be known.
     pub(crate) async fn wait_until_known(&self, store: &Store, timeout: Duration) {
         let deadline = Instant::now() + timeout;
         while !self.is_known(store) && Instant::now() < deadline {

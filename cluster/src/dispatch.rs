@@ -239,7 +239,7 @@ impl Dispatcher {
             .map_err(Answer::Refused)
     }
 
-    /// Passes on that a user is typing, unless the members can't be told now: then it is forgotten.
+    /// Delivers a typing indicator, or drops it if the members cannot be determined now.
     async fn typing(&self, conversation: ConversationId, user: &UserId) {
         let (store, id) = (self.group.store().clone(), conversation.clone());
         let (observer, typist) = (Arc::clone(&self.observer), user.clone());

@@ -29,7 +29,7 @@ const SHORTAGE_PAUSE: Duration = Duration::from_secs(30);
 /// How long a read barrier may take.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Where a node's erasure stands. Times are in milliseconds since the Unix epoch.
+/// A node's erasure status. Times are in milliseconds since the Unix epoch.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]

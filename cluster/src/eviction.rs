@@ -25,12 +25,12 @@ use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
 use crate::submit::Submitter;
 
-/// Between two looks at the newest measurement.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Poll interval for the latest disk measurement.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that could not evict waits before it tries again, at least.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// It also waits this many times as long as the attempt took.
-const REST: u32 = 9;
+const PAUSE_FACTOR: u32 = 9;
 /// How long the parts of evicted files may take to leave the disk.
 const REMOVAL: Duration = Duration::from_secs(5);
 /// How long a step may take to be committed.
@@ -45,7 +45,7 @@ pub(crate) struct Evictor {
     pub(crate) submitter: Submitter,
 }
 
-/// What a node remembers between two looks. Losing it costs one more compaction, and no message.
+/// State kept between polls. Losing it costs an extra compaction, but no messages.
 #[derive(Default)]
 struct Progress {
     /// The number of rounds whose space this process has reclaimed, or that were over before it started.
@@ -54,7 +54,7 @@ struct Progress {
     has_reclaimed: bool,
     /// The last attempt that was blocked: on which version of the state, why, and when it is repeated.
     blocked: Option<(u64, EvictionBlocked, Instant)>,
-    /// The round that ran at the last look, and the bytes that this node got back while it did.
+    /// The round that was running at the last poll, and the bytes that this node reclaimed during it.
     running: Option<(u64, u64)>,
     /// When space is reclaimed for a full replica, or the log purged without eviction, again at the earliest.
     relieves_at: Option<Instant>,
@@ -63,21 +63,21 @@ struct Progress {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("eviction", LOOK_EVERY).limit_minutes(30)
+    Job::every("eviction", POLL_INTERVAL).limit_minutes(30)
 }
 
 pub(crate) async fn run(evictor: &Evictor) {
     let mut progress = Progress::default();
     while jobs::tick().await {
-        if let Some(blocked) = jobs::report(progress.look(evictor).await) {
+        if let Some(blocked) = jobs::report(progress.poll(evictor).await) {
             evictor.disks.note_blocked(evictor.group.node_id, blocked);
         }
     }
 }
 
 impl Progress {
-    /// Does what is due; returns what keeps this node from evicting although it is short of space.
-    async fn look(&mut self, evictor: &Evictor) -> io::Result<Option<EvictionBlocked>> {
+    /// Runs any due work. Returns why eviction is blocked, if it is.
+    async fn poll(&mut self, evictor: &Evictor) -> io::Result<Option<EvictionBlocked>> {
         let Some(gauge) = evictor.disks.gauge() else { return Ok(None) };
         let store = evictor.group.store().clone();
         let read = move || store.view(|view| Ok((view.oldest()?.goes, view.eviction()?)));
@@ -155,17 +155,17 @@ impl Progress {
             && let Some(pause) = evictor.files_first().await?
         {
             self.counts_files_at =
-                Some(Instant::now() + pause.max(REST * began.elapsed()).min(RETRY_AFTER));
+                Some(Instant::now() + pause.max(PAUSE_FACTOR * began.elapsed()).min(RETRY_AFTER));
             return Ok(None);
         }
         let peak = peak + self.returned_during(eviction).unwrap_or(0);
         let blocked = evictor.decide(eviction, enabled, peak).await?;
-        let until = Instant::now() + RETRY_AFTER.max(REST * began.elapsed());
+        let until = Instant::now() + RETRY_AFTER.max(PAUSE_FACTOR * began.elapsed());
         self.blocked = blocked.map(|why| (eviction.version, why, until));
         Ok(blocked.filter(|_| enabled))
     }
 
-    /// The bytes that this node got back while the newest round ran; `None` if no look has met it running.
+    /// The bytes reclaimed during the latest round; `None` if no poll saw it running.
     fn returned_during(&self, eviction: Eviction) -> Option<u64> {
         self.running.filter(|(round, _)| *round == eviction.rounds).map(|(_, bytes)| bytes)
     }
@@ -180,12 +180,13 @@ impl Progress {
         if helps && self.relieves_at.is_none_or(|at| at <= began) {
             self.reclaim(evictor, gauge, live < gauge.usage.store).await?;
             evictor.group.replica.shorten_log().await;
-            self.relieves_at = Some(Instant::now() + RETRY_AFTER.max(REST * began.elapsed()));
+            self.relieves_at =
+                Some(Instant::now() + RETRY_AFTER.max(PAUSE_FACTOR * began.elapsed()));
         }
         Ok(())
     }
 
-    /// Returns to the disk whatever needs no deletion; tells the most that the store took on the way.
+    /// Reclaims the space that needs no deletion. Returns the store's peak size meanwhile.
     async fn reclaim(&mut self, evictor: &Evictor, gauge: Gauge, is_owed: bool) -> io::Result<u64> {
         let store = evictor.group.store();
         let stored = async || evictor.disks.measure(store).await.map_or(0, |it| it.usage.store);
@@ -285,7 +286,7 @@ impl Evictor {
         if self.evict_unsent(idle, wanted).await {
             return Ok(Some(REMOVAL));
         }
-        Ok((gauge.is_short() && !held.is_short()).then_some(LOOK_EVERY))
+        Ok((gauge.is_short() && !held.is_short()).then_some(POLL_INTERVAL))
     }
 
     /// Ends the oldest of these files, up to `wanted` bytes; whether there were any.
@@ -336,7 +337,7 @@ impl Evictor {
         Ok(host::blocking(survey).await?.map(Some).ok_or(EvictionBlocked::TooFewMessages))
     }
 
-    /// Whether the step was taken. If not, the next look decides again.
+    /// Returns whether the step was committed. If not, the next poll decides again.
     async fn submit(&self, eviction: Eviction, step: EvictStep) -> bool {
         let command = Command::Evict { version: eviction.version, step };
         self.submitter.submit(command, self.group.deadline(TIMEOUT)).await.is_ok()

@@ -1,14 +1,15 @@
-//! Commands on their way to the leader.
+//! Forwarding commands to the leader.
 //!
-//! All commands of a node pass through one task, in the order in which they were submitted. It
-//! gathers them into numbered batches, and keeps a [window](Batches) of those in flight to the leader, here or at a peer.
-//! The store applies a batch only after its predecessor, which keeps every connection's order through elections and retries.
-//! After a failure no new batch leaves until the failed ones have been resent, oldest first.
+//! One task per node collects commands, in submission order, into numbered batches, and keeps a [window](Batches) of
+//! them in flight to the local or remote leader. The store applies a batch only after its predecessor, which preserves
+//! each connection's order across elections and retries. After a failure, no new batch is sent until the failed ones
+//! have been resent, oldest first.
 //!
-//! A batch whose outcome is unknown is brought again, under the same number, until its commands'
-//! deadlines. The log [names](roost_storage::command::Forwarded) each batch, so the store applies it once and gives a repetition the first replies. It
-//! keeps no reason for a rejection, so a rejection after an unknown attempt is reported as unknown. Before state machine
-//! version 12 only [idempotent](Command::is_idempotent) commands are brought again, and before version 17 the window is one batch.
+//! A batch with an unknown outcome is resent under the same number until its commands' deadlines. The log
+//! [identifies](roost_storage::command::Forwarded) each batch, so the store applies it once and returns the original
+//! replies for a duplicate. It does not keep rejection reasons, so a rejection after an unknown attempt is reported as
+//! unknown. Before state machine version 12 only [idempotent](Command::is_idempotent) commands are resent, and before
+//! version 17 the window is one batch.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -42,21 +43,21 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause before the next attempt when there is no better sign to wait for.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// A command with whoever waits for it.
+/// A command and its reply channel.
 struct Waiting {
     command: Command,
     deadline: Instant,
     reply: oneshot::Sender<Result<Committed, SubmitError>>,
 }
 
-/// The way in. Clones share the queue.
+/// Handle for forwarding commands. Clones share the queue.
 #[derive(Clone)]
 pub(crate) struct Forwarder {
     queue: mpsc::Sender<Waiting>,
     waiting_bytes: Arc<AtomicUsize>,
 }
 
-/// What brings batches to the leader.
+/// The route by which batches reach the leader.
 struct Route {
     group: Group,
     proposer: Proposer,
@@ -75,14 +76,14 @@ impl Forwarder {
         Self { queue, waiting_bytes }
     }
 
-    /// Queues a command; its place is taken at the call.
+    /// Queues a command. Its order is fixed by this call.
     pub(crate) fn submit(
         &self,
         command: Command,
         deadline: Instant,
     ) -> Result<oneshot::Receiver<Result<Committed, SubmitError>>, SubmitError> {
         let bytes = command.encoded_len();
-        // Counted before it is queued: the task may take it out, and count it off, at once.
+        // Count before queueing, since the task may dequeue and subtract it at once.
         let before = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
         let (reply, outcome) = oneshot::channel();
         let waiting = Waiting { command, deadline, reply };
@@ -349,7 +350,7 @@ fn has_stopped(group: &Group) -> bool {
             && group.replica.status().role == roost_raft::Role::Stopped)
 }
 
-/// What a command is told whose node stopped at a fault: that may undo nothing which was proposed.
+/// The error for a command whose node stopped on a fault. A command that was already proposed may still commit.
 fn stopped(unknown: bool) -> SubmitError {
     if unknown && !planted::is(Bug::UndoneWhenStopped) {
         SubmitError::DeadlineExceeded

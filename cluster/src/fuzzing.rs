@@ -1,4 +1,4 @@
-//! What peers say, for those who test the decoders with any bytes: the types stay this crate's own.
+//! Fuzzing entry points for the peer protocol's decoders, whose types are private.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
-//! Garbage collection of expired and needless messages, what queues hold beyond what is kept of them, files
-//! that nothing holds, old reports, and users and large conversations that were deleted. Large conversations are converted to streams the same way.
+//! Garbage collection of expired and unneeded messages, excess queue items, unreferenced files, old reports, and deleted
+//! users and large conversations. Large conversations are converted to streams the same way.
 //!
-//! The leader looks through all that is stored now and then, and proposes what it finds, so that all nodes delete
-//! the same.
+//! The leader periodically scans the store and proposes the deletions, so that all nodes delete the same data.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,21 +24,20 @@ use crate::outcome::SubmitError;
 use crate::progress::{Positions, Progress};
 use crate::submit::Submitter;
 
-/// The least time between two searches for expired reports. No other search has a longer one.
+/// Minimum interval between scans for expired reports. No other scan has a longer one.
 pub const EXPIRE_EVERY: Duration = Duration::from_secs(10 * 60);
-/// The least time between two searches for expired or released messages, and for long queues.
+/// Minimum interval between scans for expired or released messages, and for long queues.
 const TRIM_EVERY: Duration = Duration::from_secs(10);
 /// A search that lasts longer saves its position. A shorter one is not worth the writes.
 const RESUMABLE_AFTER: Duration = Duration::from_secs(30);
-/// The same for users that were deleted, who are few.
+/// Minimum interval between scans for deleted users, who are few.
 const ERASE_EVERY: Duration = Duration::from_secs(1);
-/// Between two steps of one look.
+/// Pause between the steps of a scan.
 const STEP_EVERY: Duration = Duration::from_secs(1);
-/// The same while a disk is nearly full.
+/// Pause between steps while a disk is nearly full.
 const URGENT_STEP_EVERY: Duration = Duration::from_millis(5);
-/// A large store is looked through for a tenth of the time, and what is found is deleted for a tenth: after each comes
-/// a rest so many times as long.
-const REST: u32 = 9;
+/// Scans and deletions each have a 10% duty cycle: the pause after the work is this multiple of its duration.
+const PAUSE_FACTOR: u32 = 9;
 /// Between two proposals, at most.
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 /// How long a proposal may take. What is not done is found again.
@@ -56,12 +54,12 @@ pub(crate) struct Collector {
     pub(crate) progress: Arc<Progress>,
 }
 
-/// Looks through all that is stored, in steps, again and again.
+/// A recurring, incremental scan of the store.
 struct Search<S> {
     every: Duration,
     /// After a step that found nothing.
     pause: Duration,
-    /// What it finds, in the log.
+    /// Describes its findings in log messages.
     found: &'static str,
     begin: fn() -> S,
     /// Takes the next step: what has to be proposed at this time.
@@ -70,7 +68,7 @@ struct Search<S> {
     has_ended: fn(&S) -> bool,
 }
 
-/// A step of a search that keeps no position, and is done once it finds nothing.
+/// A step of a stateless scan, which ends when it finds nothing.
 fn until_empty(found: impl IntoIterator<Item = Command>, is_done: &mut bool) -> Vec<Command> {
     let found: Vec<_> = found.into_iter().collect();
     *is_done = found.is_empty();
@@ -253,7 +251,7 @@ impl Sweep {
     }
 }
 
-/// What a search carries over to the next one, and across a restart or a change of leader. By default nothing.
+/// The state that a scan carries to the next one, and across restarts and leader changes. None by default.
 trait Carried: Sized + Send + 'static {
     /// The next search, if it begins with what this one has learned.
     fn next(self) -> Option<Self> {
@@ -333,15 +331,15 @@ async fn run<S: Carried>(collector: &Collector, search: &Search<S>) {
         if all > 0 {
             tracing::info!(commands = all, "{}", search.found);
         }
-        // Where much goes, the next look has more to find. One that was broken off mostly waited.
-        let rests = if all > 0 { 1 } else { REST };
+        // Rescan sooner after deletions, since more are likely. An aborted scan spent most of its time waiting.
+        let rests = if all > 0 { 1 } else { PAUSE_FACTOR };
         let looked_for = if last.is_some() { began.elapsed() } else { Duration::ZERO };
         rest = search.every.max(rests * looked_for);
     }
 }
 
-/// One step of the search, and for how much it found a command; `None` if this node does not lead, or
-/// something else is more urgent.
+/// Runs one step of the scan, and returns how much it found to do; `None` if this node is not the leader, or other work
+/// is more urgent.
 async fn step<S: Send + 'static>(
     collector: &Collector,
     search: &Search<S>,
@@ -353,11 +351,11 @@ async fn step<S: Send + 'static>(
     let store = collector.group.store().clone();
     let now_ms = collector.clock_check.settles_at_ms(&store);
     let take = search.step;
-    let look = move || {
+    let scan = move || {
         let found = store.view(|view| view.pack_entries(take(view, &mut looked, now_ms)?))?;
         Ok::<_, Fault>((looked, found))
     };
-    let (looked, found) = match host::background(look).await {
+    let (looked, found) = match host::background(scan).await {
         Ok(step) => step,
         Err(why) => return jobs::report(Err(why)),
     };
@@ -384,8 +382,8 @@ async fn step<S: Send + 'static>(
                 Err(why) => return jobs::report(Err(why)),
             }
         }
-        // Sends come between them.
-        jobs::tick_after((REST * began.elapsed()).min(LONGEST_PAUSE)).await;
+        // Pause so that sends can interleave.
+        jobs::tick_after((PAUSE_FACTOR * began.elapsed()).min(LONGEST_PAUSE)).await;
     }
     jobs::report(Ok::<_, Fault>((looked, count)))
 }

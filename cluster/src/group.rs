@@ -83,7 +83,7 @@ impl Group {
         self.replica.applied().unwrap_or(0)
     }
 
-    /// Has this node's own entry written, as the leader: another one's clock must not stamp it.
+    /// Proposes an entry without forwarding, so that no other leader's clock timestamps it.
     pub(crate) async fn propose_as_leader(&self, commands: Vec<Command>) -> bool {
         let deadline = self.deadline(PROPOSE_TIMEOUT);
         let proposed = self.replica.propose(commands, deadline).await;

@@ -25,14 +25,14 @@ pub use self::figures::{LatencyAdvice, LatencyStatus, PeerLatency};
 
 /// The time between two probes of a peer.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
-/// The same for the first few after a start.
+/// The number and interval of the first probes after startup.
 const FIRST_PROBES: (usize, Duration) = (8, Duration::from_millis(250));
 /// A warning that still applies is repeated after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10 * 60);
 /// A warning is withdrawn after it has not applied for this time.
 const WITHDRAW_AFTER: Duration = Duration::from_secs(30);
 
-/// What this node has measured and was told.
+/// Local latency measurements and the peers' reports.
 #[derive(Default)]
 pub(crate) struct Latencies {
     figures: Mutex<Figures>,
@@ -46,12 +46,12 @@ impl Latencies {
         self.figures.lock().peers.contains_key(&peer)
     }
 
-    /// What a peer said last, if it answered the latest probe.
+    /// A peer's report, if it answered the latest probe.
     pub(crate) fn report_of(&self, peer: NodeId) -> Option<Report> {
         self.figures.lock().peers.get(&peer)?.report
     }
 
-    /// What this node tells its peers.
+    /// This node's latency report.
     pub(crate) fn report(&self, group: &Group, clock: ClockTrust) -> Report {
         let (status, avoids_leading) = (group.replica.status(), group.replica.avoids_leading());
         let is_fit = clock != ClockTrust::Contradicted
@@ -161,7 +161,7 @@ pub(crate) async fn ask(group: &Group, peer: NodeId, deadline: Instant) -> Optio
     }
 }
 
-/// The warning that the log has last been given.
+/// The most recently logged warning.
 #[derive(Default)]
 struct Warned {
     /// The value that it named, and when.

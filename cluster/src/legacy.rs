@@ -1,4 +1,4 @@
-//! What only runs with older peers, or under older state machine versions.
+//! Compatibility code for older peers and state machine versions.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,9 +11,8 @@ use roost_storage::{Gather as _, version};
 use crate::group::Group;
 use crate::wire::{Answer, Call, Claim};
 
-/// Who answers a greeting, while the initial version is active and a member may run the first release. Such a node
-/// ignores the health check. The greeting cannot wait for that check to time out, which closes the
-/// connection.
+/// The peers that answer a handshake, while the initial version is active. A member may then run the first release,
+/// which ignores the health check. The handshake cannot wait for that check's timeout, which closes the connection.
 pub(crate) async fn greet_peers(group: &Group, timeout: Duration) -> BTreeSet<NodeId> {
     if group.store().rules() > version::INITIAL {
         return BTreeSet::new();

@@ -1,16 +1,16 @@
-//! The health check that each node runs every few seconds, and what the leader does with its results.
+//! The periodic health check, and what the leader does with its results.
 //!
-//! Each node asks the others for their clock, the newest state machine version that they support, and digests of
-//! their state ([`Health`]). From the answers ([`agreement`]) follows:
+//! Every few seconds, each node asks its peers for their clock, their newest supported state machine version, and their
+//! state digests ([`Health`]). It then acts on the verdicts of [`agreement`]:
 //!
-//! - A node whose state a majority contradicts stops, to take a peer's. Where nobody can tell who is right,
-//!   all raise the alarm and serve on.
-//! - A node whose clock a majority contradicts does not stand for election, and leaves the lead. Where no
-//!   majority can tell, one leads all the same.
-//! - A peer that gives no answer, and a majority that does not, are [noted](crate::health::reachability) in the log.
-//! - Where a disk is full, nothing is added ([`disk`](crate::disk)).
-//! - The leader activates a newer version once all members but replicas support it, and tells the log what is believed of its
-//!   clock: what goes for good waits for that.
+//! - A node whose state diverges from the majority's stops, to repair itself from a peer. Without a majority, all raise
+//!   an alarm and keep serving.
+//! - A node whose clock disagrees with the majority's steps down and does not campaign. Without a majority on the time,
+//!   a node still leads.
+//! - The loss of a peer or of the quorum is [logged](crate::health::reachability).
+//! - While a disk is full, commands that grow the store are rejected ([`disk`](crate::disk)).
+//! - The leader activates a newer version once all members except replicas support it. It also proposes its clock
+//!   status, which permanent deletions wait for.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,13 +40,13 @@ use crate::membership::handover::Handover;
 use crate::membership::roles;
 use crate::wire::{Answer, Call, Health, millis};
 
-/// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
-/// The same while something is to be done soon: at first, and while this node must not lead.
-const LOOK_SOON: Duration = Duration::from_secs(1);
-/// The same after a start, so many times, while a newer version is to be activated.
-const LOOK_FIRST: Duration = Duration::from_millis(100);
-const QUICK_LOOKS: usize = 20;
+/// Health poll interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// The poll interval while action is pending: initially, and while this node must not lead.
+const FAST_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval and number of the first polls after startup, while a newer version awaits activation.
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const STARTUP_POLLS: usize = 20;
 /// How long a new cluster with a leader waits for the newest version before it is ready without it: a member is down,
 /// or runs an older version.
 const FORMING: Duration = Duration::from_secs(10);
@@ -66,36 +66,36 @@ pub(crate) struct Monitor {
     pub(crate) reachability: Arc<Reachability>,
     pub(crate) handover: Handover,
     pub(crate) membership: Arc<Membership>,
-    /// What the log calls this process if it leads.
+    /// The epoch ID that this process logs when it leads.
     pub(crate) epoch: u64,
-    /// Whether the initial version is no sign of a cluster that is only just forming.
+    /// Whether the cluster counts as formed even while the initial version is active.
     pub(crate) formed: AtomicBool,
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("peer_health", LOOK_EVERY)
+    Job::every("peer_health", POLL_INTERVAL)
 }
 
 pub(crate) async fn run(monitor: &Monitor) {
-    let (mut pause, mut quick_looks) = (LOOK_FIRST, QUICK_LOOKS);
+    let (mut pause, mut startup_polls) = (STARTUP_POLL_INTERVAL, STARTUP_POLLS);
     // A store that has had commands is in the middle of an upgrade, if its version is old.
     if monitor.group.store().now_ms() > 0 {
         monitor.formed.store(true, Ordering::Relaxed);
     }
     let mut led_since = None;
-    while jobs::tick_after(pause.min(LOOK_SOON)).await {
+    while jobs::tick_after(pause.min(FAST_POLL_INTERVAL)).await {
         // A call that failed may be the first sign of a lost peer.
         let trouble = monitor.group.transport.trouble();
-        let _ = jobs::idle(timeout(pause.saturating_sub(LOOK_SOON), trouble)).await;
-        pause = monitor.look().await;
+        let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), trouble)).await;
+        pause = monitor.poll().await;
         // Until then, a new cluster refuses what older versions do not know.
-        if quick_looks > 0 && monitor.group.store().rules() < version::NEWEST {
-            (pause, quick_looks) = (LOOK_FIRST, quick_looks - 1);
+        if startup_polls > 0 && monitor.group.store().rules() < version::NEWEST {
+            (pause, startup_polls) = (STARTUP_POLL_INTERVAL, startup_polls - 1);
         }
         if monitor.is_forming() {
-            pause = pause.min(LOOK_SOON);
+            pause = pause.min(FAST_POLL_INTERVAL);
             if monitor.group.replica.leader().is_some() {
-                pause = LOOK_FIRST;
+                pause = STARTUP_POLL_INTERVAL;
                 let is_over = led_since.get_or_insert_with(Instant::now).elapsed()
                     >= monitor.group.timing().scale(FORMING);
                 monitor.formed.fetch_or(is_over, Ordering::Relaxed);
@@ -110,8 +110,8 @@ impl Monitor {
         !self.formed.load(Ordering::Relaxed) && self.group.store().rules() == version::INITIAL
     }
 
-    /// One look at all nodes; returns when the next one is due.
-    async fn look(&self) -> Duration {
+    /// Polls all nodes. Returns the delay until the next poll.
+    async fn poll(&self) -> Duration {
         let status = self.group.replica.status();
         let voters: BTreeSet<NodeId> = status.voters.iter().copied().gather();
         self.group.transport.note_members(&status.members);
@@ -122,9 +122,9 @@ impl Monitor {
         let clocks = agreement::clocks(self.group.node_id, &voters, &ahead_ms);
         self.clock.compared(clocks.clone(), readings);
         self.clock.follow(self.group.node_id, self.group.replica.leader());
-        // The others answer it no more, and that is said already.
+        // Peers no longer answer a removed node, and its removal is already logged.
         if self.group.transport.removal().stops() {
-            return LOOK_EVERY;
+            return POLL_INTERVAL;
         }
         let heard = answers.iter().map(|(id, answer)| match answer {
             Err(why) if !greeted.contains(id) => (*id, Err(why.clone())),
@@ -133,14 +133,14 @@ impl Monitor {
         let in_doubt = self.reachability.update(&self.group, &voters, &heard.gather(), ahead_ms);
         let reports: BTreeMap<NodeId, Health> =
             answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
-        // The first release does not say how it stands, nor does it know that nodes move.
+        // The first release sends no health report, and does not support address changes.
         self.membership.announce(reports.keys().copied()).await;
         let scarce = self.check_disks(&reports).await;
         let pause = self.agree(&status, &voters, &reports, (clocks, began)).await;
-        if in_doubt || scarce { pause.min(LOOK_SOON) } else { pause }
+        if in_doubt || scarce { pause.min(FAST_POLL_INTERVAL) } else { pause }
     }
 
-    /// Measures how full this node's disk is, and notes it with what the others said; whether one is nearly full.
+    /// Records this node's disk usage and the peers' reports. Returns whether any disk is nearly full.
     async fn check_disks(&self, reports: &BTreeMap<NodeId, Health>) -> bool {
         let theirs = reports.iter().filter_map(|(id, health)| Some((*id, health.space?)));
         let mut disks: BTreeMap<NodeId, DiskSpace> = theirs.gather();
@@ -166,7 +166,7 @@ impl Monitor {
         is_any_scarce
     }
 
-    /// Draws the conclusions from how the others stand; returns when the next look is due.
+    /// Acts on the peers' reports. Returns the delay until the next poll.
     async fn agree(
         &self,
         status: &ReplicaStatus,
@@ -181,14 +181,14 @@ impl Monitor {
         self.group.replica.stand_aside(contradicted);
         if !self.group.is_leader() {
             self.clock_check.note_following();
-            return if contradicted { LOOK_SOON } else { LOOK_EVERY };
+            return if contradicted { FAST_POLL_INTERVAL } else { POLL_INTERVAL };
         }
         if contradicted && self.clock_check.may_hand_over(status.term) {
             if let Some(successor) = self.handover.successor(status, clocks.majority) {
                 tracing::warn!(successor, "this node's clock is wrong: transferring leadership");
                 self.group.replica.transfer_leader(successor).await;
             }
-            return LOOK_SOON;
+            return FAST_POLL_INTERVAL;
         }
         self.clock_check.note_leading();
         if self.group.store().rules() < version::NEWEST {
@@ -201,20 +201,20 @@ impl Monitor {
             if all_know && self.group.propose_as_leader(taken_up).await {
                 tracing::info!(version = version::NEWEST, "raised the state machine version");
             }
-            return LOOK_SOON;
+            return FAST_POLL_INTERVAL;
         }
         let Times { now_ms, settled_ms } = self.group.store().times();
         if now_ms.abs_diff(settled_ms) > CLOCK_SKEW_MS {
             self.clock_check.propose(&self.group).await;
         }
-        LOOK_EVERY
+        POLL_INTERVAL
     }
 }
 
-/// What each of the others said of itself, or why not.
+/// Each peer's health report or error.
 type Answers = BTreeMap<NodeId, Result<Health, String>>;
 
-/// Asks all other members how they stand, and by how much their clocks are ahead of this node's.
+/// Fetches each peer's health report and clock offset.
 async fn ask_all(group: &Group) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<NodeId, Reading>) {
     let asked = group.peers().map(|(id, member)| async move {
         let call = Call::Health { shard: group.shard };
@@ -230,7 +230,7 @@ async fn ask_all(group: &Group) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<Nod
             Ok(_) => return (id, Err("it does not respond".to_owned()), None),
             Err(why) => return (id, Err(why.to_string()), None),
         };
-        // Its clock was read in the middle of the exchange, about.
+        // Assume that the peer read its clock halfway through the round trip.
         let then_ms = host::unix_ms().saturating_sub(millis(began.elapsed() / 2));
         let ahead_ms = i64::try_from(i128::from(health.unix_ms) - i128::from(then_ms));
         let reading = Reading::of(health.unix_ms, began.elapsed());

@@ -10,7 +10,7 @@ use roost_storage::store::View;
 
 use crate::wire::{ClaimTime, Gap, LiveEvent, OnlineUser, TextRequest};
 
-/// What the edge is told about, on every node.
+/// Callbacks to the edge layer, on every node.
 pub trait Observer: Send + Sync + 'static {
     /// Entries were applied. Called in order, from the apply path: it must not block.
     fn applied(&self, index: u64, effects: &[Effect]);

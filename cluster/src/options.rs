@@ -23,15 +23,15 @@ pub enum Founding {
     Never,
 }
 
-/// How a node is brought up.
+/// A node's startup options.
 pub struct ClusterOptions {
     pub node_id: NodeId,
     pub shard: ShardId,
     /// Where peers connect.
     pub peer_listen: SocketAddr,
-    /// The peer address that others are told, `host:port`.
+    /// The advertised peer address, `host:port`.
     pub peer_addr: String,
-    /// The client address that others are told, `host:port`.
+    /// The advertised client address, `host:port`.
     pub client_addr: String,
     /// The voters of a new cluster, number → peer address; empty for this node alone. Later, the
     /// addresses win over those that the membership remembers.
@@ -40,7 +40,7 @@ pub struct ClusterOptions {
     pub founding: Founding,
     /// The random id of the data folder.
     pub store_id: u64,
-    /// Drawn at each start; must differ from the last one's.
+    /// Random for each start; must differ from the previous one.
     pub incarnation: u64,
     /// Log entries kept behind the newest checkpoint.
     pub log_keep_entries: u64,
@@ -54,19 +54,19 @@ pub struct ClusterOptions {
     pub timing: Timing,
     /// Whether it leads only when no other node can.
     pub avoid_leading: bool,
-    /// What this node proves itself with.
+    /// This node's TLS credentials.
     pub tls: PeerTls,
 }
 
-/// The same without the network, which is given as a [`Link`](crate::Link), and with what only the simulation
-/// changes.
+/// Like [`ClusterOptions`], but with the network supplied as a [`Link`](crate::Link), and with options that only the
+/// simulation changes.
 #[derive(Clone)]
 pub struct NodeOptions {
     pub node_id: NodeId,
     pub shard: ShardId,
-    /// The peer address that others are told.
+    /// The advertised peer address.
     pub peer_addr: String,
-    /// The client address that others are told.
+    /// The advertised client address.
     pub client_addr: String,
     /// As in [`ClusterOptions`].
     pub peers: BTreeMap<NodeId, String>,
@@ -74,9 +74,9 @@ pub struct NodeOptions {
     pub founding: Founding,
     /// The random id of the data folder.
     pub store_id: u64,
-    /// Drawn at each start; must differ from the last one's.
+    /// Random for each start; must differ from the previous one.
     pub incarnation: u64,
-    /// The replica's own.
+    /// The Raft instance's options.
     pub replica: ReplicaOptions,
     /// As in [`ClusterOptions`].
     pub expire_every: Duration,

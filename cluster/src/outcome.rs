@@ -1,4 +1,4 @@
-//! What a submitted command or a read barrier results in.
+//! Results and errors of commands and read barriers.
 
 use std::future::Future;
 use std::pin::Pin;

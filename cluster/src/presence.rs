@@ -1,8 +1,7 @@
-//! Who is connected, between nodes: soft state, never in the log.
+//! Presence and typing between nodes: soft state, never in the log.
 //!
-//! A node asks the others about users that its clients want to know of. Whoever is asked answers at
-//! once, and tells the asking node of changes for a while; what gets lost is found by asking again.
-//! That a user is typing is told to all, once, and forgotten.
+//! A node asks its peers about the users that its clients watch. Peers respond at once and then report changes for a
+//! while; polling recovers lost updates. Typing indicators are broadcast once and not stored.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Where this node's long jobs stand, so that they resume after a restart. Losing it only repeats work.
+//! Saved positions of long-running jobs, so that they resume after a restart. Losing them only repeats work.
 
 use std::io;
 use std::sync::Arc;

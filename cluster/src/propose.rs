@@ -1,11 +1,11 @@
-//! Proposals on the leader: what several nodes bring at the same time becomes one log entry.
+//! Proposals on the leader, which merges concurrent batches from several nodes into one log entry.
 //!
-//! An entry costs the cluster about the same whether it holds one command or a hundred: a sync on
-//! each disk, a message to each peer, a dozen wake-ups. So the batches that come while the next entry is
-//! [not due](Batches) share it, in the order in which they came. Several entries may be in flight.
+//! An entry costs about the same for one command or a hundred: a sync on each disk, a message to each peer, a dozen
+//! wake-ups. So batches that arrive while the next entry is [not due](Batches) share it, in arrival order. Several
+//! entries may be in flight.
 //!
-//! A batch is weighed again here: its node may have known fewer members, or run an older build. One that is too much for an
-//! entry becomes several.
+//! The leader measures each batch again, since its sender may have known fewer members or run an older build. An
+//! oversized batch is split across entries.
 
 use std::ops::Range;
 
@@ -40,13 +40,13 @@ impl BatchId {
         Self { process: process_id(from, origin.incarnation), number: origin.batch, after }
     }
 
-    /// Itself, once all nodes understand it.
+    /// Returns the ID if all nodes support batch IDs.
     fn if_supported(self, replica: &Replica) -> Option<Self> {
         (self.after.is_some() || replica.store().rules() >= version::FORWARDED_BATCHES)
             .then_some(self)
     }
 
-    /// What precedes these of its commands in an entry.
+    /// The header command for this range of the batch.
     fn heading(self, positions: Range<usize>) -> Command {
         let run = Forwarded::new(self.process, self.number, positions);
         match self.after {
@@ -56,7 +56,7 @@ impl BatchId {
     }
 }
 
-/// What the log calls a node's process: no other one of the cluster has the same name.
+/// A cluster-wide unique ID for a node's process.
 pub(crate) fn process_id(node: NodeId, incarnation: u64) -> u64 {
     const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     incarnation.wrapping_add(node.wrapping_mul(ODD))
@@ -71,14 +71,14 @@ struct Part {
     reply: oneshot::Sender<Result<Proposed, ProposeError>>,
 }
 
-/// The way in. Clones share it.
+/// Handle for proposing batches. Clones share the queue.
 #[derive(Clone)]
 pub(crate) struct Proposer {
     queue: mpsc::Sender<Part>,
 }
 
 impl Proposer {
-    /// Starts the task; `epoch` is what the log calls this process if it leads.
+    /// Starts the task. `epoch` identifies this process in the log when it leads.
     pub(crate) fn start(replica: Replica, epoch: u64) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
         let jobs = replica.jobs().new_group();
@@ -128,7 +128,7 @@ async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Part>) {
             }
         });
         let Some((mut parts, size)) = next.await else { return };
-        // Whoever waited for it has given up: it must not be proposed behind their back.
+        // Do not propose batches whose callers have given up.
         parts.retain(|part| !part.reply.is_closed());
         if let Err(error) = begin_epoch(&replica, epoch, &parts).await {
             refuse(std::mem::take(&mut parts), &error);
@@ -158,8 +158,8 @@ fn without_heading(
     if is_early { Err(RESEND) } else { Ok(own) }
 }
 
-/// Has the log name this process before anything that it writes as the leader. Whatever was restored from a
-/// backup runs in a new process: so what clients saw after that backup is told from what is written now.
+/// Logs this process's epoch before its first write as leader. A restore always starts a new process, so this
+/// distinguishes what clients saw after the backup from what is written now.
 async fn begin_epoch(replica: &Replica, id: u64, parts: &[Part]) -> Result<(), ProposeError> {
     let store = replica.store();
     let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return Ok(()) };

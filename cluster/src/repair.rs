@@ -1,8 +1,8 @@
 //! Repair: transferring a node's whole state to a peer whose own is corrupt.
 //!
-//! That one asks before its replica starts, so it neither votes nor leads until it has a state again; its log and its vote
-//! stay ([`take_over`](roost_raft::recovery::take_over)). It asks part by part, any node that has applied what its log
-//! begins after: all that a node has applied was committed.
+//! The peer fetches it before its replica starts, so it neither votes nor leads without a state. It keeps its log and
+//! vote ([`take_over`](roost_raft::recovery::take_over)). Applied entries are committed, so it can download from any
+//! node that has applied up to the start of its log.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -51,11 +51,11 @@ pub(crate) async fn part(
     transfer.pull(offset).await.map_err(|why| why.to_string())
 }
 
-/// The next part of a node's state, for whoever takes all of it, and where to go on: it begins with all that was applied by
-/// now. Empty at the end. Blocks on the disk.
+/// The next chunk of a full state download, and where to continue. A new download includes everything applied so far.
+/// Empty at the end. Blocks on disk I/O.
 ///
 /// # Errors
-/// Those of [`Store::checkpoint`] and [`Store::read_snapshot`].
+/// See [`Store::checkpoint`] and [`Store::read_snapshot`].
 pub fn state_part(
     store: &Store,
     begun: Option<OutgoingSnapshot>,
@@ -65,17 +65,17 @@ pub fn state_part(
     Ok((part, snapshot))
 }
 
-/// All that was applied by now.
+/// A snapshot of everything applied so far.
 fn present_state(store: &Store) -> Result<OutgoingSnapshot, Fault> {
     store.checkpoint()?;
     store.open_snapshot()
 }
 
-/// Brings the state of any of these peers into a file, for a node that does not run. It goes up to the entry `least`
-/// at least, and is not checked. Returns the newest elected leader that the peer knows.
+/// Downloads any of these peers' states into a file, for a stopped node. The state includes entry `least`, and is not
+/// verified. Returns the newest elected leader that the peer knows.
 ///
 /// # Errors
-/// What each of them said.
+/// Each peer's error.
 pub fn fetch_state<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,
@@ -166,7 +166,7 @@ async fn download(
     fetched.ok_or_else(|| refusals.join("; "))
 }
 
-/// How a node that does not run calls its peers.
+/// The transport with which a stopped node calls its peers.
 pub(crate) fn caller(
     options: &ClusterOptions,
     peers: &BTreeMap<NodeId, String>,

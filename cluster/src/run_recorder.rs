@@ -12,15 +12,15 @@ use crate::group::Group;
 use crate::runs::Runs;
 use crate::wire::Call;
 
-/// How often term and log are looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Poll interval for the term and the log.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The least time between two steps for a log that grows. A new term is a step at once.
 const STEP_EVERY: Duration = Duration::from_secs(5);
 /// How long a peer may take to hear of a step.
 const TELL_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) fn job() -> Job {
-    Job::every("run_record", LOOK_EVERY)
+    Job::every("run_record", POLL_INTERVAL)
 }
 
 /// Keeps the record and tells the peers; stops this node once it learns that it is outdated.
@@ -47,8 +47,8 @@ pub(crate) async fn run(group: &Group, runs: &Arc<Runs>) {
                 host::spawn(tell(group.clone(), runs.clone()));
             }
         }
-        // It looks whether anything was noted or not.
-        let _ = jobs::idle(timeout(LOOK_EVERY, runs.changed())).await;
+        // Poll after a notification or a timeout.
+        let _ = jobs::idle(timeout(POLL_INTERVAL, runs.changed())).await;
     }
 }
 

@@ -47,7 +47,7 @@ impl Refusal {
     }
 }
 
-/// Compares the runs that a node tells with those that it told earlier.
+/// Compares a node's reported runs with its earlier report.
 fn compare(known: &[Run], told: &[Run]) -> Result<(), Refusal> {
     let Some(last) = known.last() else { return Ok(()) };
     let Some((current, earlier)) = told.split_last() else { return Err(Refusal::Late) };
@@ -182,7 +182,7 @@ impl Runs {
             && is_first
             && acknowledged > Some(*reach)
         {
-            // No copy has so many, so it is refused also after this node restarts.
+            // No copy can have this many steps, so the rejection survives a restart of this node.
             last.steps = u64::MAX;
             verdict = Err(Refusal::Outdated);
         }

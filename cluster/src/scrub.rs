@@ -1,5 +1,5 @@
-//! A slow, steady reading of all that this node has stored. What changed on its disk by itself stops the node, which then
-//! takes a peer's state, before somebody needs what was damaged.
+//! Background scrub of all stored data. Silent corruption stops the node, which then repairs itself from a peer before
+//! the data is needed.
 
 use std::time::Duration;
 
@@ -15,12 +15,12 @@ use crate::progress::{Progress, ScrubPosition};
 
 /// The pause after a start.
 const FIRST_AFTER: Duration = Duration::from_secs(60);
-/// From one reading's beginning to the next one's.
+/// Interval between the starts of two scrubs.
 const EVERY: Duration = Duration::from_secs(24 * 60 * 60);
-/// It reads for a tenth of the time: after each part comes a rest so many times as long.
-const REST: u32 = 9;
-/// And this long at least, which makes some 20 MiB a second at most.
-const LEAST_REST: Duration = Duration::from_millis(50);
+/// A 10% duty cycle: the pause after each part is this multiple of its read time.
+const PAUSE_FACTOR: u32 = 9;
+/// The minimum pause, which caps the rate at about 20 MiB/s.
+const MIN_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) fn job() -> Job {
     Job::every("scrub", EVERY).limit_minutes(10)
@@ -51,7 +51,7 @@ pub(crate) async fn run(filler: &Filler, progress: &Progress) {
                 if let Some(next) = jobs::report(read_part(&filler.group, key).await) {
                     reached(Some(next));
                 }
-                jobs::tick_after((REST * began.elapsed()).max(LEAST_REST)).await;
+                jobs::tick_after((PAUSE_FACTOR * began.elapsed()).max(MIN_PAUSE)).await;
             }
             Some(ScrubPosition::Files(after)) => {
                 fill::scrub(filler, true, after, |id| {

@@ -51,26 +51,25 @@ pub struct ClusterStatus {
     pub purged: Option<u64>,
     /// All members.
     pub nodes: BTreeMap<NodeId, NodeInfo>,
-    /// How the other members look from here.
+    /// The peers' status as seen from this node.
     pub peers: BTreeMap<NodeId, PeerStatus>,
     /// The active state machine version.
     pub rules: u32,
-    /// What is believed of the time.
     pub time: TimeStatus,
     /// How much this node's disk holds, where that is measured.
     pub room: Option<DiskSpace>,
     /// Why this node evicts nothing although eviction is enabled and its disk is nearly full.
     pub eviction_blocked: Option<EvictionBlocked>,
-    /// Why somebody has to look after the cluster: states of nodes differ, and nobody can tell who is right.
+    /// Set if the nodes' states have diverged and no majority can decide, which needs an operator.
     pub alarm: Option<String>,
     /// The members that this node refuses because they run on an older copy of their data folder.
     pub outdated: Vec<NodeId>,
 }
 
-/// What a node believes of the time.
+/// A node's clock status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimeStatus {
-    /// What is believed of its own clock.
+    /// Whether a majority confirms its clock.
     pub clock: ClockTrust,
     /// By how many milliseconds that is ahead of the majority's, if it is contradicted.
     pub ahead_ms: i64,

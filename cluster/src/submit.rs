@@ -33,8 +33,8 @@ pub(crate) struct Acknowledged {
 }
 
 impl Submitter {
-    /// Hands in a command. It takes its place in this node's order at the call, not when the
-    /// future is first polled: commands submitted one after the other take effect in that order.
+    /// Submits a command. Commands take effect in the order of these calls, not in the order in which their futures are
+    /// polled.
     pub(crate) fn submit(&self, command: Command, deadline: Instant) -> Pending {
         let needed = command.rules();
         if needed > version::INITIAL && self.group.store().rules() < needed {

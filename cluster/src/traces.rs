@@ -1,8 +1,8 @@
-//! What each node did for a request that is traced.
+//! Per-node spans of traced requests.
 //!
-//! No trace travels with a command: the way of a send is the same with traces and without, and the log knows nothing of
-//! them. Afterwards the node that took the request tells all nodes in which entry it ended up. Each looks into its own
-//! [timeline](roost_raft::timeline), and reports what it did with that entry. What gets lost on the way is a gap in a trace.
+//! Commands carry no trace context, so tracing changes neither the write path nor the log. Afterwards, the node that
+//! received the request broadcasts its log index. Each node reports its steps for that entry from its
+//! [timeline](roost_raft::timeline). A lost broadcast leaves a gap in the trace.
 
 use std::ops::Range;
 use std::sync::{Arc, OnceLock, Weak};
@@ -17,9 +17,9 @@ use crate::group::Group;
 use crate::presence::TELL_TIMEOUT;
 use crate::wire::{Call, Traced};
 
-/// How often the nodes are told, and how often one that is behind looks again.
+/// The broadcast interval, and the poll interval of a lagging node.
 const EVERY: Duration = Duration::from_millis(100);
-/// Most requests that they are told of at a time.
+/// Maximum requests per broadcast.
 const MAX_TRACED: usize = 1_024;
 /// How long after a request's end a slow node's steps are still waited for.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,8 +1,8 @@
-//! Whether the members' disks have space for more.
+//! Disk space across the cluster.
 //!
-//! Each node measures its own every few seconds and tells the others ([`monitor`](crate::monitor)). All hold the same, so
-//! where one is full no node takes in what would add to the store. What frees space goes on. A replica's disk does not
-//! count: it [stops serving](crate::fitness) instead.
+//! Each node measures its disk every few seconds and reports to its peers ([`monitor`](crate::monitor)). All store the
+//! same data, so if one is full, all reject commands that grow the store. Commands that free space continue. A replica's
+//! disk does not count: it [stops serving](crate::fitness) instead.
 
 pub(crate) mod space;
 pub(crate) mod shortage;
@@ -22,12 +22,12 @@ use self::space::DiskSpace;
 /// Measures this node's disk. It may read a folder for that.
 pub type MeasureDisk = Arc<dyn Fn(&Store) -> DiskUsage + Send + Sync>;
 
-/// What is known of all members.
+/// The known disk space of all members.
 #[derive(Default)]
 pub(crate) struct Disks {
     measure: Option<MeasureDisk>,
     known: Mutex<BTreeMap<NodeId, DiskSpace>>,
-    /// The same of replicas.
+    /// The disk space of replicas.
     replicas: Mutex<BTreeMap<NodeId, DiskSpace>>,
     /// A node that is full; 0 if none is.
     full: AtomicU64,
@@ -52,7 +52,7 @@ impl Disks {
         Some(self.measured(usage.ok()?))
     }
 
-    /// Takes what all who answered said; whether one of them has little left.
+    /// Records the reported disk space. Returns whether any node is low on space.
     pub(crate) fn looked(&self, disks: BTreeMap<NodeId, DiskSpace>) -> bool {
         let mut known = self.known.lock();
         for (node, space) in &disks {
@@ -85,7 +85,7 @@ impl Disks {
         Some(self.full.load(Ordering::Relaxed)).filter(|node| *node > 0)
     }
 
-    /// Takes in a measurement of this node's disk.
+    /// Records a measurement of this node's disk.
     fn measured(&self, usage: DiskUsage) -> Gauge {
         let mut gauge = self.gauge.lock();
         let before = *gauge;
@@ -105,17 +105,17 @@ impl Disks {
         }
     }
 
-    /// What was noted so last.
+    /// The latest reason why eviction is blocked.
     pub(crate) fn blocked(&self) -> Option<EvictionBlocked> {
         *self.blocked.lock()
     }
 
-    /// Whether a member that is no replica has little left.
+    /// Whether any non-replica member is low on space.
     pub(crate) fn is_scarce(&self) -> bool {
         self.known.lock().values().any(|space| space.is_scarce())
     }
 
-    /// Takes what the replicas said.
+    /// Records the replicas' reports.
     pub(crate) fn note_replicas(&self, disks: BTreeMap<NodeId, DiskSpace>) {
         *self.replicas.lock() = disks;
     }
@@ -145,12 +145,12 @@ impl Disks {
         self.fitting.lock().is_some()
     }
 
-    /// What is known of a node, whatever its role.
+    /// A node's disk space, whatever its role.
     pub(crate) fn of_any(&self, node: NodeId) -> Option<DiskSpace> {
         self.of(node).or_else(|| self.replicas.lock().get(&node).copied())
     }
 
-    /// What is known of a node that is no replica.
+    /// A non-replica node's disk space.
     pub(crate) fn of(&self, node: NodeId) -> Option<DiskSpace> {
         self.known.lock().get(&node).copied()
     }

@@ -1,6 +1,6 @@
-//! Whether a node's shortage of disk space is one that eviction may answer, and by how many bytes.
+//! Decides whether eviction can resolve a disk shortage, and how many bytes it must free.
 //!
-//! Pure logic over what a node measures; [`eviction`](crate::eviction) acts on it.
+//! Pure logic over a node's measurements; [`eviction`](crate::eviction) acts on the result.
 
 use std::fmt;
 
@@ -12,14 +12,14 @@ use super::space::DiskSpace;
 
 /// Eviction begins when store and log take this much of the allowance, in percent.
 const EVICT_FROM: u64 = 90;
-/// It deletes until this much is left.
+/// Eviction's target usage, in percent.
 const EVICT_TO: u64 = 75;
-/// With too few messages for that, it settles for this. Less than that is not worth deleting for.
+/// The fallback target if there are too few messages. Freeing less is not worthwhile.
 const EVICT_AT_LEAST_TO: u64 = 85;
 /// Below this, other programs' files count as part of the disk as the operator gave it to Roost.
 const CALM_BELOW: u64 = 80;
 
-/// What takes the space on a node's disk, in bytes.
+/// A breakdown of a node's disk usage, in bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct DiskUsage {
     /// The store's current files, the parts of uploaded files, and the search index.
@@ -47,7 +47,7 @@ impl DiskUsage {
         }
     }
 
-    /// The same, with this many bytes of the other files counted as the search index.
+    /// Returns a copy with `bytes` of the other files attributed to the search index.
     #[must_use]
     pub fn with_search(self, bytes: u64) -> Self {
         let search = bytes.min(self.other);
@@ -99,7 +99,7 @@ impl fmt::Display for EvictionBlocked {
     }
 }
 
-/// What a node's disk asks for.
+/// The action that a node's disk usage calls for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Need {
     /// It has enough space.
@@ -114,13 +114,13 @@ pub(crate) enum Need {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Gauge {
     pub(crate) usage: DiskUsage,
-    /// The foreign bytes when the node last had plenty of space. Whatever came since is not Roost's to make up for.
+    /// The foreign bytes when the node last had ample space. Eviction does not compensate for later growth.
     usual_foreign: u64,
 }
 
 impl Gauge {
-    /// Takes in a measurement. A node that starts on a nearly full disk cannot tell who filled it, so there all foreign
-    /// files count as new.
+    /// Records a measurement. A node that starts on a nearly full disk cannot tell what filled it, so all foreign files
+    /// then count as new.
     pub(crate) fn after(before: Option<Self>, usage: DiskUsage) -> Self {
         let calm_below = if before.is_some() { CALM_BELOW } else { EVICT_FROM };
         let is_calm = usage.own() < percent(usage.allowance(usage.foreign), calm_below);
@@ -133,13 +133,13 @@ impl Gauge {
         self.usage.allowance(self.usage.foreign.min(self.usual_foreign))
     }
 
-    /// The same, had the store this many bytes more.
+    /// Returns a copy with the store larger by `bytes`.
     pub(crate) fn with_more_stored(mut self, bytes: u64) -> Self {
         self.usage.store += bytes;
         self
     }
 
-    /// The same, had the store this many bytes less.
+    /// Returns a copy with the store smaller by `bytes`.
     pub(crate) fn with_less_stored(mut self, bytes: u64) -> Self {
         self.usage.store = self.usage.store.saturating_sub(bytes);
         self
@@ -166,8 +166,8 @@ impl Gauge {
         if self.is_progress(spare) { spare } else { 0 }
     }
 
-    /// The same right after a purge. What is left of the spare log is held for a follower or a backup, and is as
-    /// temporary as a backup's own files.
+    /// Adjusts a measurement taken right after a purge. The remaining spare log is held for a follower or a backup, and
+    /// is as temporary as a backup's own files.
     pub(crate) fn with_held_log(mut self) -> Self {
         let held = self.spare_log();
         self.usage.log -= held;

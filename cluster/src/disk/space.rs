@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub struct DiskSpace {
     /// Bytes on its disk.
     pub used: u64,
-    /// How many there may be before nothing is added any more. What is left then is for what frees space.
+    /// The limit at which writes are rejected. Space beyond it is reserved for operations that free space.
     pub most: u64,
 }
 
@@ -22,7 +22,7 @@ impl DiskSpace {
         bytes < self.most - self.most / 10
     }
 
-    /// Whether somebody should see to it: four fifths are taken.
+    /// Whether at least 80% is used.
     pub fn is_scarce(self) -> bool {
         self.used >= self.most - self.most / 5
     }

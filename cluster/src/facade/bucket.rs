@@ -44,10 +44,11 @@ impl Cluster {
         Box::pin(recover::page(&self.inner.mover, Some(from), after, reads))
     }
 
-    /// The same for the parts that belong on the disks, and that no node has. Says of each whether it is back.
+    /// Restores from a backup the parts that belong on disk but that no node has. Reports for each whether it was
+    /// restored.
     ///
     /// # Errors
-    /// Why the backup or this node's disk cannot be used.
+    /// The backup or this node's disk is unusable.
     #[doc(hidden)]
     pub fn restore_parts<'a>(
         &'a self,

@@ -14,13 +14,13 @@ use crate::outcome::{Pending, SubmitError};
 use crate::wire::ReadPoint;
 
 impl Cluster {
-    /// Hands in a command. It takes its place in this node's order at the call, not when the
-    /// future is first polled: commands submitted one after the other take effect in that order.
+    /// Submits a command. Commands take effect in the order of these calls, not in the order in which their futures are
+    /// polled.
     pub fn submit(&self, command: Command, deadline: Instant) -> Pending {
         self.inner.submitter.submit(command, deadline)
     }
 
-    /// How long commands took that were handed in here, until their outcome was known.
+    /// Latency of the commands submitted here, from submission to outcome.
     pub fn acknowledged(&self) -> &Timings {
         &self.inner.submitter.acknowledged.times
     }
@@ -54,16 +54,15 @@ impl Cluster {
         self.inner.barrier.point(deadline).await
     }
 
-    /// Waits until this node shows everything that was acknowledged anywhere before the call.
+    /// Waits until this node has applied every write acknowledged anywhere before the call.
     ///
     /// # Errors
-    /// [`SubmitError::NotAvailable`] if no leader confirmed it, or this node did not get there, by
-    /// the deadline.
+    /// [`SubmitError::NotAvailable`] if no leader confirmed the read, or this node did not catch up, by the deadline.
     pub async fn read_barrier(&self, deadline: Instant) -> Result<ReadPoint, SubmitError> {
         self.inner.barrier.wait(deadline).await
     }
 
-    /// Waits until this node shows what a point covers.
+    /// Waits until this node has applied up to a read point.
     ///
     /// # Errors
     /// [`SubmitError::NotAvailable`] if the deadline came first.

@@ -41,7 +41,7 @@ impl Cluster {
         self.inner.runs.has_recorded(peer, incarnation)
     }
 
-    /// Adds or removes a node, or has another one lead, which this node then knows.
+    /// Adds or removes a node, or transfers leadership and waits until this node sees the new leader.
     ///
     /// # Errors
     /// [`NodeChangeError`].
@@ -85,8 +85,8 @@ impl Cluster {
         Box::pin(authority::fetch_key(&self.inner.group, fingerprint))
     }
 
-    /// Uses other certificates with peers from now on. With `reconnects`, the present connections end, so that nobody
-    /// stays connected by an authority that is no longer trusted.
+    /// Replaces the peer certificates. With `reconnects`, closes existing connections, so that none relies on a CA that
+    /// is no longer trusted.
     ///
     /// # Errors
     /// [`TlsError::Setup`]; nothing is changed then.
@@ -94,8 +94,8 @@ impl Cluster {
         self.inner.group.transport.link().renew(tls, reconnects)
     }
 
-    /// Has the numbers removed that this node had before, and then gets its vote, unless it is a replica. Returns once both are done, by this
-    /// call or earlier.
+    /// Removes this node's former IDs, then makes it a voter unless it is a replica. Idempotent; returns once both are
+    /// done.
     pub fn succeed(&self, formerly: Vec<NodeId>) -> BoxFuture<'static, ()> {
         let inner = self.inner.clone();
         Box::pin(

@@ -33,7 +33,7 @@ impl Cluster {
     /// Tells a peer which devices of these users are connected here now.
     ///
     /// # Errors
-    /// [`Silent`] if it is not known to have heard.
+    /// [`Silent`] if the peer does not acknowledge.
     pub async fn tell_online(&self, peer: NodeId, users: Vec<OnlineUser>) -> Result<(), Silent> {
         self.inner.relay.tell_online(peer, users).await
     }
@@ -41,7 +41,7 @@ impl Cluster {
     /// Tells a peer that a user is typing.
     ///
     /// # Errors
-    /// [`Silent`] if it is not known to have heard.
+    /// [`Silent`] if the peer does not acknowledge.
     pub async fn tell_typing(
         &self,
         peer: NodeId,
@@ -51,10 +51,11 @@ impl Cluster {
         self.inner.relay.tell_typing(peer, conversation, user).await
     }
 
-    /// Tells a peer of events. Only from [`THREADS`](roost_storage::version::THREADS) on: older nodes do not know the call.
+    /// Sends live events to a peer. Requires [`THREADS`](roost_storage::version::THREADS), since older nodes do not know
+    /// the call.
     ///
     /// # Errors
-    /// [`Silent`] if it is not known to have heard.
+    /// [`Silent`] if the peer does not acknowledge.
     pub async fn tell_live(
         &self,
         peer: NodeId,

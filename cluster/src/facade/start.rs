@@ -57,7 +57,7 @@ use crate::traces::Traces;
 use crate::transport::{self, Link, Own, PeerServer, TlsError, Transport};
 use crate::wire::{self, Answer, Hello};
 
-/// Why a node did not come up.
+/// Why a node failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The peer port or its certificates.
@@ -367,7 +367,7 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
     }
 }
 
-/// What the log calls this process if it leads.
+/// The epoch ID that this process logs when it leads.
 fn epoch(options: &NodeOptions) -> u64 {
     process_id(options.node_id, options.incarnation)
 }

@@ -92,7 +92,7 @@ impl Cluster {
         self.inner.clock.is_known(self.inner.group.store())
     }
 
-    /// Waits for that, so long at most.
+    /// Waits up to `timeout` for the cluster's time to be known.
     pub async fn wait_for_time(&self, timeout: Duration) {
         self.inner.clock.wait_until_known(self.inner.group.store(), timeout).await;
     }

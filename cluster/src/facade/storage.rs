@@ -50,11 +50,11 @@ impl Cluster {
         self.inner.disks.gauge().map(|gauge| gauge.usage)
     }
 
-    /// Writes what this node applied behind an entry; gives the last one, or `None` if the log does not reach back to there.
-    /// Earlier releases read it only without `names_history`. Blocks on the disk.
+    /// Writes the applied log entries after a given one. Returns the last, or `None` if the log does not reach back that
+    /// far. Earlier releases can read the output only without `names_history`. Blocks on disk I/O.
     ///
     /// # Errors
-    /// What can't be read or written.
+    /// A read or write failed.
     pub fn write_log_part(
         &self,
         after: LogPosition,
@@ -64,7 +64,7 @@ impl Cluster {
         self.inner.group.replica.write_part(after, names_history, to)
     }
 
-    /// Notes the first entry that no backup has yet, which the log keeps for a while; `None` where none follows it.
+    /// Records the first entry not yet backed up, which the log retains for a while; `None` if log backups are off.
     pub fn keep_for_backup(&self, first: Option<u64>) {
         self.inner.group.replica.keep_for_backup(first);
     }
@@ -173,15 +173,15 @@ impl Cluster {
         self.inner.files.check_space(&self.inner.group, &self.inner.disks, size)
     }
 
-    /// How this node's parts stand.
+    /// This node's file replication status.
     pub fn file_status(&self) -> FileStatus {
         self.inner.files.status()
     }
 
-    /// Goes on with an upload after the bytes that its record counts.
+    /// Resumes an upload after its committed bytes.
     ///
     /// # Errors
-    /// [`FileError::Unavailable`] if its last part is short, and cannot be read.
+    /// [`FileError::Unavailable`] if its last part is short and cannot be read.
     pub async fn write_file(&self, record: &FileRecord) -> Result<FileWriter, FileError> {
         self.write_file_as(record, None).await
     }
@@ -191,10 +191,10 @@ impl Cluster {
         self.inner.files.new_attempt()
     }
 
-    /// [`write_file`](Self::write_file) as the attempt that [`FileCommand::Begin`] has admitted, if it has.
+    /// [`write_file`](Self::write_file) as the attempt admitted by [`FileCommand::Begin`], if any.
     ///
     /// # Errors
-    /// The same.
+    /// See [`write_file`](Self::write_file).
     pub async fn write_file_as(
         &self,
         record: &FileRecord,

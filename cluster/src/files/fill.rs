@@ -27,11 +27,11 @@ use super::transfer::{PARTS_PER_LANE, Transfer};
 use crate::Backups;
 use crate::group::Group;
 
-/// After what failed.
+/// Retry delay after a failure.
 const RETRY: Duration = Duration::from_secs(5);
-/// After no node had a part.
+/// Retry delay when no node had a part.
 const RETRY_UNAVAILABLE: Duration = Duration::from_secs(60);
-/// How long the task waits at most before it looks whether the node is gone.
+/// The longest wait between checks for shutdown.
 const IDLE: Duration = Duration::from_secs(60);
 /// Files that are compared at a time. Together they fetch no more bytes at once than one lane carries.
 const FILES_AT_ONCE: usize = 16;
@@ -39,9 +39,9 @@ const FILES_AT_ONCE: usize = 16;
 const ARRIVAL: Duration = Duration::from_millis(200);
 /// Records that are read at a time.
 const PAGE: usize = 256;
-/// A scrub reads for a tenth of the time: after each part comes a rest so many times as long, and this long at least.
-const REST: u32 = 9;
-const LEAST_REST: Duration = Duration::from_millis(10);
+/// A scrub has a 10% duty cycle: after each part it pauses for this multiple of the read time, subject to a minimum.
+const PAUSE_FACTOR: u32 = 9;
+const MIN_PAUSE: Duration = Duration::from_millis(10);
 
 /// Compares this node's parts with the state.
 pub(crate) struct Filler {
@@ -84,7 +84,7 @@ pub(crate) async fn run(filler: &Filler) {
                     jobs::report(Ok::<_, String>(()));
                 }
                 let until = next.unwrap_or_else(|| Instant::now() + IDLE);
-                // Either is a reason to look.
+                // Poll after a notification or a timeout.
                 let _ = jobs::idle(timeout_at(until, ledger.work.notified())).await;
             }
         }
@@ -148,7 +148,7 @@ impl Filler {
         page.await.ok()
     }
 
-    /// Doubts every file whose parts on the disk are not exactly those of the state.
+    /// Marks for comparison every file whose parts on disk differ from the state.
     async fn pass(&self) -> Option<()> {
         let mut after = None;
         loop {
@@ -325,7 +325,7 @@ pub(crate) async fn scrub(
                 let began = Instant::now();
                 filler.transfer.read_here(name, part).await;
                 if rests {
-                    jobs::tick_after((REST * began.elapsed()).max(LEAST_REST)).await;
+                    jobs::tick_after((PAUSE_FACTOR * began.elapsed()).max(MIN_PAUSE)).await;
                 }
             }
             after = Some(id);

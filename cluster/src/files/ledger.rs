@@ -14,7 +14,7 @@ use tokio::time::Instant;
 /// A changed file is compared after this time: its parts are usually still on their way here.
 const SETTLE: Duration = Duration::from_secs(1);
 
-/// How this node's parts stand.
+/// This node's file replication status.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FileStatus {
@@ -95,7 +95,7 @@ impl Ledger {
         self.work.notify_one();
     }
 
-    /// Takes in an applied entry. Called on the apply path.
+    /// Records an applied entry. Called on the apply path.
     pub(crate) fn applied(&self, index: u64, effects: &[Effect]) {
         let mut state = self.state.lock();
         state.noted = index;
@@ -107,12 +107,12 @@ impl Ledger {
         }
     }
 
-    /// Has all files compared.
+    /// Schedules a comparison of all files.
     pub(crate) fn doubt_all(&self) {
         self.change(|state| state.passes.0 += 1);
     }
 
-    /// Has a file compared that lacks a part, or has one too many.
+    /// Schedules a comparison of a file with a missing or extra part.
     pub(super) fn doubt(&self, id: FileId) {
         self.change(|state| state.note(id, Due { at: Instant::now() + SETTLE, from: 0 }));
     }
@@ -163,7 +163,7 @@ impl Ledger {
         state.needs_pass().then_some(state.passes.0)
     }
 
-    /// A pass has doubted all files that differ from the state at this entry, or a later one.
+    /// Records that a pass has marked all files that differ from the state at `index` or later.
     pub(super) fn passed(&self, number: u64, index: u64) {
         let mut state = self.state.lock();
         (state.passes.1, state.noted) = (Some(number), state.noted.max(index));
@@ -185,7 +185,7 @@ impl Ledger {
         state.comparing.insert(id, from);
     }
 
-    /// It has ended.
+    /// Records the result of a file's comparison.
     pub(super) fn end(&self, id: FileId, left: &Left) {
         let mut state = self.state.lock();
         let from = state.comparing.remove(&id).filter(|_| left.is_missing).unwrap_or(u64::MAX);

@@ -104,7 +104,7 @@ impl Files {
         Ok(())
     }
 
-    /// How this node's parts stand.
+    /// This node's file replication status.
     pub(crate) fn status(&self) -> FileStatus {
         FileStatus {
             bytes: self.parts.bytes(),

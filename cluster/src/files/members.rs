@@ -15,8 +15,8 @@ use super::local::Files;
 use crate::group::Group;
 use crate::wire::{Answer, Call, NodeChangeError, millis};
 
-/// An entry without files wakes nobody, so a wait for one looks this often.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Poll interval, needed because an entry without files sends no notification.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Waits until this node has every part that was committed up to an entry; `false` if the deadline comes first.
 pub(crate) async fn fills(files: &Files, index: u64, deadline: Instant) -> bool {
@@ -27,8 +27,8 @@ pub(crate) async fn fills(files: &Files, index: u64, deadline: Instant) -> bool 
         if ledger.is_filled(index) || Instant::now() >= deadline {
             return ledger.is_filled(index);
         }
-        // Either is a reason to look.
-        let _ = timeout_at(deadline.min(Instant::now() + LOOK_EVERY), progress).await;
+        // Poll after a notification or a timeout.
+        let _ = timeout_at(deadline.min(Instant::now() + POLL_INTERVAL), progress).await;
     }
 }
 

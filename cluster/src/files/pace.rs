@@ -1,4 +1,4 @@
-//! When the parts of uploads are stored: a few at a time, in the order in which they come, and spaced out beside messages.
+//! Upload pacing: parts are stored a few at a time, in arrival order, and throttled while messages are being sent.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use tokio::time::{Instant, sleep_until};
 
 /// Parts that all uploads at a node store at a time.
 const PARTS_AT_ONCE: usize = 8;
-/// What a node's uploads store in a second while messages are sent.
+/// The upload rate limit while messages are being sent, in bytes per second.
 const BYTES_PER_SECOND: u32 = 32 * 1024 * 1024;
-/// What the leader copies to a bucket in a second meanwhile.
+/// The leader's rate limit for bucket copies during that time.
 const MOVED_PER_SECOND: u32 = 8 * 1024 * 1024;
-/// How long that lasts after a message.
+/// How long throttling lasts after a message.
 const QUIET: Duration = Duration::from_millis(250);
 
 /// The least that a part counts for when it is copied to a bucket.
@@ -41,7 +41,7 @@ impl Default for Pace {
 }
 
 impl Pace {
-    /// Takes in an applied entry. Called on the apply path.
+    /// Records an applied entry. Called on the apply path.
     pub(crate) fn applied(&self, effects: &[Effect]) {
         if effects
             .iter()
@@ -55,7 +55,7 @@ impl Pace {
         self.last_message.lock().is_some_and(|at| at.elapsed() < QUIET)
     }
 
-    /// Waits until a part of this length may be stored. It has its place until the result is dropped.
+    /// Waits for a permit to store a part of this length.
     pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
         let place = self.places.clone().acquire_owned().await.ok();
         self.space_out(&self.next, Duration::from_secs(len.into()) / BYTES_PER_SECOND).await;

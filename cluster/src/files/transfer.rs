@@ -27,7 +27,7 @@ pub(super) const PARTS_PER_LANE: usize = 4;
 /// How long a peer may take for a part, behind the others of its lane.
 const PART_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a fetch checks whether its peer has been lost.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Moves parts between this node and its peers.
@@ -267,7 +267,7 @@ impl Transfer {
             // A lost peer is asked last, even if that is noticed only now, as after this node's start.
             let has_better = async {
                 while !is_lost(&node) || peers.iter().all(|(other, _)| is_lost(other)) {
-                    tokio::time::sleep(LOOK_EVERY).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
             };
             let answer = tokio::select! {

@@ -29,7 +29,7 @@ const COMMIT_EVERY: Duration = Duration::from_secs(10);
 /// How long a commit may take.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often an attempt says that it still runs.
+/// How often an attempt renews its lease.
 const RENEW_EVERY: Duration = Duration::from_millis(UPLOAD_LEASE_MS / 5);
 /// Most uploads whose attempt a node remembers between two requests.
 const MAX_RESTING: usize = 4_096;
@@ -41,7 +41,7 @@ struct Stored {
     holders: BTreeSet<NodeId>,
 }
 
-/// Takes the next bytes of a file. What is not [committed](Self::finish) when it is dropped leaves the disks.
+/// Writes a file's bytes. Anything not [committed](Self::finish) when it is dropped is removed from the disks.
 pub struct FileWriter {
     group: Group,
     transfer: Arc<Transfer>,
@@ -75,7 +75,7 @@ impl Drop for FileWriter {
 }
 
 impl FileWriter {
-    /// Goes on with an upload after the bytes that its record counts, as an attempt that is `admitted` or as a new one.
+    /// Resumes an upload after its committed bytes, as the `admitted` attempt or a new one.
     pub(crate) async fn resume(
         group: &Group,
         transfer: &Arc<Transfer>,
@@ -265,7 +265,7 @@ impl FileWriter {
         let (offset, first) = (self.committed, self.stored[0].name.number);
         let command = Command::AddParts { id: self.id, offset, first, parts };
         let index = self.submitter.submit(command, deadline).await?.index;
-        // Again, by the voters that there were at the commit.
+        // Recheck against the voters at the time of the commit.
         self.group.wait_applied(index, deadline).await?;
         self.make_durable().await?;
         self.stored.clear();

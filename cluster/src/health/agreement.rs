@@ -1,8 +1,7 @@
-//! What nodes can tell only together: whose clock is right, and whose history.
+//! Majority decisions on which clocks and histories are correct.
 //!
-//! Pure judgement over what the others said; [`monitor`](crate::monitor) asks them and acts on it. Only voting
-//! members count, and a majority of all of them, not of those who answered: who is cut off from the others
-//! knows that it can't tell.
+//! Pure logic over the peers' reports; [`monitor`](crate::monitor) collects them and acts on the result. A decision
+//! needs a majority of all voters, not just of those that responded, so a partitioned node reaches no verdict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::wire::Point;
 
-/// What is believed of this node's clock.
+/// Whether a majority confirms this node's clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ClockTrust {
-    /// Nobody can tell: there are no others, too few answer, or all have other times.
+    /// No verdict: there are no peers, too few respond, or all clocks differ.
     #[default]
     Unknown,
     /// A majority of the nodes has the same time.
@@ -26,7 +25,7 @@ pub enum ClockTrust {
     Contradicted,
 }
 
-/// What comes of comparing clocks.
+/// The result of comparing clocks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Clocks {
     pub(crate) trust: ClockTrust,
@@ -67,14 +66,14 @@ pub(crate) fn clocks(
     }
 }
 
-/// What comes of comparing histories.
+/// The result of comparing histories.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Histories {
     /// All that can be compared are equal.
     Equal,
-    /// A majority has something else than this node at this entry, or in this term.
+    /// A majority disagrees with this node at this entry or term.
     Wrong(u64),
-    /// Nodes differ there, and this one is not known to be wrong: these have something else.
+    /// The listed nodes disagree with this one, which is not known to be wrong.
     Differ(u64, Vec<NodeId>),
 }
 
@@ -134,7 +133,7 @@ mod tests {
         assert_eq!(judged(3, &[(2, DAY)]), Clocks::default());
         assert_eq!(judged(3, &[(2, DAY), (3, 2 * DAY)]), Clocks::default());
         assert_eq!(judged(5, &[(2, DAY), (3, DAY)]), Clocks::default());
-        // Who does not vote does not count.
+        // Non-voters do not count.
         assert_eq!(judged(3, &[(4, 0), (5, 0)]), Clocks::default());
     }
 

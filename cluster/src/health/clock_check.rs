@@ -14,8 +14,8 @@ use super::agreement::{ClockTrust, Clocks};
 use crate::group::Group;
 use crate::wire::millis;
 
-/// A node with a wrong clock that leads again after it handed over goes on for so long: perhaps it alone
-/// reaches a majority.
+/// A node with a wrong clock that is re-elected after a transfer keeps leading for this long: it may be the only one
+/// that reaches a majority.
 const HANDOVER_EVERY: Duration = Duration::from_secs(60);
 
 /// The result of the latest comparison of clocks.
@@ -29,7 +29,7 @@ struct Seen {
     clocks: Clocks,
     /// When they were compared, and what this node's clock said then.
     compared: Option<(Instant, u64)>,
-    /// When this node began to lead, or told the log of its clock last.
+    /// When this node became leader, or last proposed its clock status.
     spoke: Option<Instant>,
     /// In which term this node handed over last, since its clock was wrong, and when.
     handed_over: Option<(u64, Instant)>,
@@ -70,7 +70,7 @@ impl ClockCheck {
         seen.compared = Some(began);
     }
 
-    /// What is believed of this node's clock, and by how many milliseconds it is ahead of the majority's.
+    /// This node's clock status, and its lead over the majority's clock in milliseconds.
     pub(crate) fn trust(&self) -> (ClockTrust, i64) {
         let seen = self.seen.lock();
         (seen.clocks.trust, seen.clocks.ahead_ms)
@@ -88,7 +88,7 @@ impl ClockCheck {
         if now_ms.abs_diff(passed_ms) <= CLOCK_SKEW_MS { now_ms } else { passed_ms.min(now_ms) }
     }
 
-    /// Tells the log what is believed of this node's clock, if it leads; whether the log heard it.
+    /// Proposes this node's clock status if it is the leader. Returns whether that succeeded.
     pub(crate) async fn propose(&self, group: &Group) -> bool {
         let (shared, spoke) = {
             let seen = self.seen.lock();

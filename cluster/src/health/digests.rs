@@ -11,7 +11,7 @@ use super::agreement::{self, Histories};
 use crate::disk::space::DiskSpace;
 use crate::wire::{Health, Point};
 
-/// What the fault of a node says whose state a majority contradicts.
+/// The fault message for a state that diverges from the majority's.
 pub const DIVERGED: &str = "a majority of the nodes has another state than this one";
 /// A digest is kept of each entry whose index, counted from one, is a multiple of this.
 const DIGEST_EVERY: u64 = 1_024;
@@ -42,7 +42,7 @@ impl Digests {
         self.recent.lock().clear();
     }
 
-    /// What this node says of itself.
+    /// This node's health report.
     pub(crate) fn health(&self, replica: &Replica, space: Option<DiskSpace>) -> Health {
         let mut digests: Vec<_> = self.recent.lock().iter().copied().collect();
         digests.extend(newest(replica.store()));
@@ -50,7 +50,7 @@ impl Digests {
         Health { version: version::NEWEST, unix_ms: host::unix_ms(), digests, elected, space }
     }
 
-    /// Why somebody has to look after the cluster, if so.
+    /// Why the cluster needs an operator's attention, if it does.
     pub(crate) fn alarm(&self) -> Option<String> {
         self.alarm.lock().clone()
     }
@@ -67,7 +67,8 @@ impl Digests {
             let others = reports.iter().map(|(id, peer)| (*id, points(peer))).gather();
             agreement::histories(voters, &points(&own), &others)
         };
-        // Its log may be another history's too, whose entries only look like those that it knows: no peer's state repairs that.
+        // Its log may also be from another history, with entries that only appear to match. A peer's state cannot repair
+        // that.
         let stop = |difference: String| {
             replica.store().fail(&Fault::Foreign(format!(
             "{difference}: its disk or memory is corrupt, or its data directory comes from a different \
@@ -100,7 +101,7 @@ impl Digests {
         if let Some(why) = alarm.as_ref().filter(|why| raised.as_ref() != Some(why)) {
             tracing::error!("{why}");
         }
-        // What was seen once stays: the digests that showed it are soon gone.
+        // The alarm is sticky, because the digests that raised it are soon dropped.
         *raised = alarm.or(raised.take());
     }
 }

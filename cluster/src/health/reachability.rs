@@ -14,7 +14,7 @@ use crate::group::Group;
 /// How long a peer may be silent before it counts as lost: a restart may be shorter.
 const LOST_AFTER: Duration = Duration::from_secs(3);
 
-/// How a node looks from another one.
+/// A peer's status as seen from this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerStatus {
     /// Whether it answers.
@@ -38,7 +38,7 @@ struct Peers {
 }
 
 impl Reachability {
-    /// How the other members look from here.
+    /// The status of each peer.
     pub(crate) fn peers(&self) -> BTreeMap<NodeId, PeerStatus> {
         let seen = self.0.lock();
         let status = |&peer| {
@@ -53,8 +53,8 @@ impl Reachability {
         self.0.lock().lost.contains(&peer)
     }
 
-    /// Takes the outcome of one look at all other members. Says whether the next one should come soon: somebody is
-    /// silent, and not yet lost.
+    /// Records one poll of all peers. Returns whether to poll again soon, because a peer is silent but not yet
+    /// considered lost.
     pub(crate) fn update(
         &self,
         group: &Group,
@@ -65,7 +65,7 @@ impl Reachability {
         let peers = &mut *self.0.lock();
         peers.ahead_ms = ahead_ms;
         let now = Instant::now();
-        // Who is no member any more is nobody's loss.
+        // Forget former members.
         peers.heard.retain(|peer, _| answers.contains_key(peer));
         peers.lost.retain(|peer| answers.contains_key(peer));
         let mut in_doubt = false;

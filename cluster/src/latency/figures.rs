@@ -1,4 +1,4 @@
-//! The measured figures, and the setting that follows from them.
+//! Latency measurements, and the setting that they recommend.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -11,7 +11,7 @@ use crate::wire::{Report, millis};
 /// A figure is the median of so many of the latest samples.
 const SAMPLES: usize = 7;
 /// No advice rests on fewer samples.
-const FEWEST_SAMPLES: usize = 3;
+const MIN_SAMPLES: usize = 3;
 
 /// The measured round trips and syncs of a node, and whether its timers fit them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl fmt::Display for LatencyAdvice {
     }
 }
 
-/// How far away a peer is, and what it says of itself. A peer of an earlier release says nothing.
+/// A peer's round trip and reported values. Earlier releases report nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PeerLatency {
@@ -81,7 +81,7 @@ impl Samples {
 
     /// The median, once there are enough samples to give advice.
     pub(super) fn settled(&self) -> Option<Duration> {
-        self.median().filter(|_| self.0.len() >= FEWEST_SAMPLES)
+        self.median().filter(|_| self.0.len() >= MIN_SAMPLES)
     }
 }
 
@@ -152,7 +152,7 @@ fn advice(
     let differing = settings.iter().filter(|(_, theirs)| **theirs != expected);
     let differing: Vec<_> =
         differing.map(|(id, theirs)| format!("{}ms on node {id}", millis(*theirs))).collect();
-    // The timers have space for half as much again, so a setting that equals the round trip is good enough.
+    // The timers have a 50% margin, so a setting equal to the round trip is enough.
     let exceeding = |setting: Duration| measured.filter(|measured| *measured > setting * 11 / 10);
     let reason = match exceeding(expected) {
         Some(measured) => format!(
@@ -179,7 +179,7 @@ fn advice(
     Some(LatencyAdvice { value, reason, action })
 }
 
-/// The same for a replica. Its setting affects no election, so it may differ from the voters'.
+/// Latency advice for a replica. Its setting affects no election, so it may differ from the voters'.
 fn replica_advice(expected: Duration, measured: Option<Duration>) -> Option<LatencyAdvice> {
     let LatencyAdvice { value, .. } = advice(expected, measured, &BTreeMap::new())?;
     let reason = format!(

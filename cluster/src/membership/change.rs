@@ -1,5 +1,5 @@
-//! Which nodes belong to the cluster, and which one leads: for who runs it. Any node takes a change;
-//! the leader carries it out.
+//! Membership changes and leadership transfers requested by operators. Any node accepts a change, and the leader
+//! executes it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -122,8 +122,8 @@ impl Membership {
             NodeChange::Remove { node } => {
                 leaves_majority(&self.group, node).await?;
                 check_leaving(&self.group, &self.files, node, deadline).await?;
-                // In this order: a leader that dies in between leaves a member, which the same request removes. The
-                // other way round its number would be free again, and nobody would know that something is left to do.
+                // Retire first: a leader crash in between then leaves a member, which a retry removes. In the other
+                // order the ID would become reusable, with no sign of unfinished work.
                 self.retire(node, deadline).await?;
                 self.group.replica.remove_node(node, deadline).await?;
                 Ok(NodeChanged::Done)
@@ -150,10 +150,10 @@ impl Membership {
         }
     }
 
-    /// Tells these others where this node is, if the cluster knows it elsewhere: it was started at another address.
+    /// Announces this node's address if it differs from the one in the membership.
     ///
-    /// The leader writes it down. It may have changed meanwhile, and have looked for this node where it was, so that this one
-    /// never heard who leads: so all are told. Where none leads, the next one may need this node's vote.
+    /// The leader records it. A new leader may have tried only the old address, so this node may not know who leads, and
+    /// notifies all of `others`. If there is no leader, the election may need this node's vote.
     pub(crate) async fn announce(&self, others: impl IntoIterator<Item = NodeId>) {
         let known = self.group.replica.members().remove(&self.group.node_id);
         let address = self.group.transport.address(self.group.node_id, None);
@@ -183,7 +183,7 @@ impl Membership {
         }
     }
 
-    /// Notes in the log that a number is never given again, once all nodes know such entries.
+    /// Logs that a node ID must never be reused, once all nodes support such entries.
     async fn retire(&self, node: NodeId, deadline: Instant) -> Result<(), NodeChangeError> {
         if self.group.store().rules() < version::EPOCHS {
             return Ok(());

@@ -12,15 +12,15 @@ use super::interrupted_join::was_joining;
 use crate::group::Group;
 use crate::wire::NodeChangeError;
 
-/// Time for a node to say that it is there.
+/// Handshake timeout.
 const GREETING: Duration = Duration::from_secs(1);
 
-/// The highest number that a node ever had, if this node leads.
+/// The highest node ID ever used. Leader only.
 pub(crate) async fn newest_number(
     group: &Group,
     deadline: Instant,
 ) -> Result<NodeId, NodeChangeError> {
-    // A new leader may not have applied yet what the last one wrote of numbers.
+    // A new leader may not yet have applied its predecessor's entries about node IDs.
     let read = group.replica.read_index(deadline).await.map_err(MembershipError::from)?;
     if !group.replica.wait_applied(read.index, deadline).await {
         return Err(NodeChangeError::NotAvailable);
@@ -29,8 +29,8 @@ pub(crate) async fn newest_number(
     Ok(group.replica.members().into_keys().chain(retired).max().unwrap_or(0))
 }
 
-/// Asks a node who it is. One that had a vote and forgot it must not get another, so numbers are not used again,
-/// and a folder that belongs to a cluster stays out of this one, unless it [was joining it](super::interrupted_join).
+/// Identifies a joining node. IDs are never reused, since a node that forgot its vote must not vote again. A data
+/// directory that belongs to a cluster is rejected, unless it [was joining this one](super::interrupted_join).
 pub(crate) async fn meet(
     group: &Group,
     node: NodeId,
@@ -85,13 +85,13 @@ pub(crate) async fn find(
     Ok(MemberNode { peer_addr, client_addr: hello.client_addr, ..member.clone() })
 }
 
-/// Whether an address says where a node listens, and not where it is.
+/// Whether this is a wildcard listen address.
 pub(crate) fn is_anywhere(address: &str) -> bool {
     let listens: Result<SocketAddr, _> = address.parse();
     listens.is_ok_and(|address| address.ip().is_unspecified())
 }
 
-/// Refuses to remove a node without which most of the others would not answer: nothing could be stored any more.
+/// Rejects a removal that would leave no responsive majority, which would stop all writes.
 pub(crate) async fn leaves_majority(group: &Group, node: NodeId) -> Result<(), NodeChangeError> {
     let (mut voters, members) = (group.replica.status().voters, group.replica.members());
     if !voters.contains(&node) {

@@ -1,4 +1,4 @@
-//! Handing over leadership: to whom, at a shutdown, and by a node that avoids leading as soon as another one can lead.
+//! Leadership transfer: choosing a successor, transferring at shutdown, and stepping down on a node that avoids leading.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +20,11 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long it may take to win. A handover that fails costs an election, so the pause before the next doubles from this.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest such pause, in timeouts.
-const MOST_TIMEOUTS: u32 = 32;
+const MAX_BACKOFF_TIMEOUTS: u32 = 32;
 /// Entries that a successor may lack: it must get them within an election timeout.
 const CLOSE_BEHIND: u64 = 16;
 
-/// Whether a peer has nearly all of this leader's log, by its own word in this term.
+/// Whether a peer has acknowledged nearly all of this leader's log in this term.
 fn is_close_behind(status: &ReplicaStatus, peer: NodeId) -> bool {
     status.matched.get(&peer).copied().flatten().is_some_and(|matched| {
         matched.term == status.term && Some(matched.index + CLOSE_BEHIND) >= status.last_log
@@ -91,7 +91,7 @@ impl Handover {
         self.successor(&self.group.replica.status(), can_lead.then_some(successor))
     }
 
-    /// Has the node lead that has most of what this one has, and returns its number.
+    /// Transfers leadership to the most up-to-date node, and returns its ID.
     pub(crate) async fn hand_over(&self, deadline: Instant) -> Result<NodeId, NodeChangeError> {
         leaves_majority(&self.group, self.group.node_id).await?;
         let status = self.group.replica.status();
@@ -144,7 +144,7 @@ pub(crate) async fn hand_back(handover: &Handover) {
             timeouts = 1;
         } else {
             pause = timeout * timeouts;
-            timeouts = (timeouts * 2).min(MOST_TIMEOUTS);
+            timeouts = (timeouts * 2).min(MAX_BACKOFF_TIMEOUTS);
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::group::Group;
 use crate::wire::{Answer, Call, NodeHistory};
 
 impl NodeHistory {
-    /// This node's.
+    /// Describes the local node.
     pub(crate) fn of(group: &Group) -> Self {
         let status = group.replica.status();
         Self {

@@ -1,15 +1,15 @@
 //! A node that lost its log rejoins under a new ID, as its own successor.
 //!
-//! The log had its votes and the entries that it had acknowledged, so it must never count under its number again. But its
-//! certificate still proves that it is a member. With that, and without a replica, it
+//! The log held its votes and acknowledged entries, so its old ID must never count again. Its certificate still proves
+//! its membership. Using that, before its Raft instance starts, it
 //!
-//! 1. has the leader add a learner under the next number, which takes a majority of the others: they have all that was
-//!    committed, so its own data may go;
-//! 2. has that number certified where the cluster's authority is;
-//! 3. starts empty as that learner, has its old number removed, and only then asks for a vote, unless it is a replica.
+//! 1. has the leader add a learner under the next ID. That needs a majority of the others, which have everything
+//!    committed, so its own data can be discarded;
+//! 2. gets a certificate for that ID from a node with the cluster CA;
+//! 3. starts empty as that learner, has its old ID removed, and only then becomes a voter, unless it is a replica.
 //!
-//! Each step may be repeated: the successor's store id follows from the old one, and the leader knows it by that. A
-//! successor that has voted can't be claimed a second time, since its predecessor is refused by then.
+//! Each step can be retried: the successor's store ID derives from the old one, so the leader recognizes it. A successor
+//! that has voted cannot be claimed again, since its predecessor is rejected by then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,9 +38,9 @@ use crate::wire::{
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a peer's answer, with such a change.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
-/// Time for a node to say that it is there.
+/// Handshake timeout.
 const GREETING: Duration = Duration::from_secs(1);
-/// Between two attempts to take the place.
+/// Pause between attempts to replace the predecessor.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// The store id of the successor of a node with this one.
@@ -64,10 +64,10 @@ pub fn members_at<'a>(
     })
 }
 
-/// Gets a number and a certificate for the successor of a node that does not run.
+/// Gets an ID and a certificate for a stopped node's successor.
 ///
 /// # Errors
-/// What each peer said. The same call may be repeated, and gives the same number.
+/// Each peer's error. A retry returns the same ID.
 pub fn name_successor<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,
@@ -192,7 +192,7 @@ async fn reserve(group: &Group, old: NodeId, peer_addr: String) -> Result<NodeId
         store_id: successor_store(known.store_id),
         replica: known.replica,
     };
-    // Also where it is known already: only this shows that it is committed.
+    // Propose even if it is already known: only that proves that it is committed.
     let node = successor_of(group, old).unwrap_or(next);
     group.replica.add_learner(node, member, deadline).await?;
     // Another new node may have come first.
@@ -210,8 +210,7 @@ async fn is_running(group: &Group, node: NodeId, member: &MemberNode) -> bool {
         || matches!(greeted.await, Ok(Answer::Hello(hello)) if hello.store_id == member.store_id)
 }
 
-/// Has the numbers removed that this node had before, and then gets its vote, unless it is a replica. Returns once both are done, by this
-/// call or earlier.
+/// Removes this node's former IDs, then makes it a voter unless it is a replica. Idempotent; returns once both are done.
 pub(crate) async fn complete(membership: &Membership, barrier: &Barrier, formerly: &[NodeId]) {
     loop {
         match take_place(membership, barrier, formerly).await {

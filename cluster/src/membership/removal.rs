@@ -1,11 +1,10 @@
-//! Nodes that left the cluster: what they are told, and what a node does that is told so.
+//! How a removed node learns of its removal and stops.
 //!
-//! Nobody sends entries to a node that was removed, so it may never read that in its log. It would go on as it was:
-//! keep its clients, who receive nothing any more, and ask the others for votes. So they refuse whatever it says, with
-//! the reason. Then it stops: it neither votes nor leads, sends its clients to other nodes, and stays up only to say why.
+//! A removed node receives no more entries, so its log may never show the removal. It would keep its clients, who
+//! receive nothing, and keep requesting votes. Peers therefore reject all its calls with the reason. It then stops
+//! voting and leading, redirects its clients, and stays up only to report why.
 //!
-//! Whom to refuse is the replica's to say ([`Replica::has_left`](roost_raft::Replica::has_left)): a node that is not
-//! known here may just be new.
+//! [`Replica::has_left`](roost_raft::Replica::has_left) decides whom to reject, since an unknown node may just be new.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,8 +19,8 @@ use crate::group::Group;
 use crate::transport::removal_reason;
 use crate::wire::Call;
 
-/// How often a node looks whether it still belongs to the cluster.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Membership poll interval.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How often nodes that were lost for good are called, should they be back.
 pub(crate) const CALL_EVERY: Duration = Duration::from_secs(5);
 /// How long a peer may take to answer.
@@ -34,10 +33,10 @@ pub(crate) async fn watch(group: &Group) {
     }
     let mut told = group.transport.removal().subscribe();
     loop {
-        // It looks whether it was told something or not.
-        let _ = jobs::idle(timeout(LOOK_EVERY, told.changed())).await;
+        // Poll after a notification or a timeout.
+        let _ = jobs::idle(timeout(POLL_INTERVAL, told.changed())).await;
         let word = told.borrow_and_update().clone();
-        // Nodes that left may say such things of those who stayed.
+        // Ignore such claims from nodes that were themselves removed.
         if let Some((_, reason)) = word.filter(|(peer, _)| !group.replica.has_left(*peer)) {
             return stop(group, &reason).await;
         }
@@ -50,14 +49,14 @@ pub(crate) async fn watch(group: &Group) {
     }
 }
 
-/// Greets the members that are known here, and the configured peers: one who knows that this node left says so. A node
-/// whose log is empty, or ends with its own removal, asks nobody for a vote, and would never hear it.
+/// Handshakes with the known members and configured peers, which report if this node was removed. A node whose log is
+/// empty or ends with its own removal requests no votes, and would otherwise never find out.
 async fn ask(group: &Group) {
     let mut peers: BTreeMap<_, _> = group.transport.configured().map(|peer| (peer, None)).collect();
     peers.extend(group.peers().map(|(peer, member)| (peer, Some(member))));
     peers.remove(&group.node_id);
     let deadline = group.deadline(ANSWER_TIMEOUT);
-    // Who does not answer is asked again.
+    // Unresponsive peers are retried.
     join_all(
         peers.iter().map(|(peer, member)| group.transport.greet(*peer, member.as_ref(), deadline)),
     )
@@ -66,7 +65,7 @@ async fn ask(group: &Group) {
 
 async fn stop(group: &Group, reason: &str) {
     tracing::error!("this node is stopping and redirecting its clients: {reason}");
-    // Before the replica stops: whoever hears of that asks why.
+    // Set the reason first: observers read it when the replica stops.
     group.transport.removal().confirm(reason);
     group.replica.stop(reason).await;
 }
@@ -80,7 +79,7 @@ pub(crate) async fn call_lost(group: &Group, lost: &BTreeMap<NodeId, String>) {
                 let deadline = group.deadline(ANSWER_TIMEOUT);
                 if group.transport.meet(*id, address, deadline).await.is_ok() {
                     let call = Call::Removed { reason: removal_reason(*id) };
-                    // If it did not hear, it is told again.
+                    // A failed call is retried later.
                     let _ = group.transport.call(*id, None, &call, deadline).await;
                 }
             }

@@ -21,7 +21,7 @@ use crate::group::Group;
 use crate::health::reachability::Reachability;
 use crate::wire::{Answer, Call, MAX_NODES, NodeChange, NodeChangeError, NodeChanged};
 
-/// Time for a node to say how it stands before it is promoted.
+/// Timeout of the status request before a promotion.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn refused<T>(why: String) -> Result<T, NodeChangeError> {

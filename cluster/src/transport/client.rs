@@ -1,4 +1,4 @@
-//! The calling side: connections to peers, made when needed.
+//! The client side of the peer transport, which connects on demand.
 
 mod probe;
 
@@ -24,8 +24,7 @@ use crate::wire::{self, Answer, Call, Hello, peer_version};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Failed calls over this time, without any that succeeded, drop the connection.
 const SILENCE: Duration = Duration::from_millis(800);
-/// From so many bytes on, a call goes over the peer's second connection: what is behind it in the first
-/// would wait for all of it to arrive.
+/// Calls of at least this size use a second connection, to avoid head-of-line blocking.
 const LONG_CALL_BYTES: usize = 256 * 1024;
 
 /// Calls peers. Clones share the connections.
@@ -52,11 +51,11 @@ struct Peer {
     short: Line,
     long: Line,
     files: Line,
-    /// Why it was refused, or refused this node, the last time: that is said once, not at each new attempt.
+    /// The latest rejection in either direction, kept so that it is logged only once.
     refusal: Mutex<Option<String>>,
-    /// Where it says that it is, while the membership has it elsewhere.
+    /// The address that it announced, while the membership has another.
     says: Mutex<Option<String>>,
-    /// How often it was not found. Each time it is looked for at its next address.
+    /// Failed connection attempts. Each advances to the next candidate address.
     missed: AtomicUsize,
 }
 
@@ -86,10 +85,10 @@ impl Peer {
     }
 }
 
-/// A connection, and its making.
+/// A connection and its setup lock.
 ///
-/// Whoever makes it holds `making`, so that it is made once. A peer's greeting is answered without
-/// that: two nodes that connect to each other at the same time each wait for the other's answer.
+/// `making` prevents duplicate attempts. A peer's handshake is answered without it, or two nodes that connect to each
+/// other at the same time would deadlock.
 #[derive(Default)]
 struct Line {
     making: Arc<tokio::sync::Mutex<()>>,
@@ -97,7 +96,7 @@ struct Line {
 }
 
 impl Line {
-    /// The connection, if it stands.
+    /// The connection, if it is open.
     fn live(&self) -> Option<Arc<Live>> {
         self.live.lock().clone().filter(|live| !live.connection.is_closed())
     }
@@ -123,7 +122,7 @@ impl Transport {
         self.inner.own.timing.scale(local)
     }
 
-    /// Takes note of where the membership has the nodes.
+    /// Records the members' addresses.
     pub(crate) fn note_members(&self, members: &BTreeMap<NodeId, MemberNode>) {
         let addresses = members.iter().map(|(id, node)| (*id, node.peer_addr.clone()));
         *self.inner.members.lock() = addresses.gather();
@@ -139,7 +138,7 @@ impl Transport {
         &self.inner.removal
     }
 
-    /// Who this node is.
+    /// This node's identity.
     pub(crate) fn own_hello(&self) -> Hello {
         (self.inner.own.hello)()
     }
@@ -152,7 +151,7 @@ impl Transport {
         self.inner.peers.lock().entry(target).or_default().clone()
     }
 
-    /// Says in the log why a peer and this node don't talk, if that is news.
+    /// Logs a rejection, unless it repeats the previous one.
     fn refused(&self, target: NodeId, reason: &str) {
         let last = self.peer(target).refusal.lock().replace(reason.to_owned());
         if last.as_deref() != Some(reason) {
@@ -165,8 +164,8 @@ impl Transport {
         self.inner.trouble.notified().await;
     }
 
-    /// Where a peer is: as configured or, if it is not found there, as the membership has it, or as it says itself; and
-    /// so on in turn.
+    /// The address to try. Failures rotate through the configured address, the membership's, and the one that the peer
+    /// announced.
     pub(crate) fn address(&self, target: NodeId, node: Option<&MemberNode>) -> Option<String> {
         let peer = self.peer(target);
         let configured = self.inner.configured.get(&target).cloned();
@@ -183,12 +182,12 @@ impl Transport {
         places.into_iter().nth(turn)
     }
 
-    /// A peer says where it is.
+    /// Records the address that a peer announced.
     pub(crate) fn note_moved(&self, target: NodeId, address: &str) {
         *self.peer(target).says.lock() = Some(address.to_owned());
     }
 
-    /// Where a node is found or, if it is not, looked for.
+    /// The address at which a node is connected, or else the one being tried.
     pub(crate) fn found_at(&self, node: NodeId, member: &MemberNode) -> Option<String> {
         let peer = self.peer(node);
         let live = [&peer.short, &peer.long].into_iter().find_map(Line::live);
@@ -323,7 +322,7 @@ impl Transport {
         self.call(target, node, &Call::Hello((self.inner.own.hello)()), deadline).await
     }
 
-    /// What a peer says of itself.
+    /// Fetches a peer's identity.
     pub(crate) async fn hello(
         &self,
         target: NodeId,
@@ -353,8 +352,8 @@ impl Transport {
         Ok(live.hello.clone())
     }
 
-    /// The connection for a call. With `node`, the peer must run on that member's data folder: a connection that stands
-    /// may have been made for a call that named none.
+    /// The connection for a call. With `node`, verifies the peer's data directory, since an existing connection may have
+    /// been opened without that check.
     async fn connection(
         &self,
         target: NodeId,

@@ -1,4 +1,4 @@
-//! The first exchange on a connection: who this node is, and whether it accepts the peer.
+//! The connection handshake: identifies this node, and accepts or rejects the peer.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::link::LinkConnection;
 use crate::runs::{Refusal, Runs};
 use crate::wire::{self, Answer, Call, Greeting, Hello, peer_version};
 
-/// Who this node is, for its peers.
+/// This node's identity.
 #[derive(Clone)]
 pub(crate) struct Own {
     pub(crate) hello: Arc<dyn Fn() -> Hello + Send + Sync>,
@@ -44,7 +44,7 @@ pub(super) async fn ask(connection: &dyn LinkConnection, call: &Call) -> Result<
         .map_err(|error| error.to_string())
 }
 
-/// Says who this node is; with its runs, if the peer understands them.
+/// Sends this node's handshake, with its runs if the peer supports them.
 pub(super) async fn greet(connection: &dyn LinkConnection, own: &Own) -> Result<Answer, String> {
     let hello = (own.hello)();
     let call = match own.runs.as_ref().filter(|_| connection.version() >= peer_version::RUNS) {
@@ -69,7 +69,7 @@ pub(super) async fn judge(
     };
     let reason = refusal.reason(target);
     if refusal == Refusal::Outdated {
-        // If it did not hear, it is told again with the next attempt.
+        // A lost notice is repeated on the next attempt.
         let _ = ask(connection, &Call::Outdated { reason: reason.clone() }).await;
     }
     Err(reason)

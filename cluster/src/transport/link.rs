@@ -1,8 +1,7 @@
-//! What the cluster needs of the network below it. TCP gives it to nodes, the simulation gives its
-//! own.
+//! The network abstraction, implemented by TCP and by the simulation.
 //!
-//! A link makes connections to peers, and hands what peers ask to a [`PeerServer`]. Who is at the
-//! other end is the link's to prove; which data folder a peer runs on is told in the greeting.
+//! A link connects to peers and passes their requests to a [`PeerServer`]. The link authenticates the peer, and the
+//! handshake identifies its data directory.
 
 use std::sync::Arc;
 
@@ -15,23 +14,23 @@ use roost_storage::store::Thresholds;
 use super::tls::{PeerTls, TlsError};
 use crate::wire::{self, Answer, Call, Greeting, Hello, peer_version};
 
-/// The network between nodes, as one of them has it.
+/// A node's access to the peer network.
 #[async_trait]
 pub trait Link: Send + Sync + 'static {
-    /// Connects to a peer, which proves that it has this number.
+    /// Connects to a peer and authenticates its node ID.
     ///
     /// # Errors
-    /// Why not, in words.
+    /// A description of the failure.
     async fn connect(
         &self,
         target: NodeId,
         address: &str,
     ) -> Result<Arc<dyn LinkConnection>, String>;
 
-    /// Lets peers in until the link is closed.
+    /// Accepts connections until the link is closed.
     async fn serve(&self, server: PeerServer);
 
-    /// Ends all connections and lets nobody in any more.
+    /// Closes all connections and stops accepting.
     async fn close(&self);
 
     /// Uses other certificates from now on, if it uses any; with `reconnects`, ends the present connections.
@@ -43,11 +42,10 @@ pub trait Link: Send + Sync + 'static {
     }
 }
 
-/// A connection to a peer, as its calling side has it.
+/// The client side of a peer connection.
 #[async_trait]
 pub trait LinkConnection: Send + Sync + 'static {
-    /// One request, which comes in pieces, with its answer. Requests of one connection may pass each
-    /// other.
+    /// Sends a request, given in pieces, and returns its response. Requests on one connection may be reordered.
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError>;
 
     /// The newest version of the peer protocol that both ends speak.
@@ -62,16 +60,16 @@ pub trait LinkConnection: Send + Sync + 'static {
     fn close(&self);
 }
 
-/// Who is behind a [`PeerServer`].
+/// The handler behind a [`PeerServer`].
 #[async_trait]
 pub(crate) trait Answers: Send + Sync + 'static {
-    /// Those of this node's store.
+    /// The thresholds of this node's store.
     fn thresholds(&self) -> Thresholds;
 
     /// Takes a peer's greeting, or gives the answer that refuses it.
     fn greeted(&self, hello: &Hello) -> Result<Hello, Answer>;
 
-    /// The same for a greeting with runs.
+    /// Accepts or rejects a handshake that includes the peer's runs.
     fn greeted_with_runs(&self, greeting: &Greeting) -> Result<Greeting, Answer>;
 
     /// Answers one call of a peer that was greeted.
@@ -87,11 +85,11 @@ impl PeerServer {
         Self(Arc::new(node))
     }
 
-    /// Answers a connection's first request, of a peer that proved to be `from`: the answer, and
-    /// whether the peer may go on.
+    /// Handles the first request from the authenticated peer `from`. Returns the response, and whether the peer is
+    /// accepted.
     ///
     /// # Errors
-    /// What is wrong with the request; it gets no answer.
+    /// The request is invalid, and gets no response.
     pub async fn greet(&self, from: NodeId, request: &Bytes) -> Result<(Vec<u8>, bool), String> {
         let (theirs, call) = match decode(request)? {
             Call::WithThresholds { thresholds, greeting } => (thresholds, decode(&greeting)?),

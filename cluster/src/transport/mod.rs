@@ -1,16 +1,15 @@
-//! Peers over TCP with mutual TLS.
+//! The peer transport: TCP with mutual TLS.
 //!
-//! A node calls each peer over connections of its own, many calls at a time; long ones have a
-//! connection to themselves, so that a large append holds up no heartbeat, and parts of files have a third.
-//! Both sides prove by
-//! certificate which node they are (`node-<id>.roost`), then say in a [`Hello`](crate::wire::Hello) which data folder they
-//! run on: a folder that was wiped can't come back under its old number.
+//! A node opens its own connections to each peer, and multiplexes calls on them. Large calls use a second connection, so
+//! that an append delays no heartbeat, and file parts use a third. Both sides authenticate by certificate
+//! (`node-<id>.roost`), and then identify their data directory in a [`Hello`](crate::wire::Hello), so that a wiped node
+//! cannot return under its old ID.
 //!
-//! A call honours its deadline. A connection over which nothing came back for a while is dropped,
-//! so that a peer that was killed and restarted is found again at once.
+//! Calls honour their deadlines. A connection that stays silent is dropped, so that a restarted peer is reached again at
+//! once.
 //!
-//! In reading order: `link` (what is needed of the network), `client` (calling peers over any
-//! link), `greeting`, `removal`, then TCP's: `tcp`, `frames`, `tls`.
+//! In reading order: `link` (the network abstraction), `client` (calls over any link), `greeting`, `removal`, and then
+//! for TCP: `tcp`, `frames`, `tls`.
 
 mod link;
 mod client;

@@ -20,7 +20,7 @@ pub(crate) fn removal_reason(node: NodeId) -> String {
 
 /// What this node was told of its own removal, and whom it refused.
 pub(crate) struct Removal {
-    /// The newest word, and whose it is.
+    /// The latest removal notice and its sender.
     told: watch::Sender<Option<(NodeId, String)>>,
     /// Why this node does not belong to the cluster any more.
     reason: OnceLock<String>,
@@ -44,7 +44,7 @@ impl Removal {
         self.reason.get().is_some()
     }
 
-    /// Says in the log that a node was refused: once for each of its starts, since it tries again and again.
+    /// Logs a node's rejection once per start of that node, since it keeps retrying.
     pub(crate) fn refused(&self, hello: &Hello) {
         let last = self.refused.lock().insert(hello.node_id, hello.incarnation);
         if last != Some(hello.incarnation) {

@@ -1,8 +1,7 @@
-//! The link over TCP with TLS: both sides of it.
+//! Client and server of the TCP link with TLS.
 //!
-//! Whoever has something to say writes it; one task a connection reads. It ends when either side closes
-//! the connection, when the other end gives no sign of life any more, or when the link is closed;
-//! whoever waits for an answer then is told that it is lost.
+//! Callers write their own frames, and one task per connection reads. That task ends when either side closes the
+//! connection, the peer times out, or the link is closed. Pending calls then fail as lost.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
@@ -27,35 +26,34 @@ use super::link::{Link, LinkConnection, PeerServer};
 use super::tls::{PeerTls, TlsError, node_name, peer_of, version_of};
 use crate::wire::{MAX_FRAME_BYTES, MAX_NODES};
 
-/// Silence after which the system gives a connection up, also one with bytes under way.
+/// Silence after which the OS drops a connection, even one with data in flight.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The system's own sign of life.
+/// TCP keepalive interval.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// How long a peer may take from its first packet to its greeting.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
-/// Connections that did not greet yet; past that, the one that takes the longest makes room for the
-/// next. A peer greets at once.
+/// Maximum connections awaiting a handshake. Beyond it the oldest is evicted, since a real peer handshakes at once.
 const MAX_UNGREETED: usize = 64;
-/// Connections of peers: three each, and those that broke off and are not noticed yet.
+/// Maximum peer connections: three per peer, plus broken ones not yet detected.
 const MAX_GREETED: usize = 4 * MAX_NODES;
-/// Files that peers may need: both of these, and this node's own connections to them.
+/// File descriptors for peers: both limits above, plus outgoing connections.
 pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 3 * MAX_NODES;
 /// Bytes of one connection's calls that are worked on at the same time.
 const MAX_BYTES_UNDER_WAY: usize = 32 * 1024 * 1024;
-/// What a call counts for at least, so that there are no more than 512 of them.
-const LEAST_CALL_BYTES: u32 = 64 * 1024;
+/// The minimum weight of a call, which caps concurrent calls at 512.
+const MIN_CALL_BYTES: u32 = 64 * 1024;
 /// Bytes that are read from the system at a time: TLS by itself asks for 4 KiB.
 const READ_BYTES: usize = 64 * 1024;
-/// The pause after the system had no connection to give, as when too many files are open.
+/// Pause after `accept` fails, for example with too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 const _: () = assert!(MAX_FRAME_BYTES <= MAX_BYTES_UNDER_WAY);
 
 type Stream = TlsStream<BufReader<TcpStream>>;
 
-/// A bound peer port, and what this node shows peers.
+/// A bound peer port and this node's TLS configuration.
 pub(crate) struct TcpLink {
-    /// Until somebody serves; none where nobody will.
+    /// Taken when serving starts; `None` for a client-only link.
     listener: Mutex<Option<TcpListener>>,
     acceptor: Mutex<TlsAcceptor>,
     connector: Mutex<TlsConnector>,
@@ -191,12 +189,12 @@ impl TcpLink {
     }
 }
 
-/// Connections that did not greet yet, the oldest first: each can be told to make room.
+/// Connections awaiting a handshake, oldest first. Each can be evicted.
 #[derive(Default)]
 struct Arrivals(VecDeque<oneshot::Sender<()>>);
 
 impl Arrivals {
-    /// Adds one, which is displaced when what it is given is ready.
+    /// Adds a connection. The returned receiver fires when it is evicted.
     fn add(&mut self) -> oneshot::Receiver<()> {
         self.0.retain(|arrival| !arrival.is_closed());
         if self.0.len() >= MAX_UNGREETED
@@ -211,7 +209,7 @@ impl Arrivals {
     }
 }
 
-/// A new connection's stream: without delay, and given up by the system when the other end is gone.
+/// Enables `TCP_NODELAY` and dead-peer detection on a new connection.
 fn prepared(stream: TcpStream, timing: Timing) -> io::Result<BufReader<TcpStream>> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(&stream);
@@ -273,7 +271,7 @@ impl Calls {
         Some(waiting.last)
     }
 
-    /// Nobody, if the call was given up.
+    /// `None` if the call was cancelled.
     fn take(&self, call: u64) -> Option<oneshot::Sender<Bytes>> {
         self.0.lock().as_mut()?.callers.remove(&call)
     }
@@ -285,7 +283,7 @@ struct Shared {
     outlet: Outlet,
 }
 
-/// Hands answers to those who wait for them. With it ends the connection, however that comes.
+/// Routes responses to their callers. Dropping it ends the connection.
 struct Answers(Arc<Shared>);
 
 impl Answers {
@@ -295,7 +293,7 @@ impl Answers {
                 let head = read_head(&mut from).await?;
                 let answer = read_body(&mut from, head).await?;
                 if let Some(caller) = self.0.calls.take(head.call) {
-                    // Whoever gave up meanwhile needs no answer.
+                    // The caller may have given up.
                     let _ = caller.send(answer);
                 }
             }
@@ -361,7 +359,7 @@ impl Drop for TcpConnection {
     }
 }
 
-/// Lets a peer in, who has shown who it is and on which data folder it runs.
+/// Accepts a peer once it has identified itself and its data directory.
 async fn greeted(
     stream: TcpStream,
     acceptor: TlsAcceptor,
@@ -384,10 +382,10 @@ async fn greeted(
 async fn answer_all(from: NodeId, stream: Stream, server: PeerServer) -> io::Result<()> {
     let (mut read, write) = tokio::io::split(stream);
     let outlet = Arc::new(Outlet::new(write));
-    let room = Arc::new(Semaphore::new(MAX_BYTES_UNDER_WAY));
+    let permits = Arc::new(Semaphore::new(MAX_BYTES_UNDER_WAY));
     loop {
         let head = read_head(&mut read).await?;
-        let room = room.clone().acquire_many_owned(head.len.max(LEAST_CALL_BYTES)).await;
+        let permit = permits.clone().acquire_many_owned(head.len.max(MIN_CALL_BYTES)).await;
         let request = read_body(&mut read, head).await?;
         let (server, outlet) = (server.clone(), outlet.clone());
         tokio::spawn(async move {
@@ -396,8 +394,8 @@ async fn answer_all(from: NodeId, stream: Stream, server: PeerServer) -> io::Res
                 Ok(answer) => drop(outlet.write(head.call, &[answer.into()]).await),
                 Err(reason) => tracing::debug!(peer = from, "peer call: {reason}"),
             }
-            // A peer that does not read its answers gets no more done.
-            drop(room);
+            // Backpressure for a peer that does not read its responses.
+            drop(permit);
         });
     }
 }

@@ -10,13 +10,13 @@ use rustls::server::WebPkiClientVerifier;
 
 use crate::wire::peer_version;
 
-/// In the place of a number: whichever node of the cluster answers at an address.
+/// A wildcard ID that accepts any node of the cluster.
 pub(super) const ANY_NODE: NodeId = 0;
 
 /// The versions of the peer protocol, the preferred one first.
 const ALPN: [&[u8]; 2] = [b"roost-peer/2", b"roost-peer/1"];
 
-/// Why peers can't be talked to at all.
+/// Why the peer transport could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
     /// Key, certificate and authority do not fit each other.
@@ -27,7 +27,7 @@ pub enum TlsError {
     Bind(SocketAddr, std::io::Error),
 }
 
-/// What a node proves itself with.
+/// A node's TLS credentials.
 #[derive(Debug)]
 pub struct PeerTls {
     roots: Arc<RootCertStore>,
@@ -65,7 +65,7 @@ impl PeerTls {
             .with_single_cert(self.chain.clone(), self.key.clone_key())
             .map_err(setup)?;
         config.alpn_protocols = ALPN.map(<[u8]>::to_vec).into();
-        // Nobody resumes: connections last, and each proves anew who it is.
+        // No session resumption: connections are long-lived, and each authenticates afresh.
         config.send_tls13_tickets = 0;
         Ok(config)
     }

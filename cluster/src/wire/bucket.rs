@@ -1,4 +1,4 @@
-//! What nodes ask each other about files in a bucket.
+//! Peer messages about files in a bucket.
 
 use roost_storage::files::bucket::{Destination, ObjectName};
 use roost_storage::files::{FileId, Part};

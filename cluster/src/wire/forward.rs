@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Names a forwarded batch, so that a late copy of it is told from the newest.
+/// Identifies a forwarded batch, so that a delayed duplicate can be detected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Origin {
     /// The sender's incarnation.

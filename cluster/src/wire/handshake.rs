@@ -3,14 +3,14 @@
 use roost_raft::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// Who a node is.
+/// A node's identity.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
     /// Its number, which its certificate must name too.
     pub(crate) node_id: NodeId,
     /// The random id of its data folder.
     pub(crate) store_id: u64,
-    /// Drawn at each start.
+    /// Chosen at random on each start.
     pub(crate) incarnation: u64,
     /// Where clients reach it, `host:port`.
     pub(crate) client_addr: String,
@@ -28,7 +28,7 @@ pub(crate) struct Run {
     pub(crate) steps: u64,
 }
 
-/// What a node says of itself when it connects, and after each step.
+/// The handshake that a node sends on connecting, and after each step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Greeting {
     pub(crate) hello: Hello,

@@ -7,17 +7,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::disk::space::DiskSpace;
 
-/// What all nodes have alike: the state's digest after an entry, or the leader of a term.
+/// A value that all nodes must agree on: the state digest after an entry, or the leader of a term.
 pub(crate) type Point = (u64, u128);
 
-/// What a node says of itself.
+/// A node's health report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Health {
     /// The newest state machine version that it supports.
     pub(crate) version: u32,
     /// Its clock, in milliseconds since the Unix epoch.
     pub(crate) unix_ms: u64,
-    /// Digests of its state, at entries that other nodes look at too.
+    /// State digests, at log indexes that the other nodes sample too.
     pub(crate) digests: Vec<Point>,
     /// The newest leader that it followed, or was.
     pub(crate) elected: Option<Elected>,
@@ -26,16 +26,16 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    /// That leader, to compare.
+    /// The elected leader as a comparison point.
     pub(crate) fn leaders(&self) -> Vec<Point> {
         self.elected.iter().map(|(term, leader)| (*term, u128::from(*leader))).collect()
     }
 }
 
-/// What a node tells its peers.
+/// A node's latency report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Report {
-    /// Its setting.
+    /// Its configured latency.
     pub(crate) expected: Duration,
     /// How long its syncs take, if it has measured enough of them.
     pub(crate) sync: Option<Duration>,

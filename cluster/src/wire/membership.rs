@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 /// The most members of a cluster, voters and replicas together. A replacement may exceed it until the old node has left.
 pub const MAX_NODES: usize = 16;
 
-/// A change of the cluster's nodes.
+/// A membership change or leadership transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChange {
     /// A new node, which runs and has no data yet.
     Add {
-        /// Its number, above those of all others.
+        /// Its ID, which must be higher than all others.
         node: NodeId,
         /// Where its peers reach it, `host:port`.
         peer_addr: String,
@@ -28,9 +28,9 @@ pub enum NodeChange {
         /// Where its peers reach it now, `host:port`.
         peer_addr: String,
     },
-    /// [`NodeChange::Add`] with more to say. This change and those after it need state machine version 7.
+    /// [`NodeChange::Add`] with more options. This and later variants need state machine version 7.
     Join {
-        /// Its number, above those of all others.
+        /// Its ID, which must be higher than all others.
         node: NodeId,
         /// Where its peers reach it, `host:port`.
         peer_addr: String,
@@ -45,29 +45,28 @@ pub enum NodeChange {
     Demote { node: NodeId },
 }
 
-/// What came of it.
+/// The result of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChanged {
     /// The node has its role, is gone, or leads.
     Done,
-    /// The node belongs to the cluster, and is still taking over what the others have. Ask again: it gets its
-    /// vote once it is close behind.
+    /// The node is a member, but is still catching up. Repeat the request: it becomes a voter once it has.
     CatchingUp,
 }
 
-/// Why it was not done.
+/// Why a change failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum NodeChangeError {
     /// There is no leader that can be asked.
     #[error("no leader is available")]
     NotAvailable,
-    /// Nobody knows whether it was done. The same request may be repeated.
+    /// The outcome is unknown. The request may be retried.
     #[error("the request timed out; the outcome is unknown")]
     DeadlineExceeded,
     /// There is no such node.
     #[error("node {0} does not belong to this cluster")]
     NotFound(NodeId),
-    /// It can't be, or not now.
+    /// The change is not allowed, at least for now.
     #[error("{0}")]
     Refused(String),
     /// Not all nodes know the state machine version that it needs. The asked node says so itself, never its leader.
@@ -87,7 +86,7 @@ impl From<MembershipError> for NodeChangeError {
     }
 }
 
-/// What a node has been a part of.
+/// A node's membership history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeHistory {
     /// Whether it votes, or knows that it was removed.

@@ -1,4 +1,4 @@
-//! What nodes say to each other, as bytes: versioned by the store's codec, and capped.
+//! The peer protocol's messages: versioned by the store's codec, and limited in size.
 
 mod bucket;
 mod forward;
@@ -48,16 +48,16 @@ pub(crate) struct StatePart {
     pub(crate) elected: Option<Elected>,
 }
 
-/// What a node asks of a peer.
+/// A request to a peer.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Call {
-    /// Who are you? The first call on a connection.
+    /// The handshake, which is the first call on a connection.
     Hello(Hello),
     /// A message between replicas.
     Raft { shard: ShardId, message: Bytes },
     /// Commands for the leader.
     Forward { shard: ShardId, origin: Origin, ttl_ms: u64, commands: Vec<Command> },
-    /// Up to where must I have applied to show everything acknowledged so far?
+    /// Requests a read index.
     ReadIndex { shard: ShardId, ttl_ms: u64 },
     /// A device is connected at the calling node now.
     Claim { user: UserId, device: DeviceId, time: ClaimTime },
@@ -120,7 +120,7 @@ pub(crate) enum Call {
     },
 }
 
-/// Why a leader's work was not done.
+/// Why a request to the leader failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Declined {
     /// The called node does not lead; it knows this one, or none. Nothing was done.
@@ -133,7 +133,7 @@ pub(crate) enum Declined {
     TooLarge,
 }
 
-/// What a peer answers.
+/// A peer's response.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
     /// To [`Call::Hello`].
@@ -186,7 +186,7 @@ pub(crate) enum Answer {
     Bucket(BucketAnswer),
 }
 
-/// Which kind of call [`Call::Raft`] is, as `serde` counts them.
+/// The `serde` variant index of [`Call::Raft`].
 const RAFT: u32 = 1;
 
 /// A [`Call::Raft`] in pieces: those of its message, and what goes before.
@@ -209,7 +209,7 @@ pub(crate) fn decode_call(bytes: &Bytes) -> Result<Call, Fault> {
     Ok(call)
 }
 
-/// A time as it travels: whole milliseconds.
+/// A duration in its wire format: whole milliseconds.
 pub(crate) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

@@ -1,4 +1,5 @@
-//! The leader brings files back. Each node [fetches](crate::files::fill) them, and their objects go once a majority has.
+//! The leader's job that moves files back to disk. Each node [fetches](crate::files::fill) them, and their objects are
+//! deleted once a majority has.
 
 use std::collections::BTreeSet;
 

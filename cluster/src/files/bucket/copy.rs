@@ -23,9 +23,9 @@ use crate::wire::BucketCall;
 
 /// The bytes after which a batch takes no further file. Their space returns when all of it has moved.
 const BATCH_BYTES: u64 = 16 * 1024 * 1024;
-/// The same beside messages. All nodes remove a batch's parts at once, which delays the syncs of their logs.
+/// The batch size while messages are being sent. All nodes remove a batch's parts at once, which delays their log syncs.
 const PACED_BATCH_BYTES: u64 = 512 * 1024;
-/// How long it counts that the members could read an object.
+/// How long a confirmation that the members can read an object stays valid.
 const CONFIRMED: Duration = Duration::from_secs(10);
 /// How long a file is skipped of which no node gave a part.
 const SKIPPED: Duration = Duration::from_secs(10);

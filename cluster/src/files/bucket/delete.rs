@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::mover::{AT_ONCE, BATCH_FILES, Mover};
 use crate::files::error::FileError;
 
-/// How far this leader has come.
+/// This leader's deletion progress.
 #[derive(Default)]
 pub(super) struct Deleter {
     /// A time, and the entry that was applied then.

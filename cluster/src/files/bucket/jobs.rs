@@ -15,10 +15,10 @@ use super::store::READING;
 use super::{bring_back, check};
 use crate::files::error::FileError;
 
-/// After a round without work, and after the first failure. It doubles with each further one, so many times.
+/// The pause after an idle round or a first failure. Further failures double it, up to a limit.
 const PAUSE: Duration = Duration::from_secs(1);
 const DOUBLINGS: u32 = 3;
-/// Between a node's requests that show whether it reaches the bucket.
+/// Interval of each node's bucket reachability check.
 const WATCH_EVERY: Duration = Duration::from_secs(10);
 
 enum Work {

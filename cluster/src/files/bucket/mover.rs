@@ -1,4 +1,4 @@
-//! What the bucket's jobs share.
+//! State shared by the bucket jobs.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What nodes ask each other about the bucket, and their answers.
+//! Peer requests about the bucket, and their handlers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! What a running node [copies](super::replicate) into its bucket: lost objects, a restore's, and those of the previous bucket.
+//! Online [copies](super::replicate) into the bucket: of lost objects, restored objects, and those in the previous
+//! bucket.
 
 use std::collections::BTreeSet;
 

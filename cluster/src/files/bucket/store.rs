@@ -1,4 +1,4 @@
-//! What a bucket can do, and this node's access to it.
+//! The object store interface, and this node's access to the bucket.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -140,7 +140,7 @@ impl Bucket {
         self.errors.lock().get(READING).map_or(Ok(()), |why| Err(FileError::Bucket(why.clone())))
     }
 
-    /// What is wrong now, in words.
+    /// Descriptions of the current problems.
     pub(crate) fn problems(&self) -> Vec<String> {
         let lost = self.lost.lock().len();
         let lost = (lost > 0).then(|| format!("{lost} objects are missing or corrupt"));

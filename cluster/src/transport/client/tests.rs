@@ -18,7 +18,7 @@ fn hello(node_id: NodeId) -> Hello {
     Hello { node_id, store_id: 1, incarnation: 1, client_addr, initialized: true }
 }
 
-/// A peer that takes what comes over one connection in its order, and never gets done with a long call.
+/// A peer that handles each connection's calls in order, and never finishes a long one.
 struct Thorough(tokio::sync::Mutex<()>);
 
 #[async_trait]
@@ -78,7 +78,7 @@ async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder
     assert!(transport.greet(2, Some(&on(1)), deadline).await.is_ok());
 }
 
-/// A peer that answers a greeting only when it is let.
+/// A peer that answers a handshake only when released.
 struct Reluctant {
     answers: Arc<Semaphore>,
     asked: Arc<Semaphore>,
