@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from operator import itemgetter
 from typing import Any
 
 from cluster import eventually
@@ -220,3 +221,19 @@ async def case_deleted_while_away(rig: Rig) -> None:
     await eventually(refreshed)
     await rig.reopen(offline=True)
     await rig.shows(bodies, [])
+
+
+async def case_rejoined_in_one_commit(rig: Rig) -> None:
+    """An open timeline reads its history again, although it never saw its row missing."""
+    [group] = await rig.groups(1)
+    await rig.act(rig.peer, "send", conversation=group, body="before")
+    await rig.open()
+    await rig.ask("sync")
+    await rig.shows(bodies, ["before"])
+    await rig.ask("background")
+    await rig.shows(itemgetter("status"), "suspended")
+    for operation in ("remove_members", "add_members"):
+        await rig.act(rig.peer, operation, conversation=group, members=[rig.user])
+    await rig.act(rig.peer, "send", conversation=group, body="after")
+    await rig.ask("sync")
+    assert bodies(await rig.ask("view")) == ["before", "after"]

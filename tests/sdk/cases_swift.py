@@ -151,19 +151,3 @@ async def case_slow_listener(rig: Rig) -> None:
         await rig.shows(lambda view: view["conversations"][0]["unread"], total)
     assert rig.backend.devices(rig.user)[0].cursor < 3_000
     assert (await rig.ask("take_events", count=5_000))["seqs"] == [*range(1, 5_001)]
-
-
-async def case_rejoined_in_one_commit(rig: Rig) -> None:
-    """An open timeline reads its history again, although it never saw its row missing."""
-    [group] = await rig.groups(1)
-    await rig.act(rig.peer, "send", conversation=group, body="before")
-    await rig.open()
-    await rig.ask("sync")
-    await rig.shows(bodies, ["before"])
-    await rig.ask("background")
-    await rig.shows(itemgetter("status"), "suspended")
-    for operation in ("remove_members", "add_members"):
-        await rig.act(rig.peer, operation, conversation=group, members=[rig.user])
-    await rig.act(rig.peer, "send", conversation=group, body="after")
-    await rig.ask("sync")
-    assert bodies(await rig.ask("view")) == ["before", "after"]
