@@ -1,11 +1,10 @@
-//! How long to wait before the next attempt.
+//! Exponential backoff with jitter.
 
 use std::time::Duration;
 
 use rand::Rng as _;
 
-/// Delays that double from `min` to `max`, each shortened by chance to at least its half, so that
-/// many clients do not come back at one moment.
+/// Delays that double from `min` to `max`. Jitter shortens each by up to half, so that clients do not all retry at once.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backoff {
     pub(crate) min: Duration,

@@ -1,8 +1,8 @@
-//! A lasting client of a cluster: over any of its nodes, through their failures.
+//! A cluster client with automatic reconnection and failover.
 //!
-//! The [`Client`] is a handle to a task (`driver`) that owns the connection of the moment. A call is
-//! repeated on the next connection until its deadline, unless a repetition could do harm; a send
-//! does none, because it keeps its `client_id`. The items of the queue come through [`Items`].
+//! The [`Client`] is a handle to a task (`driver`) that owns the current connection. A call is retried on the next
+//! connection until its deadline, if that is safe. A send is safe to retry because it keeps its `client_id`. Queue items
+//! arrive through [`Items`].
 
 use std::fmt;
 use std::future::Future;
@@ -28,15 +28,15 @@ use crate::requests::Requests;
 use crate::traffic::{Deadline, Traffic};
 use crate::wss::Wss;
 
-/// A token that somebody is fetching.
+/// A pending token fetch.
 pub type FetchedToken = Pin<Box<dyn Future<Output = Result<Token, String>> + Send>>;
 
 /// Where a client gets its token from.
 #[derive(Clone)]
 pub enum TokenSource {
-    /// Always the same one.
+    /// A fixed token.
     Fixed(Token),
-    /// Asked for at each connection, so that a token may expire meanwhile.
+    /// Called for each connection, so that expired tokens are replaced.
     Fetch(Arc<dyn Fn() -> FetchedToken + Send + Sync>),
 }
 
@@ -55,7 +55,7 @@ impl fmt::Debug for TokenSource {
     }
 }
 
-/// When consumed items are acknowledged without being asked.
+/// Thresholds for automatically acknowledging consumed items.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AutoAck {
     /// After this many; at most half the window is used.
@@ -70,18 +70,18 @@ impl Default for AutoAck {
     }
 }
 
-/// Everything about a lasting client.
+/// The configuration of a [`Client`].
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
     /// The cluster's nodes; the first is tried first.
     pub endpoints: Vec<Endpoint>,
-    /// Who this is.
+    /// The source of the user's tokens.
     pub tokens: TokenSource,
-    /// Which of the user's devices.
+    /// The device to connect as.
     pub device: Device,
     /// How to reach the nodes.
     pub transport: Transport,
-    /// Whom to believe.
+    /// The certificates to trust.
     pub trust: Trust,
     /// The name that a node's certificate must carry.
     pub server_name: String,
@@ -89,20 +89,21 @@ pub struct ClientOptions {
     pub after: Option<u64>,
     /// The mark that was kept with `after`, as [`Items::mark`] gave it.
     pub mark: Option<CompactString>,
-    /// How many items may come ahead of the acknowledged one; 0 for no items.
+    /// Maximum unacknowledged items; 0 disables item delivery.
     pub window: Option<u32>,
     /// Whether consumed items are acknowledged; otherwise the application calls
     /// [`Calls::ack`].
     pub auto_ack: Option<AutoAck>,
-    /// Silence that ends an attempt to connect; a second at most while there are nodes that were not tried.
+    /// Inactivity timeout of a connection attempt; at most a second while untried nodes remain.
     pub connect_timeout: Duration,
-    /// Time for a call, all its repetitions together, not counting the time that long frames take to arrive.
+    /// Timeout of a call including retries, excluding the time spent receiving long frames.
     pub call_timeout: Duration,
-    /// Silence of a node, while calls wait for it, after which it is asked for a sign of life.
+    /// How long a node may be silent before it is probed, while calls are pending.
     pub probe_after: Duration,
-    /// The same while no call waits.
+    /// How long a node may be silent before it is probed, while no call is pending.
     pub idle_probe_after: Duration,
-    /// Time for that sign; then the next node is tried. It grows on a slow link, and with the size of an unanswered request.
+    /// Probe timeout, after which the next node is tried. It grows on a slow link, and with the size of a pending
+    /// request.
     pub probe_timeout: Duration,
     /// The first wait between attempts.
     pub min_backoff: Duration,
@@ -157,18 +158,18 @@ impl ClientOptions {
     }
 }
 
-/// How a client stands to its cluster.
+/// A client's connection state.
 #[derive(Debug, Clone)]
 pub enum Link {
-    /// It looks for a node; with the last failure, if there was one.
+    /// Connecting, with the last failure, if any.
     Connecting(Option<ClientError>),
-    /// It is connected, as the node answered.
+    /// Connected, with the node's `connect` response.
     Up(Arc<Connected>),
     /// It has ended, and will not connect again.
     Down(ClientError),
 }
 
-/// What a handle asks of the client's task.
+/// A command from a handle to the client's task.
 #[derive(Debug)]
 pub(crate) enum Command {
     /// Carry out an operation.
@@ -181,7 +182,7 @@ pub(crate) enum Command {
     Close,
 }
 
-/// A lasting client; cheap to clone. It ends when all clones and its [`Items`] are gone.
+/// A reconnecting client; cheap to clone. It stops when all clones and its [`Items`] are dropped.
 #[derive(Debug, Clone)]
 pub struct Client {
     commands: mpsc::Sender<Command>,
@@ -202,7 +203,7 @@ impl Client {
         Self::first_link(Self::start(options)?).await
     }
 
-    /// The same over `wss`, which for QUIC is the fallback.
+    /// Connects over `wss`, or over QUIC with `wss` as the fallback.
     ///
     /// # Errors
     /// As [`connect`](Self::connect).
@@ -241,7 +242,7 @@ impl Client {
         Self::spawn(options, None)
     }
 
-    /// The same over `wss`, which for QUIC is the fallback.
+    /// Starts a client that uses `wss`, or QUIC with `wss` as the fallback.
     ///
     /// # Errors
     /// As [`start`](Self::start).
@@ -266,13 +267,13 @@ impl Client {
         Ok((Self { commands, link: watched, notices, listeners, traffic, call_timeout }, items))
     }
 
-    /// How the client stands to its cluster, now and as it changes.
+    /// Watches the connection state.
     pub fn link(&self) -> watch::Receiver<Link> {
         self.link.clone()
     }
 
-    /// Who is typing, and who of those comes and goes whom [`Calls::presence`] named: from now on, and
-    /// over all connections.
+    /// Subscribes to typing notices, and to presence changes of the users passed to [`Calls::presence`], across
+    /// reconnections.
     pub fn notices(&self) -> Notices {
         self.notices.notices()
     }
@@ -283,13 +284,12 @@ impl Client {
         self.listeners.listen()
     }
 
-    /// Carries out an operation by `deadline`, repeating it where that does no harm. Calls that are
-    /// made one after the other are sent in that order, also on a new connection. A call that the
-    /// node could not carry out at the moment may be overtaken by those that were in flight with
-    /// it: where order matters more than speed, await each call before the next.
+    /// Executes an operation by `deadline`, retrying where that is safe. Calls are sent in the order they were made,
+    /// even on a new connection. A call that fails temporarily may be overtaken by others in flight: where order matters
+    /// more than speed, await each call before the next.
     ///
     /// # Errors
-    /// Those of [`ClientError`]; after the deadline, why the node refused it last, if nothing was done, or else
+    /// Any [`ClientError`]. After the deadline: the node's last rejection if the call had no effect, otherwise
     /// [`ClientError::DeadlineExceeded`].
     pub async fn call_by(
         &self,
@@ -330,8 +330,7 @@ impl Client {
         }
     }
 
-    /// Why a call that was handed over got no answer. When the client ends in order, it answers all that
-    /// it has taken.
+    /// The error for a submitted call that got no result. On a clean shutdown, the client completes every accepted call.
     fn unanswered(&self) -> ClientError {
         match &*self.link.borrow() {
             Link::Down(error) => error.clone(),

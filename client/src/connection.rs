@@ -1,9 +1,8 @@
-//! One connection to one node: many requests in flight, replies matched by id, pushes in order.
+//! One connection to one node: pipelined requests, responses matched by ID, and ordered pushes.
 //!
-//! One task reads and writes; handles share a table of the requests that wait. The number of these
-//! is bounded by the node's `max_in_flight`, the pushes by the window: the node sends no item
-//! further than that beyond the last acknowledged one. Nothing is repeated here: when the transport
-//! ends, every waiting call fails as lost, and the handle stays closed.
+//! One task reads and writes; handles share a table of pending requests. The node's `max_in_flight` bounds the requests,
+//! and the window bounds unacknowledged items. There are no retries at this level: when the transport closes, every
+//! pending call fails as lost, and the handle stays closed.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -29,11 +28,11 @@ use crate::traffic::{Deadline, Traffic};
 use crate::transport::{self, Sink, Source};
 use crate::wss::Wss;
 
-/// Requests written at once.
+/// Maximum requests per write.
 const WRITE_BATCH: usize = 64;
-/// Pushes other than items that wait for the consumer; past that, typing is dropped.
+/// Buffer capacity for pushes other than items. Beyond it, typing notices are dropped.
 const SOFT_PUSHES: usize = 64;
-/// Time for the node's reason to arrive after writing failed, and for a goodbye.
+/// Timeout for receiving the node's close reason after a failed write, and for a graceful close.
 const LAST_WORDS: Duration = Duration::from_millis(500);
 
 /// A connection to one node; cheap to clone. It closes when all clones are gone.
@@ -57,11 +56,11 @@ struct Shared {
     traffic: Traffic,
 }
 
-/// The requests that wait for an answer.
+/// Pending requests.
 #[derive(Debug)]
 struct Table {
     waiting: HashMap<u64, Waiter>,
-    /// What the node said before it closed.
+    /// The close reason that the node announced.
     closing: Option<CloseReason>,
 }
 
@@ -73,7 +72,7 @@ struct Waiter {
     _permit: OwnedSemaphorePermit,
 }
 
-/// A request that was sent; its place among the connection's requests is fixed.
+/// A submitted request, whose order on the connection is fixed.
 #[derive(Debug)]
 pub struct PendingReply {
     id: u64,
@@ -82,8 +81,8 @@ pub struct PendingReply {
     shared: Arc<Shared>,
 }
 
-/// What the node pushes on one connection, in order. Who asks for presence must read them: nothing
-/// else is read from a connection whose news of devices wait for too long.
+/// One connection's pushes, in order. Callers that watch presence must read them: a backlog of presence pushes blocks
+/// all reads from the connection.
 #[derive(Debug)]
 pub struct Pushes(mpsc::Receiver<Push>);
 
@@ -95,16 +94,15 @@ impl Pushes {
 }
 
 impl Connection {
-    /// Connects to a node and says who this is.
+    /// Connects to a node and authenticates.
     ///
     /// # Errors
-    /// [`ClientError::Refused`] by the node, otherwise [`ClientError::Connect`] or
-    /// [`ClientError::Invalid`].
+    /// [`ClientError::Refused`] by the node, otherwise [`ClientError::Connect`] or [`ClientError::Invalid`].
     pub async fn open(options: &ConnectOptions) -> Result<(Self, Pushes), ClientError> {
         Self::open_timed(options, None).await
     }
 
-    /// The same over `wss`, which for QUIC is the fallback.
+    /// Connects over `wss`, or over QUIC with `wss` as the fallback.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -124,7 +122,7 @@ impl Connection {
         opened.map_err(|_| transport::connect_error(options, &"timed out"))?
     }
 
-    /// The same without a timeout, for a client that outlasts the connection.
+    /// Connects without a timeout, for a reconnecting client.
     pub(crate) fn open_untimed<'a>(
         options: &'a ConnectOptions,
         wss: Option<&'a Wss>,
@@ -186,7 +184,7 @@ impl Connection {
         self.shared.submit(&self.requests, &operation.clone().into()).await
     }
 
-    /// The same without waiting; `None` if too many are in flight.
+    /// Sends a request without waiting; `None` if too many are in flight.
     ///
     /// # Errors
     /// [`ClientError::Closed`]: the request has no effect.
@@ -226,7 +224,7 @@ impl Connection {
         self.shared.table.lock().waiting.values().map(|waiter| waiter.bytes).max().unwrap_or(0)
     }
 
-    /// Why the connection ended; `None` while it stands.
+    /// Why the connection ended; `None` while it is open.
     pub fn close_reason(&self) -> Option<CloseReason> {
         self.shared.closed.borrow().clone()
     }
@@ -250,7 +248,7 @@ impl Requests for Connection {
     }
 }
 
-/// A connection that ends during `connect` was never there.
+/// Treats a close during `connect` as a failure to connect.
 fn connect_failed(options: &ConnectOptions, error: ClientError) -> ClientError {
     match error {
         ClientError::Lost(reason) | ClientError::Closed(reason) if reason.code.is_none() => {
@@ -326,7 +324,7 @@ impl Shared {
         ClientError::Closed(reason.unwrap_or_else(|| CloseReason::lost("the connection ended")))
     }
 
-    /// Gives the request an id and a place in the table.
+    /// Assigns the request an ID and adds it to the table.
     fn register(
         self: &Arc<Self>,
         operation: &Request,
@@ -352,7 +350,7 @@ impl Shared {
     fn answer(&self, id: u64, answer: Result<Response, ErrorBody>) {
         let waiter = self.table.lock().waiting.remove(&id);
         if let Some(waiter) = waiter {
-            // A caller that has gone does not want it.
+            // The caller may have dropped the receiver.
             let _ = waiter.reply.send(answer);
         }
     }
@@ -415,7 +413,7 @@ impl Driver {
                 reason = &mut read => reason,
                 written = self.write(&mut sink, &mut queue) => match written {
                     Ok(()) => CloseReason::local(),
-                    // The node's own reason is better, if it is on its way.
+                    // Prefer the node's close reason, if one arrives.
                     Err(failed) => {
                         tokio::time::timeout(LAST_WORDS, read).await.unwrap_or(failed)
                     }
@@ -456,14 +454,13 @@ impl Driver {
         }
     }
 
-    /// Hands a push to the consumer. What it relies on waits for it; the rest is dropped if it is far
-    /// behind.
+    /// Passes a push to the consumer. Items and presence apply backpressure; the rest is dropped if the consumer lags.
     async fn push(&self, push: Push, pushes: &mpsc::Sender<Push>) {
         if let Push::Closing(closing) = &push {
             self.shared.table.lock().closing = Some(CloseReason::from(closing));
         }
         match push {
-            // A consumer that has gone does not want them.
+            // The consumer may have dropped the receiver.
             Push::Items(_) | Push::Presence(_) => drop(pushes.send(push).await),
             _ => drop(pushes.try_send(push)),
         }

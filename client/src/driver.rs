@@ -1,7 +1,7 @@
-//! The task of a [`Client`](crate::Client): finds a node, serves the calls over it, finds the next.
+//! The background task of a [`Client`](crate::Client): connects, serves calls and fails over.
 //!
-//! A node that is silent is asked for a sign of life before it is given up, because QUIC says
-//! nothing about a process that died, and an answer may take as long as a new leader's election.
+//! A silent node is probed before it is abandoned, because QUIC does not report a dead process, and a response may take
+//! as long as a leader election.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,16 +25,15 @@ use crate::released::calls::Calls as _;
 use crate::traffic::Traffic;
 use crate::transport::connect_error;
 
-/// Answers in a row that say "not now" before another node is tried.
+/// Consecutive retryable errors before switching to another node.
 const TROUBLE_LIMIT: u32 = 4;
-/// Time for an attempt to connect while there are nodes that were not tried: one that died says
-/// nothing over QUIC, and the next may be up.
+/// Connect timeout while untried nodes remain: QUIC does not report a dead node, and the next may be up.
 const FIRST_LOOK: Duration = Duration::from_secs(1);
-/// Refusals of a token in a row after which the client gives up; the second is of a fresh token.
+/// Consecutive token rejections before the client gives up. The second attempt uses a fresh token.
 const UNAUTHORIZED_LIMIT: u32 = 2;
-/// Pause before a node that could not say who is online is asked again.
+/// Delay before retrying a failed presence request.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
-/// Time for the last acknowledgement when the client is closed.
+/// Timeout of the final acknowledgement on close.
 const LAST_ACK: Duration = Duration::from_secs(2);
 
 /// The state of a client.
@@ -51,11 +50,11 @@ pub(crate) struct Driver {
     calls: PendingCalls,
     /// The newest applied index that any node showed.
     applied: u64,
-    /// What came with the newest items, and tells nodes that they were this cluster's.
+    /// The resume token of the newest items, with which nodes detect a restore.
     mark: Option<CompactString>,
     /// Which endpoint is next.
     next_endpoint: usize,
-    /// Attempts to connect since the last connection that was of use.
+    /// Connection attempts since the last connection that did useful work.
     failures: u32,
     unauthorized: u32,
     ack: AckState,
@@ -66,17 +65,17 @@ pub(crate) struct Driver {
 struct AckState {
     /// The newest sequence that was acknowledged, as far as known; at most where this consumer is.
     acknowledged: u64,
-    /// When what was consumed has to be acknowledged at the latest.
+    /// The deadline for acknowledging consumed items.
     due: Option<Instant>,
-    /// What the one under way names.
+    /// The sequence of the acknowledgement in flight.
     asked: u64,
-    /// The acknowledgement under way.
+    /// The acknowledgement in flight.
     pending: Option<BoxFuture<'static, Result<OkBody, ClientError>>>,
 }
 
 /// Why a connection is no longer served.
 enum End {
-    /// Look for a node again.
+    /// Reconnect to any node.
     Reconnect(CloseReason),
     /// End the client.
     Stop(ClientError),
@@ -87,7 +86,7 @@ struct Live {
     connection: Connection,
     pushes: Pushes,
     probe: Option<BoxFuture<'static, Option<Duration>>>,
-    /// Who of the watched users is online, as this connection's node knows it.
+    /// The pending request for the watched users' presence.
     online: Option<BoxFuture<'static, Presence>>,
     trouble: u32,
 }
@@ -142,7 +141,7 @@ impl Driver {
             other => CloseReason { reconnect: false, ..CloseReason::lost(other.to_string()) },
         };
         self.calls.fail_all(&error, &reason);
-        // Before the queue goes, so that a call finds out why it is gone.
+        // Publish the error before the command queue is dropped, so that callers see the reason.
         self.link.send_replace(Link::Down(error));
     }
 
@@ -190,14 +189,14 @@ impl Driver {
         if self.options.window != Some(0) {
             self.feed.connected(asked, connected);
         }
-        // Who begins below the cursor has a window too, and acknowledges anew.
+        // A consumer that starts below the cursor is also limited by the window, so it acknowledges again.
         let begins = self.feed.resume_after().unwrap_or(connected.cursor);
         self.ack.acknowledged = connected.cursor.min(begins);
         self.link.send_replace(Link::Up(Arc::new(connected.clone())));
         Ok((connection, pushes))
     }
 
-    /// Whether an error to connect, or the end of a connection, is for good.
+    /// Fails if a connect error or close is permanent.
     fn check_final(&mut self, error: &ClientError) -> Result<(), ClientError> {
         let unauthorized = error.code() == Some(ErrorCode::Unauthorized)
             || matches!(error, ClientError::Closed(reason) if reason.code == Some(CloseCode::Unauthorized));
@@ -215,7 +214,7 @@ impl Driver {
         u32::try_from(self.options.endpoints.len()).unwrap_or(u32::MAX)
     }
 
-    /// How long to wait before the next attempt: little while there are nodes that were not tried.
+    /// The delay before the next attempt, which is short while untried nodes remain.
     fn wait_after(&mut self, error: &ClientError) -> Duration {
         let nodes = self.nodes();
         let wait = self.options.backoff().delay(self.failures / nodes);
@@ -226,7 +225,7 @@ impl Driver {
         }
     }
 
-    /// Waits, unless nobody wants the client any more.
+    /// Sleeps, unless the client is closed or dropped.
     async fn pause(&mut self, wait: Duration) -> Result<(), ClientError> {
         let until = Instant::now() + wait;
         loop {
@@ -239,7 +238,7 @@ impl Driver {
         }
     }
 
-    /// Takes a command over; fails when the client is to end.
+    /// Accepts a command; fails if the client must stop.
     fn take(&mut self, command: Option<Command>) -> Result<(), ClientError> {
         match command {
             Some(Command::Call { operation, reply, refusal }) => {
@@ -255,7 +254,7 @@ impl Driver {
         let users = self.watched.requests();
         let online = (!users.is_empty()).then(|| watch_again(connection.clone(), users).boxed());
         let mut live = Live { connection, pushes, probe: None, online, trouble: 0 };
-        // One that was under way is lost.
+        // Any acknowledgement in flight was lost.
         self.ack.pending = None;
         self.consumed();
         let end = loop {
@@ -321,7 +320,7 @@ impl Driver {
         }
     }
 
-    /// When to look again though nothing happened.
+    /// The next timer deadline.
     fn next_wake(&self, live: &Live) -> Instant {
         let quiet = self.probe_after().saturating_sub(live.connection.silent_for());
         // While a probe is under way, its own time-out counts.
@@ -394,7 +393,7 @@ impl Driver {
         }
     }
 
-    /// The consumer got further: an acknowledgement is due, now or soon.
+    /// Schedules an acknowledgement after the consumer has advanced.
     fn consumed(&mut self) {
         let Some(auto_ack) = self.options.auto_ack else { return };
         let half_window = u64::from(limits::window_size(self.options.window) / 2).max(1);
@@ -458,7 +457,7 @@ impl Driver {
     }
 }
 
-/// Asks about the watched users on a new connection, until the node answers.
+/// Resubscribes to presence on a new connection, retrying until the node responds.
 async fn watch_again(connection: Connection, requests: Vec<Vec<CompactString>>) -> Presence {
     let mut online = Presence::new();
     for users in requests {
@@ -485,7 +484,7 @@ async fn token(tokens: TokenSource) -> Result<Token, ClientError> {
     }
 }
 
-/// The outcome of a future that may not be there; never, while it is not.
+/// Awaits an optional future; stays pending if it is `None`.
 async fn optional<T>(future: &mut Option<BoxFuture<'static, T>>) -> T {
     match future {
         Some(future) => future.await,

@@ -1,4 +1,4 @@
-//! Why a call has no result, and why a connection ended.
+//! Call errors and close reasons.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,21 +11,21 @@ use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
 pub struct CloseReason {
     /// The node's code, if it gave one that this version knows.
     pub code: Option<CloseCode>,
-    /// The same for people.
+    /// A human-readable description.
     pub message: String,
     /// Whether connecting again makes sense. True also where the network failed.
     pub reconnect: bool,
-    /// How long to wait before, if the node said so.
+    /// The delay before reconnecting, if the node gave one.
     pub retry_after: Option<Duration>,
 }
 
 impl CloseReason {
-    /// The transport failed, without a word of the node.
+    /// The transport failed without a reason from the node.
     pub(crate) fn lost(message: impl Into<String>) -> Self {
         Self { code: None, message: message.into(), reconnect: true, retry_after: None }
     }
 
-    /// A repetition failed in a way that says nothing of the attempt before it.
+    /// A retry failed, and the outcome of the previous attempt remains unknown.
     pub(crate) fn after_unknown(error: &ClientError) -> Self {
         let reason = format!("an earlier attempt got no response, and the retry failed: {error}");
         Self { reconnect: false, ..Self::lost(reason) }
@@ -70,7 +70,7 @@ impl fmt::Display for CloseReason {
     }
 }
 
-/// Why a call has no result.
+/// Why a call failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClientError {
     /// The node answered with an error.
@@ -88,12 +88,12 @@ pub enum ClientError {
     /// No connection could be made: the request has no effect.
     #[error("cannot connect to {endpoint}: {reason}")]
     Connect {
-        /// Where to.
+        /// The node's address.
         endpoint: String,
-        /// Why not.
+        /// The cause of the failure.
         reason: String,
     },
-    /// What was asked, or trusted, cannot be used.
+    /// The request, options or trust configuration are invalid.
     #[error("{0}")]
     Invalid(String),
     /// The node broke the protocol.
@@ -120,7 +120,7 @@ impl ClientError {
         }
     }
 
-    /// Whether the request may have taken effect all the same.
+    /// Whether the request may still have taken effect.
     pub fn outcome_unknown(&self) -> bool {
         match self {
             Self::Refused(error) => error.code.outcome_unknown(),

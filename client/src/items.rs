@@ -1,10 +1,10 @@
-//! The items of a user's queue, across connections: each once, in order.
+//! Delivers a user's queue items once each and in order, across connections.
 //!
-//! [`Feed`] decides which pushed items are new; [`Items`] is the consumer's end. An item counts as
-//! consumed when the consumer asks for the one after it.
+//! [`Feed`] deduplicates pushed items; [`Items`] is the consumer's end. An item counts as consumed when the consumer
+//! requests the next one.
 //!
-//! Where the cluster was restored from a backup, its sequences begin lower again. So both ends count
-//! in *places*: sequences plus what makes them grow for ever ([`Feed::shift`]).
+//! Sequences can go backwards after a restore from a backup. Both ends therefore count in monotonic positions (`place`):
+//! the sequence plus an offset, [`Feed::shift`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,37 +16,36 @@ use tokio::sync::{Notify, mpsc};
 
 use crate::client::Command;
 
-/// What a consumer of [`Items`] gets.
+/// An element of [`Items`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Delivery {
     /// The next item.
     Item(Item),
-    /// The queue does not go on after the last item. Either the items between these were trimmed before
-    /// this device took them over; or the cluster was restored from a backup, and all that the queue holds
-    /// comes anew, from `head` on, which may be lower than `after`. In the second case
-    /// [`Link::Up`](crate::Link::Up) says `restored`, and what was kept under sequences of before, of the
-    /// queue or of conversations, may now be something else.
+    /// A gap in the queue. Either items were trimmed before this device consumed them, or the cluster was restored from
+    /// a backup and redelivers the queue from `head`, which may be lower than `after`. In the second case
+    /// [`Link::Up`](crate::Link::Up) has `restored` set, and data cached by queue or conversation sequence may no longer
+    /// be valid.
     Skipped {
-        /// The last sequence before the hole.
+        /// The last sequence before the gap.
         after: u64,
-        /// The first sequence that is there again.
+        /// The first available sequence.
         head: u64,
     },
 }
 
-/// A delivery on its way.
+/// A buffered delivery.
 #[derive(Debug)]
 struct Given {
     delivery: Delivery,
-    /// Once this is consumed, the consumer is here.
+    /// The consumer's position after this delivery.
     place: u64,
     mark: Option<CompactString>,
 }
 
-/// How far the consumer got.
+/// The consumer's progress.
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    /// The place of the newest delivery that the consumer has done with; 0 for none.
+    /// The position of the newest consumed delivery; 0 for none.
     consumed: AtomicU64,
     moved: Notify,
 }
@@ -69,7 +68,7 @@ pub struct Items {
     progress: Arc<Progress>,
     given: u64,
     mark: Option<CompactString>,
-    /// Keeps the client going while only its items are wanted.
+    /// Keeps the client running after its other handles are dropped.
     _commands: mpsc::Sender<Command>,
 }
 
@@ -87,14 +86,14 @@ impl Items {
         Some(delivery)
     }
 
-    /// What to keep together with the sequence of the last delivery, if the application keeps that: both go
-    /// into the [`ClientOptions`](crate::ClientOptions) of its next run. `None` if the cluster gave none.
+    /// The resume token. Persist it with the last delivery's sequence, and pass both in the
+    /// [`ClientOptions`](crate::ClientOptions) of the next run. `None` if the cluster gave none.
     pub fn mark(&self) -> Option<&CompactString> {
         self.mark.as_ref()
     }
 }
 
-/// What came with a push.
+/// The result of offering a pushed item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Offered {
     /// New, or known already.
@@ -109,16 +108,16 @@ pub(crate) struct Feed {
     deliveries: mpsc::Sender<Given>,
     backlog: VecDeque<Given>,
     progress: Arc<Progress>,
-    /// The place where the queue began for this consumer, or began anew; `None` before the first connection.
+    /// The position at which this consumer started or restarted; `None` before the first connection.
     base: Option<u64>,
-    /// The newest place in the backlog or beyond; at least `base`.
+    /// The newest position buffered or delivered; at least `base`.
     delivered: u64,
-    /// What a sequence lacks to its place.
+    /// The offset from a sequence to its position.
     shift: u64,
 }
 
 impl Feed {
-    /// A feed and its consumer's end, with room for `window` items between them.
+    /// Creates a feed and its consumer's end, with capacity for `window` items.
     pub(crate) fn new(window: usize, commands: mpsc::Sender<Command>) -> (Self, Items) {
         let (sender, deliveries) = mpsc::channel(window.max(1));
         let progress = Arc::new(Progress::default());
@@ -140,28 +139,26 @@ impl Feed {
         (feed, items)
     }
 
-    /// Where the next connection's pushes must go on; `None` for the device's cursor.
+    /// The sequence after which the next connection resumes; `None` for the device's cursor.
     ///
-    /// That is after the consumed item, not after the delivered one: the node counts the window
-    /// from there, so what waits for the consumer stays within one window however often the
-    /// connection changes. What comes again is passed over.
+    /// This is the last consumed item, not the last delivered one. The node counts the window from there, so the backlog
+    /// stays within one window across reconnections. Duplicates are skipped.
     pub(crate) fn resume_after(&self) -> Option<u64> {
         self.base.map(|base| base.max(self.progress.consumed()) - self.shift)
     }
 
-    /// The newest sequence that the consumer has done with; 0 for none, also while it is still at what came
-    /// before a restore.
+    /// The newest consumed sequence; 0 for none, or while the consumer is still reading items from before a restore.
     pub(crate) fn consumed(&self) -> u64 {
         let consumed = self.progress.consumed();
         if self.base.is_some_and(|base| consumed >= base) { consumed - self.shift } else { 0 }
     }
 
-    /// How far the consumer got.
+    /// The consumer's progress.
     pub(crate) fn progress(&self) -> &Arc<Progress> {
         &self.progress
     }
 
-    /// A connection stands that was asked to go on after `asked`.
+    /// Handles a new connection that requested to resume after `asked`.
     pub(crate) fn connected(&mut self, asked: Option<u64>, connected: &Connected) {
         let expected = asked.unwrap_or(connected.cursor);
         if self.base.is_none() {
@@ -171,7 +168,7 @@ impl Feed {
         let before_head = connected.head.saturating_sub(1);
         let after = self.delivered - self.shift;
         let place = if connected.restored {
-            // Past all places of before, so that it is told when the consumer has got here.
+            // Exceed all earlier positions, to detect when the consumer reaches this point.
             (self.delivered + 1).max(before_head)
         } else if !connected.resumed && before_head > after {
             before_head + self.shift
@@ -185,7 +182,7 @@ impl Feed {
         self.shift = place - before_head;
     }
 
-    /// Takes a pushed item over, if it is the next one; `mark` came with it.
+    /// Accepts a pushed item and its `mark`, if it is next in sequence.
     pub(crate) fn offer(&mut self, item: Item, mark: Option<&CompactString>) -> Offered {
         let place = item.seq.saturating_add(self.shift);
         let next = self.delivered + 1;
@@ -205,7 +202,8 @@ impl Feed {
         !self.backlog.is_empty()
     }
 
-    /// Moves what the consumer has room for. Returns when something moved, or the consumer has gone.
+    /// Moves the backlog into the consumer's channel as capacity allows. Returns on progress, or if the consumer was
+    /// dropped.
     pub(crate) async fn deliver(&mut self) {
         match self.deliveries.reserve().await {
             Ok(permit) => {

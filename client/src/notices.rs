@@ -1,8 +1,7 @@
-//! What nodes push besides the queue's items: who is typing, who comes and goes.
+//! Typing and presence notices.
 //!
-//! A node tells of users only on the connection that asked about them. [`Watched`] remembers whom the
-//! application asked about and what it was told, so that the client asks again on the next
-//! connection, and tells the application what changed meanwhile.
+//! A presence subscription lasts for one connection. [`Watched`] tracks the watched users and their last reported state,
+//! so that the client can resubscribe after reconnecting and report missed changes.
 
 use std::sync::Arc;
 
@@ -13,21 +12,21 @@ use roost_protocol::reply::{OnlineDevice, PresencePush, TypingPush};
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
-/// Notices that wait for their slowest reader.
+/// Maximum notices buffered for the slowest reader.
 const MAX_WAITING: usize = 1_024;
 
-/// Something that is told once and not kept.
+/// An ephemeral notice.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Notice {
     /// A member of a conversation is typing.
     Typing(TypingPush),
-    /// A device came or went, of a user whom [`Calls::presence`](crate::Calls::presence) named.
+    /// A device of a user passed to [`Calls::presence`](crate::Calls::presence) connected or disconnected.
     Presence(PresencePush),
-    /// The reader was too slow for this many notices: who relies on presence asks again.
+    /// The reader lagged and missed this many notices. Request presence again if you rely on it.
     Missed(u64),
 }
 
-/// The notices of a [`Client`](crate::Client) since they were asked for, over all its connections.
+/// A subscription to the notices of a [`Client`](crate::Client), across reconnections.
 #[derive(Debug)]
 pub struct Notices(broadcast::Receiver<Notice>);
 
@@ -53,26 +52,26 @@ impl Source {
     }
 }
 
-/// Users whom the application asked about, and their devices as it knows them.
+/// Watched users and their devices, as last reported to the application.
 #[derive(Debug)]
 pub(crate) struct Watched {
     notices: broadcast::Sender<Notice>,
     online: Presence,
-    /// What a new connection's node pushed before its answer was taken in; it is newer than that.
+    /// Pushes received before a new connection's presence response was processed. They are newer than it.
     held: Option<Vec<PresencePush>>,
-    /// What was pushed while the application waited for an answer, which may be older.
+    /// Pushes received while the application awaited a response, which may be older.
     recent: Vec<PresencePush>,
 }
 
 impl Watched {
-    /// Nobody yet.
+    /// Starts with no watched users.
     pub(crate) fn new() -> (Self, Source) {
         let (notices, source) = broadcast::channel(MAX_WAITING);
         let watched = Self { notices, online: Presence::new(), held: None, recent: Vec::new() };
         (watched, Source(Arc::new(source)))
     }
 
-    /// The application gets this answer; one about nobody ended what it was told.
+    /// Records a presence response. An empty one ends all watches.
     pub(crate) fn answered(&mut self, online: &Presence) {
         if online.is_empty() {
             self.online.clear();
@@ -84,7 +83,7 @@ impl Watched {
         }
     }
 
-    /// Whom to ask about on a new connection, request by request.
+    /// The users to resubscribe to, in one batch per request.
     pub(crate) fn requests(&mut self) -> Vec<Vec<CompactString>> {
         let users: Vec<_> = self.online.keys().cloned().collect();
         self.recent.clear();
@@ -92,7 +91,7 @@ impl Watched {
         users.chunks(MAX_USERS_PER_REQUEST).map(<[_]>::to_vec).collect()
     }
 
-    /// A new connection's answer: the application is told what is different.
+    /// Handles a new connection's presence response, and reports the differences.
     pub(crate) fn answered_again(&mut self, online: Presence) {
         for (user, devices) in online {
             let Some(known) = self.online.insert(user.clone(), devices.clone()) else { continue };
@@ -112,7 +111,7 @@ impl Watched {
         }
     }
 
-    /// A node pushed this, perhaps while the application waits for an answer to `presence`.
+    /// Handles a presence push, possibly while a `presence` request is pending.
     pub(crate) fn changed(&mut self, push: PresencePush, is_asking: bool) {
         if is_asking {
             self.recent.push(push.clone());
@@ -122,7 +121,7 @@ impl Watched {
         self.pushed(Notice::Presence(push));
     }
 
-    /// A node pushed this.
+    /// Handles a pushed notice.
     pub(crate) fn pushed(&mut self, notice: Notice) {
         if let (Notice::Presence(push), Some(held)) = (&notice, &mut self.held) {
             return held.push(push.clone());
@@ -134,7 +133,7 @@ impl Watched {
     }
 
     fn tell(&self, notice: Notice) {
-        // Perhaps nobody wants it.
+        // There may be no subscribers.
         let _ = self.notices.send(notice);
     }
 }
@@ -176,7 +175,7 @@ mod tests {
         watched.pushed(news("bob", "web", false));
         watched.pushed(news("bob", "till", true));
         assert_eq!(watched.requests(), [["bob"]]);
-        // What comes on the new connection before its answer is taken in is newer.
+        // A push that arrives before the new connection's response is processed takes precedence.
         watched.pushed(news("bob", "desk", false));
         watched.answered_again(online("bob", &["phone", "desk"]));
         drop(watched);

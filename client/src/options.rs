@@ -1,4 +1,4 @@
-//! Where to connect, how, and as whom.
+//! Connection options: endpoint, transport, trust and identity.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,7 +18,7 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-/// A text that is no `host:port`.
+/// The string is not a valid `host:port`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("an endpoint must be host:port, such as 127.0.0.1:7070 or [::1]:7070")]
 pub struct InvalidEndpoint;
@@ -80,13 +80,13 @@ impl Transport {
 /// Which certificates QUIC and `wss` accept.
 #[derive(Clone)]
 pub enum Trust {
-    /// Those that this authority signed (PEM, one or more certificates).
+    /// Certificates signed by this CA (PEM, one or more certificates).
     Authority(Arc<[u8]>),
-    /// Any: the connection is encrypted, but nobody knows to whom. For trying out.
+    /// Any certificate: the connection is encrypted, but the server is not authenticated. For testing.
     Insecure,
 }
 
-/// What stands for the public authorities. Released callers match [`Trust`] exhaustively, so it can have no third variant.
+/// Sentinel for the public CAs. Released callers match [`Trust`] exhaustively, so it cannot gain a variant.
 const PUBLIC: &[u8] = b"the public certificate authorities";
 
 impl Trust {
@@ -113,20 +113,20 @@ impl fmt::Debug for Trust {
     }
 }
 
-/// Everything about one connection.
+/// The configuration of one connection.
 #[derive(Debug, Clone)]
 pub struct ConnectOptions {
     /// The node.
     pub endpoint: Endpoint,
-    /// How.
+    /// The transport to use.
     pub transport: Transport,
-    /// Whom to believe.
+    /// The certificates to trust.
     pub trust: Trust,
     /// The name that the node's certificate must carry; every node's carries `roost`.
     pub server_name: String,
-    /// Who this is.
+    /// The user's token.
     pub token: Token,
-    /// Which of the user's devices.
+    /// The device to connect as.
     pub device: Device,
     /// Pushes start after this queue sequence; the device's cursor by default.
     pub after: Option<u64>,
@@ -134,11 +134,11 @@ pub struct ConnectOptions {
     pub window: Option<u32>,
     /// An applied index that was seen at another node.
     pub applied: Option<u64>,
-    /// The mark that came with `after`: without it a position of before a restore may not be told.
+    /// The resume token for `after`. Without it, a position from before a restore may go undetected.
     pub mark: Option<CompactString>,
-    /// Time for connecting, handshake and `connect` together.
+    /// Total timeout for connecting, the handshake and `connect`.
     pub connect_timeout: Duration,
-    /// Time for each call that names none, not counting the time that long frames take to arrive.
+    /// Default call timeout, excluding the time spent receiving long frames.
     pub call_timeout: Duration,
     /// Time between this side's liveness probes.
     pub keep_alive: Duration,

@@ -1,4 +1,4 @@
-//! The calls of a client that have no answer yet, and whether they may be repeated.
+//! A client's pending calls and their retry policy.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::connection::Connection;
 use crate::error::{ClientError, CloseReason};
 use crate::notices::Presence;
 
-/// A call's number: calls are sent in this order, at each connection anew.
+/// A call's number, which determines the send order on every connection.
 type Ticket = u64;
 
-/// Why a call that waits for another attempt was refused, for a caller whose time is over: nothing was done.
+/// The last rejection of a call that has had no effect, returned if the caller times out before the retry.
 pub(crate) type Refusal = Arc<Mutex<Option<ClientError>>>;
 
 /// A call without an answer.
@@ -37,10 +37,9 @@ struct Call {
 }
 
 impl Call {
-    /// Gives the caller a result. An error that says nothing of an earlier attempt, of which nobody knows
-    /// the outcome, is told as lost.
+    /// Completes the call. An error that leaves an earlier attempt's outcome unknown is reported as lost.
     fn end(self, result: Result<Response, ClientError>) {
-        // What has no name of its own may be refused because it had been done.
+        // A request without a `client_id` may be rejected because an earlier attempt succeeded.
         let is_named = self.operation.kind().effect() == Effect::Idempotent;
         let known = !self.unknown || is_named;
         let result = result.map_err(|error| match error {
@@ -48,7 +47,7 @@ impl Call {
             _ if !self.unknown || error.outcome_unknown() => error,
             _ => ClientError::Lost(CloseReason::after_unknown(&error)),
         });
-        // A caller that has gone does not want it.
+        // The caller may have dropped the receiver.
         let _ = self.reply.send(result);
     }
 }
@@ -60,7 +59,7 @@ pub(crate) struct Attempt {
 }
 
 impl Attempt {
-    /// What it told of who is online, if it asked that.
+    /// The result, if this was a presence request.
     pub(crate) fn online(&self) -> Option<Presence> {
         let Ok(Response::Presence(online)) = &self.result else { return None };
         let users = online.users.clone().into_iter();
@@ -72,7 +71,7 @@ impl Attempt {
     }
 }
 
-/// The calls without an answer: those to send, and those sent.
+/// Pending calls, both unsent and in flight.
 #[derive(Default)]
 pub(crate) struct PendingCalls {
     next_ticket: Ticket,
@@ -82,22 +81,22 @@ pub(crate) struct PendingCalls {
 }
 
 impl PendingCalls {
-    /// How many there are.
+    /// The number of pending calls.
     pub(crate) fn len(&self) -> usize {
         self.waiting.len() + self.sent.len()
     }
 
-    /// Whether the node owes an answer.
+    /// Whether any call is in flight.
     pub(crate) fn any_sent(&self) -> bool {
         !self.sent.is_empty()
     }
 
-    /// Whether an answer to `presence` is still to be taken in.
+    /// Whether a `presence` response is pending.
     pub(crate) fn asks_presence(&self) -> bool {
         self.sent.values().any(|call| call.operation.kind() == RequestKind::Presence)
     }
 
-    /// Takes a new call.
+    /// Enqueues a call.
     pub(crate) fn add(
         &mut self,
         operation: Request,
@@ -111,7 +110,7 @@ impl PendingCalls {
         self.waiting.insert(ticket, call);
     }
 
-    /// Sends the calls whose time has come, oldest first, as far as the connection takes them.
+    /// Sends due calls, oldest first, until the connection is at capacity.
     pub(crate) fn send_due(&mut self, connection: &Connection) {
         let now = Instant::now();
         let due: Vec<Ticket> = self
@@ -144,12 +143,12 @@ impl PendingCalls {
         }
     }
 
-    /// When the next call that was put off is due.
+    /// When the next deferred call is due.
     pub(crate) fn next_due(&self) -> Option<Instant> {
         self.waiting.values().filter_map(|call| call.not_before).min()
     }
 
-    /// The next attempt that ends; never, while none is under way.
+    /// Waits for an attempt to complete; stays pending if none is in flight.
     pub(crate) async fn next_ended(&mut self) -> Attempt {
         match self.attempts.next().await {
             Some(attempt) => attempt,
@@ -157,8 +156,7 @@ impl PendingCalls {
         }
     }
 
-    /// Gives the caller its answer, or keeps the call for another attempt. Returns what that says of the
-    /// node.
+    /// Completes the call or schedules a retry. The result indicates the node's health.
     pub(crate) fn settle(&mut self, attempt: Attempt, backoff: Backoff) -> Settled {
         let Some(mut call) = self.sent.remove(&attempt.ticket) else {
             return Settled::Answered(0);
@@ -169,7 +167,7 @@ impl PendingCalls {
                     ClientError::Lost(_) | ClientError::Closed(_) => Duration::ZERO,
                     _ => error.retry_after().unwrap_or_else(|| backoff.delay(call.attempts)),
                 };
-                // A limit of the user's holds on every node.
+                // A user's rate limit applies on every node.
                 let node_answered = error.code() == Some(ErrorCode::RateLimited);
                 call.attempts += 1;
                 call.unknown |= error.outcome_unknown();
@@ -189,7 +187,7 @@ impl PendingCalls {
         }
     }
 
-    /// The connection is gone: what was sent waits again, unless a repetition could do harm.
+    /// Requeues in-flight calls after a disconnect, if they are safe to retry.
     pub(crate) fn disconnected(&mut self, reason: &CloseReason) {
         self.attempts.clear();
         for (ticket, mut call) in self.sent.drain() {
@@ -206,7 +204,7 @@ impl PendingCalls {
         }
     }
 
-    /// The cluster was restored from a backup: a sequence that a call names may be another thing's by now.
+    /// Handles a restore from a backup, after which sequences in pending calls may refer to something else.
     pub(crate) fn forget_sequences(&mut self) {
         let reason = "the cluster was restored from a backup, and its sequences may be others now";
         let reason = CloseReason { reconnect: false, ..CloseReason::lost(reason) };
@@ -221,7 +219,7 @@ impl PendingCalls {
         }
     }
 
-    /// The client ends: those that were sent are lost, the others never were.
+    /// Fails all calls on shutdown: those in flight as lost, the others as never sent.
     pub(crate) fn fail_all(&mut self, error: &ClientError, reason: &CloseReason) {
         for (_, call) in self.sent.drain() {
             call.end(Err(ClientError::Lost(reason.clone())));
@@ -234,10 +232,10 @@ impl PendingCalls {
     }
 }
 
-/// What became of an attempt.
+/// The outcome of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Settled {
-    /// The node did its part, and showed this applied index (or 0).
+    /// The node responded, with this applied index (or 0).
     Answered(u64),
     /// The node could not answer now; the call waits for another attempt.
     PutOff,
@@ -319,7 +317,7 @@ mod tests {
             let attempt = Attempt { ticket: 0, result: Err(ClientError::Refused(refusal)) };
             assert_eq!(calls.settle(attempt, backoff), expected);
             assert_eq!(calls.waiting.len(), 1);
-            // Whose time is over before the next attempt learns why there was none.
+            // A caller that times out before the retry gets the last rejection.
             assert_eq!(refused.lock().take().and_then(|error| error.code()), Some(code));
         }
     }

@@ -1,4 +1,4 @@
-//! Asks a silent node for a sign of life, with a timeout that adapts to a slow link.
+//! Liveness probes, with a timeout that adapts to slow links.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::traffic::Traffic;
 
 /// The payload that the slowest supported link, of 30 kbit/s, carries in a second.
 const MIN_BYTES_PER_SECOND: f64 = 3_000.0;
-/// How many times as long as configured a timeout may become.
+/// The maximum multiplier of the configured timeout.
 const MAX_FACTOR: u32 = 16;
 /// How long a raised timeout stays on a new connection, and after a probe that needed it.
 const HOLD_NEW: Duration = Duration::from_secs(2);
@@ -54,7 +54,7 @@ impl ProbeTimeout {
         opened
     }
 
-    /// Takes the result of a [`probe`].
+    /// Records the result of a [`probe`].
     pub(crate) fn probed(&mut self, took: Option<Duration>) {
         match took {
             None => self.factor = (2 * self.factor).min(MAX_FACTOR),
@@ -63,7 +63,7 @@ impl ProbeTimeout {
         }
     }
 
-    /// The node owes no response, and was last heard at this time.
+    /// Called when no response is pending. `heard` is the time of the last traffic.
     pub(crate) fn relax(&mut self, heard: Instant) {
         if heard >= self.held_until {
             self.factor = 1;
@@ -71,7 +71,8 @@ impl ProbeTimeout {
     }
 }
 
-/// How long it took to find that the node is alive; `None` if it stays silent. A full connection is asked by its calls already.
+/// The time taken to confirm that the node is alive; `None` on timeout. On a full connection, pending calls act as the
+/// probe.
 pub(crate) async fn probe(connection: Connection, timeout: Duration) -> Option<Duration> {
     let began = Instant::now();
     // The ping waits behind earlier requests, and the node responds to none before it has all of it.
@@ -85,7 +86,7 @@ pub(crate) async fn probe(connection: Connection, timeout: Duration) -> Option<D
         }
         std::future::pending::<()>().await;
     };
-    // Any traffic is a sign of life, also a part of another response.
+    // Any traffic proves liveness, even part of another response.
     let is_answered = tokio::time::timeout(timeout, answered).await.is_ok();
     (is_answered || connection.silent_for() < timeout).then(|| began.elapsed())
 }

@@ -1,4 +1,4 @@
-//! TLS for QUIC and `wss`: which certificates are believed.
+//! TLS configuration and certificate verification for QUIC and `wss`.
 
 use std::sync::{Arc, LazyLock};
 
@@ -69,7 +69,7 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, ClientError> {
     Ok(roots)
 }
 
-/// Believes any certificate whose key signs the handshake.
+/// Accepts any certificate whose key signs the handshake.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 

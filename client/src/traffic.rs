@@ -1,4 +1,4 @@
-//! Tells a slow link from a silent node, by the bytes that arrive rather than by whole frames.
+//! Distinguishes a slow link from a silent node by tracking bytes rather than whole frames.
 
 use std::io;
 use std::pin::{Pin, pin};
@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, timeout_at};
 
-/// What has arrived on a connection, or on a client's successive connections. Clones share it.
+/// Inbound traffic timing of one connection, or of a client's successive connections. Clones share it.
 #[derive(Debug, Clone)]
 pub(crate) struct Traffic(Arc<Mutex<State>>);
 

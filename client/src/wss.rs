@@ -38,7 +38,7 @@ impl Default for Wss {
     }
 }
 
-/// What one handshake needs.
+/// The parameters of one TLS handshake.
 pub(crate) struct Secured {
     pub(crate) connector: TlsConnector,
     pub(crate) name: ServerName<'static>,

@@ -17,7 +17,7 @@ use tokio::sync::broadcast::error::RecvError;
 use crate::error::ClientError;
 use crate::requests::wrong_response;
 
-/// Pushes that wait for their slowest reader.
+/// Maximum pushes buffered for the slowest reader.
 const MAX_WAITING: usize = 256;
 
 /// The operations of a node that [`Calls`](crate::Calls) lacks. A message is sent into a thread, or as a streaming one,
@@ -47,7 +47,7 @@ pub trait AddedCalls: Sync {
         expect(self.call_any(AnyOperation::Added(report.into())), |_| Some(()))
     }
 
-    /// Tells connected members something that is not stored. A [`Client`](crate::Client) may send it twice.
+    /// Sends an ephemeral signal to connected members. A [`Client`](crate::Client) may send it twice.
     fn signal(&self, signal: Signal) -> impl Future<Output = Result<(), ClientError>> + Send {
         expect(self.call_any(AnyOperation::Added(signal.into())), |_| Some(()))
     }
@@ -163,7 +163,7 @@ impl AddedPushes {
     }
 }
 
-/// Where connections put these pushes. It takes no memory for them until somebody reads them.
+/// The broadcast channel for these pushes, allocated on the first subscription.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Listeners(Arc<OnceLock<broadcast::Sender<AddedPush>>>);
 
@@ -174,7 +174,7 @@ impl Listeners {
 
     pub(crate) fn tell(&self, push: AddedPush) {
         if let Some(listeners) = self.0.get() {
-            // They may all be gone.
+            // There may be no subscribers left.
             let _ = listeners.send(push);
         }
     }

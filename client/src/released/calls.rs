@@ -19,13 +19,13 @@ use crate::notices::Presence;
 
 /// The operations of a node.
 pub trait Calls: Sync {
-    /// Carries out any operation.
+    /// Executes any operation.
     fn call(
         &self,
         operation: Operation,
     ) -> impl Future<Output = Result<OkBody, ClientError>> + Send;
 
-    /// Carries out an operation whose answer's type is known.
+    /// Executes an operation with a typed response.
     fn ask<A: Ask>(&self, ask: A) -> impl Future<Output = Result<A::Ok, ClientError>> + Send {
         let call = self.call(ask.into_operation());
         async move {
@@ -75,7 +75,7 @@ pub trait Calls: Sync {
         self.ask(request)
     }
 
-    /// Takes a message back. Repeat it with the same `client_id` if the outcome is unknown.
+    /// Recalls a message. Retry with the same `client_id` if the outcome is unknown.
     fn recall(&self, request: Recall) -> impl Future<Output = Result<Changed, ClientError>> + Send {
         self.ask(request)
     }
@@ -88,7 +88,7 @@ pub trait Calls: Sync {
         self.ask(request)
     }
 
-    /// Makes a conversation.
+    /// Creates a conversation.
     fn create_conversation(
         &self,
         request: CreateConversation,
@@ -122,7 +122,7 @@ pub trait Calls: Sync {
         self.ask(Leave { conversation })
     }
 
-    /// Shows the members of a conversation who are online now that the user is typing.
+    /// Sends a typing indicator to the conversation's online members.
     fn typing(
         &self,
         conversation: CompactString,
@@ -130,8 +130,7 @@ pub trait Calls: Sync {
         self.ask(Typing { conversation })
     }
 
-    /// Asks which devices of these users are online; from then on, changes are pushed. Asking about
-    /// nobody ends that.
+    /// Returns these users' online devices, and subscribes to changes. An empty list unsubscribes.
     fn presence(
         &self,
         users: Vec<CompactString>,

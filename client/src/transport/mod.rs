@@ -1,4 +1,4 @@
-//! Envelopes in and out of one transport; what they say is `connection`'s.
+//! Sends and receives envelopes over a transport. `connection` interprets them.
 
 mod quic;
 mod websocket;
@@ -33,7 +33,7 @@ pub(crate) enum Source {
 /// The transport that was connected, and its halves.
 type Opened = (Transport, Sink, Source);
 
-/// Connects the transport; nothing of the protocol is said yet. The caller bounds the time.
+/// Opens the transport without sending a request. The caller applies the timeout.
 pub(crate) async fn open(
     options: &ConnectOptions,
     traffic: &Traffic,
@@ -130,7 +130,7 @@ impl Sink {
         }
     }
 
-    /// Sends a sign of life, where the transport does not do so itself.
+    /// Sends a keep-alive, unless the transport has its own.
     pub(crate) async fn probe(&mut self) -> Result<(), CloseReason> {
         match self {
             Self::Quic(_) => Ok(()),
@@ -138,7 +138,7 @@ impl Sink {
         }
     }
 
-    /// Says goodbye.
+    /// Closes the transport gracefully.
     pub(crate) async fn close(&mut self) {
         match self {
             Self::Quic(sink) => sink.close().await,

@@ -16,7 +16,7 @@ use crate::options::ConnectOptions;
 use crate::tls;
 use crate::traffic::{Metered, Traffic};
 
-/// Room that a read finds at least.
+/// Minimum free buffer space for a read.
 const READ_BYTES: usize = 16 * 1024;
 /// How long a stream that ended waits for the connection's own reason.
 const REASON_WAIT: Duration = Duration::from_millis(500);
@@ -34,9 +34,9 @@ pub(crate) struct QuicSource {
     buffer: BytesMut,
 }
 
-/// A UDP socket that many QUIC connections share, instead of one for each.
+/// A UDP socket shared by many QUIC connections.
 ///
-/// They also share what the options that it was opened with say of trust, server name and times.
+/// They also share the trust, server name and timeouts that it was opened with.
 #[derive(Clone)]
 pub struct QuicSocket {
     endpoint: quinn::Endpoint,
@@ -78,7 +78,7 @@ pub(super) async fn open(
     options: &ConnectOptions,
     traffic: &Traffic,
 ) -> Result<(QuicSink, QuicSource), ClientError> {
-    // Unlike TCP, UDP does not tell that nobody is there: one address has to do.
+    // Unlike TCP, UDP does not report a refused connection, so only one address is tried.
     let addresses = resolve(options).await?;
     let address = *addresses.first().ok_or_else(|| connect_error(options, &"no address"))?;
     let (endpoint, config) = match &options.socket {

@@ -19,8 +19,7 @@ use crate::options::{ConnectOptions, Transport};
 use crate::traffic::{Metered, Traffic};
 use crate::wss::Secured;
 
-/// Bytes that are read at a time. The library fills so many with zeros before each read, and few
-/// envelopes are longer.
+/// Read buffer size. The library zeroes the buffer before each read, and few envelopes are longer.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
 
 /// A TCP connection, with or without TLS.
@@ -96,14 +95,13 @@ impl WebSocketSink {
     }
 
     pub(super) async fn close(&mut self) {
-        // Whether the node hears it does not matter: it sees the end of the stream as well.
+        // Failure is harmless: the node also sees the end of the stream.
         let _ = self.sink.close().await;
     }
 }
 
 impl WebSocketSource {
-    /// The next envelope; pings are answered on the way. An empty one is a control frame's: it says
-    /// that the node lives.
+    /// Reads the next envelope, answering pings meanwhile. A control frame yields an empty one, as proof of liveness.
     pub(super) async fn next(&mut self) -> Result<Bytes, CloseReason> {
         match self.0.next().await {
             Some(Ok(Message::Text(text))) => Ok(text.into()),
