@@ -1,4 +1,4 @@
-"""Bots, clients and back ends for Roost, the instant-messaging server.
+"""Bots, clients and backends for Roost, the instant-messaging server.
 
 `Bot` answers messages. `AsyncClient` and `Client` are a user's device, with asyncio and without.
 `AsyncBackend` and `Backend` call the HTTP API for an application's own servers.

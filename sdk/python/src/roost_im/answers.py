@@ -25,7 +25,7 @@ from roost_im.wire import (
 
 @dataclass(frozen=True, slots=True)
 class QueuePage:
-    """A part of a user's queue. Pass the last item's `seq` as `after`, and `mark` with it."""
+    """A page of a user's queue. Pass the last item's `seq` as `after`, along with `mark`."""
 
     items: list[Item]
     head: int
@@ -36,7 +36,7 @@ class QueuePage:
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """Something that happened in the cluster. `fields` has all that the node said of it."""
+    """A cluster event. `fields` holds every field that the node sent."""
 
     id: str
     kind: str
@@ -44,7 +44,7 @@ class Event:
 
     @property
     def message(self) -> Message | None:
-        """The message that it is about; one that was taken back has no body."""
+        """The event's message. A recalled message has no body."""
         found = self.fields.get("message")
         return None if found is None else Message.parse(self.fields["conversation"], found)
 
@@ -69,7 +69,7 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class EventsPage:
-    """A part of the feed. Pass `next` as `after`."""
+    """A page of the event feed. Pass `next` as `after`."""
 
     events: list[Event]
     next: str

@@ -1,6 +1,6 @@
-"""The calls for files with asyncio, which `AsyncClient` and `AsyncBackend` share.
+"""Asynchronous file operations, shared by `AsyncClient` and `AsyncBackend`.
 
-They are those of `Files`, run in threads, so that neither disk nor network blocks the event loop.
+They run the methods of `Files` in threads, so that I/O does not block the event loop.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class AsyncFiles:
         """Stores a path, bytes or all of a seekable file. Send it within a day, or it is deleted.
 
         `name` defaults to the file's own, and `content_type` is guessed from it. `thumbnail` is an
-        earlier upload. A back end must name the `user` who owns the file.
+        earlier upload. A backend must name the `user` who owns the file.
 
         The same `client_id` again resumes the upload, also in another process: never use one for
         different content. `progress` gets the bytes done and the size, which are equal only once
@@ -80,7 +80,7 @@ class AsyncFiles:
         after: str | None = None,
         limit: int | None = None,
     ) -> FilesPage:
-        """A page of the user's files. A back end lists a `user`'s, a `conversation`'s, or all."""
+        """A page of the user's files. A backend lists a `user`'s, a `conversation`'s, or all."""
         return await self._transfer(
             lambda files: files.list_files(
                 user=user, conversation=conversation, after=after, limit=limit
@@ -88,7 +88,7 @@ class AsyncFiles:
         )
 
     async def file_usage(self, *, user: str | None = None) -> FileUsage:
-        """What the user's files take, and the quota. A back end without `user` gets the total."""
+        """The user's file usage and quota. A backend without `user` gets the total."""
         return await self._transfer(lambda files: files.file_usage(user=user))
 
     async def remove_file(self, file: File) -> None:
@@ -107,7 +107,7 @@ class AsyncFiles:
         """Writes a file, or its `thumbnail`, to `path` and returns its size.
 
         `path` changes only once all bytes are there. Never make it from the file's `name`, which
-        its sender chose. A back end reads any file, or only what `user` sees.
+        its sender chose. A backend reads any file, or only what `user` sees.
         """
         report = in_loop(progress)
         return await self._transfer(
@@ -122,14 +122,15 @@ class AsyncFiles:
         """A file's bytes in pieces, from the offset `start`. Close it to stop before the end."""
         transfers, abandoned = self._transfers().of_call()
         pieces = FilesOf(transfers).stream(file, start=start, thumbnail=thumbnail, user=user)
-        # Its own thread: the shared ones may all be waiting for this stream's place at a node.
+        # A dedicated thread: the shared ones may all be waiting for this stream's slot on a
+        # node.
         thread = ThreadPoolExecutor(1, thread_name_prefix="roost-stream")
         try:
             while piece := await asyncio.wrap_future(thread.submit(next, pieces, b"")):
                 yield piece
         finally:
             abandoned.set()
-            # At the interpreter's exit, no thread takes work any more.
+            # Executors reject new work during interpreter shutdown.
             with suppress(RuntimeError):
                 thread.submit(pieces.close)
             thread.shutdown(wait=False)

@@ -1,4 +1,4 @@
-"""Files as typed values: what a message has, where a reader sees it, and its signed URL."""
+"""File types: attachments, file references and signed URLs."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class Attachment:
     def parse(
         cls, found: Mapping[str, Any], conversation: str | None, seq: int | None
     ) -> Attachment:
-        """Takes an element of a message's `files`."""
+        """Parses an element of a message's `files`."""
         return cls(
             found["id"],
             found["name"],
@@ -69,7 +69,7 @@ class Attachment:
 
 @dataclass(frozen=True, slots=True)
 class FileUrl:
-    """A URL that needs no token, for `valid_ms`. `url` is at one node; `path` works at all."""
+    """A signed URL, valid for `valid_ms`. `url` points to one node; `path` works on any."""
 
     url: str = field(repr=False)
     path: str = field(repr=False)
@@ -87,14 +87,14 @@ class StoredFile:
 
     @classmethod
     def parse(cls, found: Mapping[str, Any], conversation: str | None) -> StoredFile:
-        """Takes an element of a page's `files`."""
+        """Parses an element of a page's `files`."""
         file = Attachment.parse(found["file"], conversation, found.get("seq"))
         return cls(file, found.get("user"), found["state"], found.get("expires_at_ms"))
 
 
 @dataclass(frozen=True, slots=True)
 class FileUsage:
-    """What files count in a quota. `custom_quota`: whether it was set for this user."""
+    """File usage against a quota. `custom_quota`: whether the quota is specific to this user."""
 
     files: int
     used_bytes: int
@@ -103,13 +103,13 @@ class FileUsage:
 
     @classmethod
     def parse(cls, found: Mapping[str, Any]) -> FileUsage:
-        """Takes a node's answer."""
+        """Parses a node's response."""
         return cls(found["files"], found["used_bytes"], found["quota_bytes"], found["custom_quota"])
 
 
 @dataclass(frozen=True, slots=True)
 class FilesPage:
-    """Some files. While there are `more`, pass `next` as `after`."""
+    """A page of files. While `more` is true, pass `next` as `after`."""
 
     files: list[StoredFile]
     more: bool
@@ -129,12 +129,12 @@ def picture_file(
 
 
 def place_fields(file: File) -> dict[str, Any]:
-    """Where a file is seen, as requests have it."""
+    """The request fields that say where a file is visible."""
     profile = file.profile if isinstance(file, FileRef) else None
     place = {"conversation": file.conversation, "seq": file.seq, "profile": profile}
     return {name: value for name, value in place.items() if value is not None}
 
 
 def file_fields(files: Iterable[File]) -> list[dict[str, Any]]:
-    """Files as requests name them."""
+    """Encodes file references for a request."""
     return [{"id": file.id, **place_fields(file)} for file in files]

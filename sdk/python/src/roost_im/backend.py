@@ -1,7 +1,7 @@
-"""The HTTP API, for an application's back end: `Backend` blocks, `AsyncBackend` is for asyncio.
+"""HTTP API clients for backends: `Backend` is blocking, and `AsyncBackend` is for asyncio.
 
-Both are one core. It blocks, and asyncio has it work in threads of its own: nodes answer within
-milliseconds, and a thread is the one place where a connection pool serves both worlds.
+`AsyncBackend` runs the blocking implementation in a thread pool. Nodes respond within
+milliseconds, and this way one connection pool serves both.
 """
 
 from __future__ import annotations
@@ -65,9 +65,9 @@ from roost_im.nodes import Addresses
 from roost_im.search import SearchPage
 from roost_im.wire import ReadersPage
 
-# Direct conversations whose ids are kept, so that a send is one request.
+# Maximum number of cached direct conversation IDs. The cache makes a send a single request.
 DIRECT = 10_000
-# Entries of one request for a list, and users of one request for presence.
+# Page size of list requests, and users per presence request.
 PAGE = 100
 
 P = ParamSpec("P")
@@ -75,7 +75,7 @@ R = TypeVar("R")
 
 
 class Backend(Files):
-    """Calls the HTTP API with a back end's token. Threads may share one."""
+    """Calls the HTTP API with a backend token. Thread-safe."""
 
     def __init__(
         self,
@@ -85,9 +85,9 @@ class Backend(Files):
         timeout: float = 30.0,
         tls: ssl.SSLContext | None = None,
     ) -> None:
-        """Takes the nodes' addresses and a token of `roost token NAME --backend`.
+        """Takes the nodes' addresses and a token from `roost token NAME --backend`.
 
-        `timeout` is for a call with all of its repetitions, in seconds.
+        `timeout` limits each call including its retries, in seconds.
         """
         self._http = Http(nodes, token, timeout, tls)
         self._direct: dict[tuple[str, str], str] = {}
@@ -100,7 +100,7 @@ class Backend(Files):
         self.close()
 
     def close(self) -> None:
-        """Closes the connections that were kept for further calls."""
+        """Closes the pooled connections."""
         self._http.close()
 
     def _transfers(self) -> Transfers:
@@ -109,7 +109,7 @@ class Backend(Files):
     def request(
         self, method: str, path: str, body: Json | None = None, query: Json | None = None
     ) -> Json:
-        """Any other call of the API, such as `("GET", "/v1/cluster")`: `/openapi.json` has them."""
+        """Calls any API route, such as `("GET", "/v1/cluster")`. See `/openapi.json`."""
         return self._http.request(method, path, body, query)
 
     def create_token(
@@ -134,12 +134,12 @@ class Backend(Files):
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
     ) -> str:
-        """Makes a conversation and returns its id.
+        """Creates a conversation and returns its ID.
 
-        The owner is the first member if none is named; `ttl_ms` is each message's lifetime. With a
-        `client_id` of one's own the same call gives the same conversation, also in another process.
-        A `key`, such as `order-17`, names a group or channel for as long as that exists: a later
-        call with it returns the same one, and changes nothing.
+        The owner defaults to the first member. `ttl_ms` is each message's lifetime. An explicit
+        `client_id` makes the call idempotent, even across processes. A `key`, such as
+        `order-17`, identifies a group or channel for as long as it exists: a later call with
+        that key returns it unchanged.
         """
         wish = given(
             kind=kind,
@@ -168,9 +168,9 @@ class Backend(Files):
         key_prefix: str | None = None,
         name_prefix: str | None = None,
     ) -> Iterator[ConversationEntry]:
-        """All conversations, or those whose ID, key or name begins so, in that order.
+        """All conversations, or those with an ID, key or name prefix, ordered by that field.
 
-        It takes at most one filter, and reads pages as they are needed.
+        Accepts at most one filter, and fetches pages lazily.
         """
         query = {"prefix": prefix, "key_prefix": key_prefix, "name_prefix": name_prefix}
         return map(ConversationEntry.parse, self._all("conversations", **query))
@@ -178,9 +178,9 @@ class Backend(Files):
     def all_users(
         self, *, prefix: str | None = None, name_prefix: str | None = None
     ) -> Iterator[UserEntry]:
-        """All users, or those whose ID or name begins so, in that order.
+        """All users, or those with an ID or name prefix, ordered by that field.
 
-        It takes at most one filter, and reads pages as they are needed.
+        Accepts at most one filter, and fetches pages lazily.
         """
         return map(UserEntry.parse, self._all("users", prefix=prefix, name_prefix=name_prefix))
 
@@ -225,7 +225,7 @@ class Backend(Files):
     def members(
         self, conversation: str, *, after: str | None = None, limit: int | None = None
     ) -> Page[Member]:
-        """Who belongs to a conversation, and how far each has read it."""
+        """A conversation's members and their read positions."""
         query = {"after": after, "limit": limit}
         page = self._http.request(
             "GET", path("conversations", conversation, "members"), query=query
@@ -235,7 +235,7 @@ class Backend(Files):
         )
 
     def delete_conversation(self, conversation: str) -> None:
-        """Ends a conversation for all of its members."""
+        """Deletes a conversation for all of its members."""
         self._http.request("DELETE", path("conversations", conversation))
 
     def change_conversation(
@@ -248,16 +248,16 @@ class Backend(Files):
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
     ) -> Changed:
-        """Changes what a conversation shows, and its terms; only if it has that `version`.
+        """Updates a conversation's details and permissions, if it is still at `version`.
 
-        What is not named stays, and an empty text takes away what was there.
+        Omitted fields are unchanged, and an empty string clears a field.
         """
         wish = change_fields(version, name, picture, data, terms)
         changed = self._http.request("PATCH", path("conversations", conversation), wish)
         return Changed.parse(changed)
 
     def add_member(self, conversation: str, user: str) -> None:
-        """Adds a member; one who is there already stays as they are."""
+        """Adds a member. An existing member is unchanged."""
         self._http.request("PUT", path("conversations", conversation, "members", user))
 
     def remove_member(self, conversation: str, user: str) -> None:
@@ -265,7 +265,7 @@ class Backend(Files):
         self._http.request("DELETE", path("conversations", conversation, "members", user))
 
     def set_retention(self, conversation: str, retention: Retention) -> None:
-        """Changes how long a conversation keeps its messages, those that are there too."""
+        """Sets a conversation's retention, which also applies to existing messages."""
         place = path("conversations", conversation, "retention")
         self._http.request("PUT", place, {"retention": as_written(retention)})
 
@@ -276,14 +276,14 @@ class Backend(Files):
         return int(counted["messages"])
 
     def set_role(self, conversation: str, user: str, role: Role) -> None:
-        """Gives a member other rights; a new owner takes the place of the old one."""
+        """Sets a member's role. A new owner replaces the previous one."""
         place = path("conversations", conversation, "members", user, "role")
         self._http.request("PUT", place, {"role": role})
 
     def mute(
         self, conversation: str, user: str, *, until_ms: int | None = None, on: bool = True
     ) -> None:
-        """Keeps a member from writing, until a time or until it is taken back."""
+        """Stops a member from sending, until a given time or until unmuted."""
         place = path("conversations", conversation, "members", user, "mute")
         if on:
             self._http.request("PUT", place, given(until_ms=until_ms))
@@ -291,7 +291,7 @@ class Backend(Files):
             self._http.request("DELETE", place)
 
     def ban(self, conversation: str, user: str, *, on: bool = True) -> None:
-        """Removes a user for good, or lets them be added again."""
+        """Removes and bans a user, or lifts the ban."""
         place = path("conversations", conversation, "banned", user)
         self._http.request("PUT" if on else "DELETE", place)
 
@@ -314,14 +314,15 @@ class Backend(Files):
         thread: int | None = None,
         keep_unread: bool = True,
     ) -> Sent:
-        """Sends in a user's name: `to` another user, or into a `conversation` of the sender.
+        """Sends on behalf of a user: `to` another user, or into a `conversation` of the sender.
 
-        Neither `silent` nor `system` ones count as unread; in the latter, the application speaks.
-        `files` are the sender's uploads, or files of messages that the sender sees.
-        `thread` is the `seq` of the first message of the thread that it is a reply in.
-        With `keep_unread`, such a reply leaves earlier messages unread.
+        Neither `silent` nor `system` messages count as unread; the latter come from the
+        application. `files` are the sender's uploads, or files of messages visible to the
+        sender. `thread` is the `seq` of the thread's root message. With `keep_unread`, a thread
+        reply leaves earlier messages unread.
+
         Once this returns, the message is stored on a majority of the nodes. If it raises
-        `Unreachable`, repeat it with the same `client_id`, within a day: it is stored once.
+        `Unreachable`, retry with the same `client_id` within a day: it is stored only once.
         """
         if (to is None) == (conversation is None):
             raise TypeError("send takes either `to` or `conversation`")
@@ -450,12 +451,12 @@ class Backend(Files):
         body: str | bytes | None = None,
         data: Mapping[str, str] | None = None,
     ) -> None:
-        """Gives a message another body, or replaces its `data`, or both, whoever sent it."""
+        """Replaces the body, the `data` or both of any user's message."""
         wish = {"client_id": uuid.uuid4().hex, **edit_fields(body, data)}
         self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
 
     def stop(self, conversation: str, seq: int, *, body: str | None = None) -> None:
-        """Ends a streaming message for good, with its text so far or with `body`."""
+        """Permanently stops a streaming message, with its text so far or with `body`."""
         wish = given(client_id=uuid.uuid4().hex, body=body, interrupted=body is None, final=True)
         self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
 
@@ -478,22 +479,22 @@ class Backend(Files):
         return ReadersPage.parse(self._http.request("GET", target, query=query))
 
     def recall(self, conversation: str, seq: int) -> None:
-        """Takes a message back, whoever sent it."""
+        """Recalls any user's message."""
         self._http.request("DELETE", path("conversations", conversation, "messages", str(seq)))
 
     def act(self, user: str, operation: Operation, /, **fields: Any) -> Json:
-        """Does what the user could: `act("ann", "react", conversation=room, seq=7, reaction="+1")`.
+        """Acts as a user: `act("ann", "react", conversation=room, seq=7, reaction="+1")`.
 
         Takes the fields of the client protocol's operation, and returns its `ok`.
         """
-        # Those that have a `client_id` are carried out once, however often they are repeated.
+        # Operations that accept a `client_id` are idempotent across retries.
         request: Json = {operation: {"client_id": uuid.uuid4().hex, **fields}}
         return self._http.request("POST", path("users", user, "requests"), request)
 
     def queue(
         self, user: str, *, after: int = 0, limit: int | None = None, mark: str | None = None
     ) -> QueuePage:
-        """What a user's devices are told, above `after`; moves no cursor."""
+        """Reads a user's queue after `after`, without moving any cursor."""
         query = {"after": after, "limit": limit, "mark": mark}
         page = self._http.request("GET", path("users", user, "queue"), query=query)
         items = [parse_item(item) for item in page["items"]]
@@ -508,9 +509,9 @@ class Backend(Files):
         kinds: Iterable[str] = (),
         conversation: str | None = None,
     ) -> EventsPage:
-        """Everything that happens, in all conversations; the first call says where it ends now.
+        """Reads the event feed of all conversations. The first call returns its current end.
 
-        With `wait_s`, up to a minute, the answer comes as soon as something happens.
+        With `wait_s`, up to a minute, it long-polls for the next event.
         """
         query = {
             "after": after,
@@ -540,10 +541,10 @@ class Backend(Files):
         self._http.request("DELETE", path("reports", str(id)))
 
     def webhooks(self) -> list[Webhook]:
-        """All webhooks. This and what changes them takes an administrator's token."""
+        """Lists all webhooks. Listing and changing them requires an admin token."""
         found = self._http.request("GET", path("webhooks"))
         if found["called_by"] != found["node"]:
-            # How the calls go, only the node knows that makes them.
+            # Only the node that delivers a webhook knows its delivery status.
             others = self._http.each(path("webhooks"))
             found = next((one for one in others if one["called_by"] == one["node"]), found)
         return [Webhook.parse(webhook) for webhook in found["webhooks"]]
@@ -558,11 +559,11 @@ class Backend(Files):
         paused: bool = False,
         max_bot_chain: int | None = None,
     ) -> str | None:
-        """Has `url` called with what happens, or with what a `user` gets, or changes that.
+        """Creates or updates a webhook that sends events, or what a `user` receives, to `url`.
 
-        Returns the secret that calls are signed with if the webhook is new. It is told once: if it
-        got lost with an answer, `renew_webhook_secret` gives another one. `max_bot_chain` limits
-        how many replies of bots may follow each other; 0 for no limit.
+        Returns the signing secret if the webhook is new. It is returned only once: if the
+        response is lost, use `renew_webhook_secret`. `max_bot_chain` limits consecutive bot
+        replies; 0 means no limit.
         """
         wish = given(url=url, user=user, kinds=list(kinds), paused=paused)
         wish |= given(max_bot_chain=max_bot_chain)
@@ -570,15 +571,15 @@ class Backend(Files):
         return None if secret is None else str(secret)
 
     def renew_webhook_secret(self, webhook: str) -> str:
-        """Another secret; calls are signed with the last one too, until the next change."""
+        """Rotates the secret. Calls are also signed with the old one until the next change."""
         return str(self._http.request("POST", path("webhooks", webhook, "secret"))["secret"])
 
     def replay_webhook(self, webhook: str, *, after: str | None = None) -> None:
-        """Calls a webhook again with all that is kept, or what came after a place in the feed."""
+        """Redelivers all retained events to a webhook, or those after a feed position."""
         self._http.request("POST", path("webhooks", webhook, "replay"), given(after=after))
 
     def remove_webhook(self, webhook: str) -> None:
-        """Calls it no more."""
+        """Deletes a webhook."""
         self._http.request("DELETE", path("webhooks", webhook))
 
     def followers(
@@ -613,20 +614,20 @@ class Backend(Files):
         self._http.request("DELETE", path("wechat", account, "followers", openid))
 
     def policies(self) -> Policies:
-        """What the cluster leaves to its users. This and changing it takes an admin's token."""
+        """The cluster's user policies. Reading and changing them requires an admin token."""
         return Policies.parse(self._http.request("GET", path("policies")))
 
     def set_policies(self, policies: Policies) -> None:
-        """Has these hold at all nodes at once, in the place of those before."""
+        """Replaces the policies on all nodes at once."""
         self._http.request("PUT", path("policies"), given(**asdict(policies)))
 
     def devices(self, user: str) -> list[Device]:
-        """A user's devices, and how far each is."""
+        """A user's devices and their cursors."""
         found = self._http.request("GET", path("users", user, "devices"))
         return [Device.parse(device) for device in found["devices"]]
 
     def remove_device(self, user: str, device: str, *, revoke: bool = False) -> None:
-        """Forgets a device and ends its connection. With `revoke`, its tokens stop working."""
+        """Removes and disconnects a device. With `revoke`, its tokens stop working."""
         query = {"revoke": "true"} if revoke else None
         self._http.request("DELETE", path("users", user, "devices", device), query=query)
 
@@ -635,29 +636,29 @@ class Backend(Files):
         self._http.request("POST", path("users", user, "sign-out"))
 
     def suspend(self, user: str, *, on: bool = True) -> None:
-        """Closes a user's connections and refuses new ones, or ends that."""
+        """Closes a user's connections and rejects new ones, or lifts the suspension."""
         self._http.request("PUT" if on else "DELETE", path("users", user, "suspension"))
 
     def suspended_since_ms(self, user: str) -> int | None:
-        """Since when a user is suspended; None for one who is not."""
+        """When the user was suspended; None if not suspended."""
         since = self._http.request("GET", path("users", user, "suspension"))["since_ms"]
         return None if since is None else int(since)
 
     def delete_user(self, user: str, *, keep_messages: bool = True) -> Deletion:
-        """Deletes a user; its messages stay without its name, or go. `deletion` tells how far."""
+        """Deletes a user, and anonymizes or deletes its messages. See `deletion` for progress."""
         fate = {"messages": "keep" if keep_messages else "remove"}
         return Deletion.parse(self._http.request("DELETE", path("users", user), query=fate))
 
     def deletion(self, user: str) -> Deletion:
-        """How far a user's deletion is. Raises `NotFound` for who was not deleted."""
+        """The progress of a user's deletion. Raises `NotFound` if the user was not deleted."""
         return Deletion.parse(self._http.request("GET", path("users", user, "deletion")))
 
     def restore_user(self, user: str) -> None:
-        """Makes a user anew that was deleted, with nothing of what was before."""
+        """Recreates a deleted user, without any of its previous data."""
         self._http.request("PUT", path("users", user))
 
     def export_user(self, user: str) -> list[Json]:
-        """All that a user has or wrote; each part has a `kind`."""
+        """Exports all of a user's data. Each record has a `kind`."""
         *found, end = self._http.lines(path("users", user, "export"))
         if end.get("kind") != "end":
             raise Unreachable("the node did not come to the end of the export")
@@ -667,7 +668,7 @@ class Backend(Files):
 def in_thread(
     call: Callable[Concatenate[Backend, P], R],
 ) -> Callable[Concatenate[AsyncBackend, P], Coroutine[Any, Any, R]]:
-    """The same call for asyncio: parameters, result and documentation stay."""
+    """Wraps a blocking method for asyncio, keeping its signature and docstring."""
 
     @functools.wraps(call)
     async def method(self: AsyncBackend, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -680,7 +681,7 @@ def in_thread(
 def each_in_thread(
     call: Callable[Concatenate[Backend, P], Iterator[R]],
 ) -> Callable[Concatenate[AsyncBackend, P], AsyncIterator[R]]:
-    """The same list for `async for`."""
+    """Wraps a method that returns a blocking iterator for `async for`."""
 
     @functools.wraps(call)
     async def method(self: AsyncBackend, /, *args: P.args, **kwargs: P.kwargs) -> AsyncIterator[R]:
@@ -697,7 +698,7 @@ def each_in_thread(
 
 
 class AsyncBackend(AsyncFiles):
-    """The same calls as `Backend` has, to be awaited. A call that is cancelled may still happen."""
+    """The asyncio version of `Backend`. A cancelled call may still take effect."""
 
     def __init__(
         self,
@@ -708,7 +709,7 @@ class AsyncBackend(AsyncFiles):
         tls: ssl.SSLContext | None = None,
         parallel: int = 32,
     ) -> None:
-        """Takes what `Backend` takes, and how many calls may be under way at a time."""
+        """Takes the arguments of `Backend`, and the maximum number of concurrent calls."""
         self._core = Backend(nodes, token=token, timeout=timeout, tls=tls)
         self._threads = ThreadPoolExecutor(parallel, thread_name_prefix="roost-http")
         # Long transfers must not keep other calls waiting.
@@ -721,7 +722,7 @@ class AsyncBackend(AsyncFiles):
         await self.close()
 
     async def close(self) -> None:
-        """Lets calls under way end, and closes the connections."""
+        """Waits for calls in flight, and closes the connections."""
         await asyncio.to_thread(self._threads.shutdown)
         await asyncio.to_thread(self._transfer_threads.shutdown)
         self._core.close()

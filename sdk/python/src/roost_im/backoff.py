@@ -1,4 +1,4 @@
-"""Waits that grow and differ, so that clients do not all come back at once."""
+"""Exponential backoff with jitter, so that clients do not all retry at once."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import random
 
 
 class Backoff:
-    """Gives the next wait in seconds: twice as long each time, shortened by chance."""
+    """Produces delays in seconds that double each time, shortened by random jitter."""
 
     def __init__(self, first: float = 0.05, most: float = 5.0) -> None:
         self._first = first
@@ -14,13 +14,13 @@ class Backoff:
         self._times = 0
 
     def next(self, at_least: float | None = None) -> float:
-        """The next wait; `at_least` is what a node asked for."""
+        """The next delay. `at_least` is the minimum that a node requested."""
         wait = min(self._most, self._first * 2.0 ** min(self._times, 30))
         self._times += 1
         wait *= random.uniform(0.5, 1.0)  # noqa: S311 - spreads load, guards nothing
-        # A node tells everybody the same: past it, clients differ again.
+        # A node gives all clients the same minimum, so add the jitter on top of it.
         return wait if at_least is None else at_least + wait
 
     def reset(self) -> None:
-        """Begins anew, after a success."""
+        """Resets the delay after a success."""
         self._times = 0

@@ -1,6 +1,6 @@
-"""`Client`: the same as `AsyncClient`, for programs without asyncio.
+"""`Client`: the blocking client, for programs without asyncio.
 
-It is an `AsyncClient` whose event loop runs in a thread of its own.
+It wraps an `AsyncClient` whose event loop runs in a dedicated thread.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ R = TypeVar("R")
 def waiting(
     call: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[Client, P], R]:
-    """The same call, but it blocks: parameters, result and documentation stay."""
+    """Wraps an async method as a blocking one, keeping its signature and docstring."""
 
     @functools.wraps(call)
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -55,10 +55,10 @@ def not_running() -> Closed:
 
 
 class Client(Files):
-    """Sends, and takes the items of the user's queue: `for item in client`.
+    """Sends messages and consumes the user's queue: `for item in client`.
 
-    Made by `with`, or with `start()` and `close()`. Threads may share one, but one of them takes
-    the items. Start it after a process has forked, not before.
+    Use it in `with`, or call `start()` and `close()`. Threads may share a client, but only one
+    may consume items. Start it after a fork, not before.
     """
 
     def __init__(
@@ -74,10 +74,10 @@ class Client(Files):
         tls: ssl.SSLContext | None = None,
         timeout: float | None = 30.0,
     ) -> None:
-        """Takes what `AsyncClient` takes, and the seconds after which a call is a `TimeoutError`.
+        """Takes the arguments of `AsyncClient`, and a call timeout in seconds (`TimeoutError`).
 
-        What was sent until then goes on its way all the same. A file's transfer has no such limit:
-        it raises `Unreachable` or `Busy` after that long without progress.
+        A timeout does not cancel a send. File transfers have no overall limit: they raise
+        `Unreachable` or `Busy` after that long without progress.
         """
         addresses = [nodes] if isinstance(nodes, str) else list(nodes)
         self._core = AsyncClient(
@@ -109,7 +109,7 @@ class Client(Files):
             self._stop()
 
     def start(self) -> None:
-        """Begins to connect, and goes on with what the store has. Needs no node to be up."""
+        """Starts connecting and resumes from the store. No node needs to be up."""
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="roost", daemon=True)
         self._thread.start()
@@ -120,7 +120,7 @@ class Client(Files):
             raise
 
     def close(self) -> None:
-        """Sends what is on its way if a node is there, acknowledges, and ends."""
+        """Flushes pending messages if connected, acknowledges consumed items, and closes."""
         if self._loop is None:
             return
         try:
@@ -156,7 +156,7 @@ class Client(Files):
             timed = self._core._link.traffic.within(call, timeout)
         else:
             timed = asyncio.wait_for(call, timeout)
-        # The time runs in the loop, where a result and its end cannot miss each other.
+        # The timeout runs in the event loop, where it cannot race with the result.
         work = asyncio.run_coroutine_threadsafe(timed, self._loop)
         try:
             return work.result()
@@ -183,11 +183,11 @@ class Client(Files):
             raise
 
     def next(self, timeout: float | None = None) -> Delivery:
-        """The next item; the one before counts as taken over. `TimeoutError` if none comes."""
+        """Returns the next item and marks the previous one consumed. May raise `TimeoutError`."""
         return self._wait(self._core.next(), timeout)
 
     def notices(self) -> Iterator[Notice]:
-        """Who types, and which devices of watched users come and go."""
+        """Typing indicators, and presence changes of watched users' devices."""
         yield from self._each(self._core.notices)
 
     def signals(self) -> Iterator[Signal]:
@@ -298,7 +298,7 @@ class Client(Files):
 
 
 async def end_tasks() -> None:
-    """Ends what still goes on in this loop, such as the closing of a frozen connection."""
+    """Ends this loop's remaining tasks, such as closing an unresponsive connection."""
     tasks = asyncio.all_tasks() - {asyncio.current_task()}
     for task in tasks:
         task.cancel()

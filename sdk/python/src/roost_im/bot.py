@@ -1,7 +1,7 @@
-"""`Bot`: gets each message to a user, and answers it once.
+"""`Bot`: receives a user's messages and replies to each exactly once.
 
-An answer's `client_id` is made from the question's place in the queue. So a bot that was killed and
-does its work again does not say it twice, and needs no store for that.
+A reply's `client_id` is derived from the incoming message's queue sequence. A bot that
+reprocesses a message after a crash therefore sends no duplicate, and needs no store.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class Reply:
     files: Sequence[File] = ()
 
     def __post_init__(self) -> None:
-        # Here a mistake is the handler's failure, and does not stop the conversation.
+        # An error raised here fails only the handler, and does not block the conversation.
         object.__setattr__(self, "files", tuple(self.files))
         if not isinstance(self.body, str | bytes):
             raise TypeError(f"a reply's body is a text or bytes, not {self.body!r}")
@@ -65,17 +65,17 @@ Handler = Callable[[Message], Answer | Awaitable[Answer]]
 H = TypeVar("H", bound=Handler)
 
 WEEK_S = 7 * 86_400.0
-# A message is acknowledged once it is answered, so other conversations get this many items ahead of
-# a long answer. It is the most that nodes allow.
+# A message is acknowledged once it is answered, so other conversations can run this many items
+# ahead of a slow reply. This is the maximum that nodes allow.
 WINDOW = 4096
-# The client ids of answers: those of a `Bot`, and those of a webhook.
+# Matches the client IDs of replies from a `Bot` or a webhook.
 OF_A_BOT = re.compile(r"re-\d+-\d+$|bot/")
 
 
 class Bot(Files):
-    """Answers what others write to its user, each conversation in order and many at a time.
+    """Replies to its user's messages, serving conversations concurrently and each in order.
 
-    Its calls for files block, and are for plain handlers. `async` ones await those of `client`.
+    Its file methods block, and are for synchronous handlers. `async` ones use those of `client`.
     """
 
     def __init__(
@@ -90,13 +90,13 @@ class Bot(Files):
         tls: ssl.SSLContext | None = None,
         max_chain: int = 100,
     ) -> None:
-        """Takes what `AsyncClient` takes, and how many conversations are answered at a time.
+        """Takes the arguments of `AsyncClient`, and the limit on concurrent conversations.
 
-        What is older than `max_age_s` is passed over: a new bot for a user who has been there for
-        years does not answer all that was ever written.
+        Messages older than `max_age_s` are skipped, so that a new bot for an existing user does
+        not reply to the entire history.
 
-        Of the answers of other bots in a row, it handles `max_chain` in one conversation; 0 is no
-        limit. Any other message there starts the count again.
+        It handles at most `max_chain` consecutive replies from other bots in a conversation; 0
+        means no limit. Any other message there resets the count.
         """
         self.client = AsyncClient(
             nodes, token=token, store=store, device=device, window=WINDOW, tls=tls
@@ -110,12 +110,12 @@ class Bot(Files):
         self._tasks: set[asyncio.Task[None]] = set()
 
     def on_message(self, handler: H) -> H:
-        """Decorates what gets a message and returns the answer: a text or `Reply`, many, or None.
+        """Registers a message handler, which returns a string or `Reply`, several, or None.
 
-        The texts that a generator yields are streamed as one message. A `Reply` that it yields ends
-        that message, and is one of its own.
+        Strings yielded by a generator are streamed as one message. A yielded `Reply` ends that
+        message and is sent separately.
 
-        It may be `async`. If not, it runs in a thread, and may take its time there as well.
+        The handler may be `async`. Otherwise it runs in a thread, and may block.
         """
         self._handlers.append(handler)
         return handler
@@ -126,7 +126,7 @@ class Bot(Files):
             asyncio.run(self.serve())
 
     async def serve(self) -> None:
-        """Serves until it is cancelled, or raises why it cannot."""
+        """Serves until cancelled. Raises on a fatal error."""
         async with self.client as client:
             user = await client.user()
             try:
@@ -206,7 +206,7 @@ class Bot(Files):
             try:
                 answers = await ask(handler, item.message)
             except Exception:
-                # One message that a handler cannot take must not keep the others waiting.
+                # A message that fails its handler must not block the others.
                 log.exception("a handler failed at message %d of %s", *where(item))
                 continue
             if isinstance(answers, list):
@@ -252,12 +252,12 @@ class Bot(Files):
 
 
 def where(item: MessageItem) -> tuple[int, str]:
-    """A message's place, for the log."""
+    """Identifies a message in the log."""
     return item.message.seq, item.message.conversation
 
 
 async def ask(handler: Handler, message: Message) -> list[Reply] | Parts:
-    """What a handler answers to a message: a list of replies, or a generator to stream."""
+    """Calls a handler, and returns a list of replies or a generator to stream."""
     lazy = (inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction)
     if any(is_lazy(handler) for is_lazy in lazy):
         answer = handler(message)

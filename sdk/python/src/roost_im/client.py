@@ -1,4 +1,4 @@
-"""`AsyncClient`: one device of one user, connected to whichever node is there."""
+"""`AsyncClient`: one device of one user, connected to any available node."""
 
 from __future__ import annotations
 
@@ -47,18 +47,18 @@ from roost_im.store import Keeper, MemoryStore, Outgoing, SqliteStore, Store
 from roost_im.streaming import START, Stream
 from roost_im.tokens import AsyncTokens, TokenSource, for_threads
 
-# An acknowledgement waits this long for further items, and for its answer when the client ends.
+# The delay for batching acknowledgements, and the timeout of the final one on close.
 GATHER_S = 0.25
 LAST_S = 2.0
-# Uploads and downloads at a time: as many as a node allows one user.
+# Maximum concurrent uploads and downloads: a node's per-user limit.
 TRANSFERS = 8
 
 
 class AsyncClient(Operations, AsyncFiles):
-    """Sends, and takes the items of the user's queue: `async for item in client`.
+    """Sends messages and consumes the user's queue: `async for item in client`.
 
-    Made inside of `async with`, or with `start()` and `close()`. All calls wait until a node
-    answers: give them a time with `asyncio.wait_for` where that matters.
+    Use it in `async with`, or call `start()` and `close()`. Calls wait until a node responds:
+    use `asyncio.wait_for` for a timeout.
     """
 
     def __init__(
@@ -73,12 +73,11 @@ class AsyncClient(Operations, AsyncFiles):
         window: int = 256,
         tls: ssl.SSLContext | None = None,
     ) -> None:
-        """Takes the nodes' addresses, and a user's token or what fetches one.
+        """Takes the nodes' addresses, and a user token or a function that fetches one.
 
-        `store` is a file's name, in memory without one. `device` names this terminal of the user;
-        two programs that run at a time need two names. A device that the cluster does not know yet
-        gets the whole queue, or only what is new without `replay`. `window` is how many items may
-        come ahead.
+        `store` is a file name; by default, state is kept in memory. `device` is the device ID;
+        concurrent programs need different ones. A new device receives the whole queue, or only
+        new items if `replay` is false. `window` is the maximum number of unacknowledged items.
         """
         self._nodes = Nodes(nodes)
         self._token = token
@@ -106,7 +105,7 @@ class AsyncClient(Operations, AsyncFiles):
         await self.close()
 
     async def start(self) -> None:
-        """Begins to connect, and goes on with what the store has. Needs no node to be up."""
+        """Starts connecting and resumes from the store. No node needs to be up."""
         if self._started:
             raise RuntimeError("a client starts once")
         self._started = True
@@ -130,9 +129,9 @@ class AsyncClient(Operations, AsyncFiles):
         self._spawn(self._acknowledge())
 
     async def close(self) -> None:
-        """Sends what is on its way if a node is there, acknowledges, and ends.
+        """Flushes pending messages if connected, acknowledges consumed items, and closes.
 
-        What `store` keeps in a file goes on with the next client.
+        With a file `store`, the next client resumes from the saved state.
         """
         if not self._started or self._closed:
             return
@@ -163,7 +162,7 @@ class AsyncClient(Operations, AsyncFiles):
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    # What the link asks and tells.
+    # Link callbacks.
 
     def resume(self) -> Json:
         """See `link.Session`."""
@@ -181,11 +180,11 @@ class AsyncClient(Operations, AsyncFiles):
         self._outbox.user = user
         self._outbox.dedup_ms = answer["limits"]["dedup_window_ms"]
         if answer.get("restored"):
-            # Before the new position is saved: the next program would not hear of the restore.
+            # Do this before saving the new position: the next process would not see the restore.
             for client_id in self._outbox.restored():
                 self._spawn(self._keeper.run(self._store.remove, client_id))
         if not self._replay and self._inbox.is_new(answer):
-            # The node pushes from the beginning on by now: the next connection begins here.
+            # The node is already pushing from the start. The next connection resumes from here.
             self._inbox.skip(answer)
             self._spawn(self._link.renew())
         else:
@@ -217,7 +216,7 @@ class AsyncClient(Operations, AsyncFiles):
             await self._live.watch_again()
 
     async def _acknowledge(self) -> None:
-        """Tells the node how far the consumer is: a few times a second, and each half window."""
+        """Acknowledges consumed items a few times per second, and after each half window."""
         # Before Python 3.12, `wait_for` loses a cancellation that comes together with its result.
         while not self._closed:
             await self._inbox.moved.wait()
@@ -231,29 +230,29 @@ class AsyncClient(Operations, AsyncFiles):
             await self._link.call("ack", {"seq": seq})
 
     def now_ms(self) -> int:
-        """The cluster's time; of use once there was a connection."""
+        """The cluster's time. Valid only after the first connection."""
         return self._link.now_ms()
 
     async def take(self) -> tuple[Delivery, Ticket]:
-        """For who works on several items at a time: pass the ticket to `finish` afterwards."""
+        """Takes an item for concurrent processing. Pass its ticket to `finish` afterwards."""
         return await self._inbox.take()
 
     async def finish(self, ticket: Ticket) -> None:
-        """Counts an item of `take` as taken over."""
+        """Marks an item from `take` as consumed."""
         await self._inbox.finish(ticket)
 
     async def answer(
         self, item: MessageItem, place: int, body: str | bytes, files: Iterable[File] = ()
     ) -> Sent:
-        """Answers a message once, however often this is called: in its name, with its `place`.
+        """Replies idempotently: the `client_id` is derived from the item and `place`.
 
-        The answer to a message in a thread goes to that thread.
+        A reply to a message in a thread goes to that thread.
         """
         return await self._answer(item, place, content_fields(body, files))
 
     async def _answer(self, item: MessageItem, place: int, content: Json) -> Sent:
         fields = {"conversation": item.message.conversation, **content}
-        # A process before this one may have sent it, at the earliest when the question came.
+        # A previous process may have sent it, though not before the incoming message.
         client_id, tried_ms = f"re-{item.seq}-{place}", item.message.at_ms
         if item.message.thread is not None:
             # If all of the thread is gone or hidden, the answer is outside the thread.
@@ -265,7 +264,7 @@ class AsyncClient(Operations, AsyncFiles):
     async def _send(self, message: Outgoing) -> Sent:
         return await asyncio.shield(await self._outbox.add(message))
 
-    # What the application asks.
+    # Public API.
 
     @property
     def device(self) -> str | None:
@@ -273,7 +272,7 @@ class AsyncClient(Operations, AsyncFiles):
         return self._device
 
     async def user(self) -> str:
-        """Whose token it is, once a node has said so."""
+        """The authenticated user, once a node has confirmed it."""
         await self._link.connection()
         return self._outbox.user
 
@@ -289,7 +288,7 @@ class AsyncClient(Operations, AsyncFiles):
             raise
 
     async def next(self) -> Delivery:
-        """The next item; the one before counts as taken over from now on."""
+        """Returns the next item and marks the previous one consumed."""
         await self._done()
         delivery, self._last = await self._inbox.take()
         return delivery
@@ -300,7 +299,7 @@ class AsyncClient(Operations, AsyncFiles):
             await self._inbox.finish(last)
 
     def notices(self) -> AsyncIterator[Notice]:
-        """Who types, and which devices of watched users come and go."""
+        """Typing indicators, and presence changes of watched users' devices."""
         return self._notices.waiting.read()
 
     def signals(self) -> AsyncIterator[Signal]:
@@ -339,14 +338,15 @@ class AsyncClient(Operations, AsyncFiles):
         thread: int | None = None,
         keep_unread: bool = True,
     ) -> Sent:
-        """Sends `to` a user or into a `conversation`, and waits until it is stored.
+        """Sends `to` a user or into a `conversation`, and waits until the message is stored.
 
-        `reply_to` is the `seq` of the message that it answers, `data` the application's own, and a
-        `silent` one neither counts as unread nor is notified of. `files` are the user's uploads, or
-        files of other messages, which are forwarded; with any, `body` may be left out.
-        `thread` is the `seq` of the first message of the thread that it is a reply in.
-        With `keep_unread`, such a reply leaves earlier messages unread.
-        Who stops waiting does not stop the message: it goes on its way.
+        `reply_to` is the `seq` of the quoted message, and `data` is application-defined. A
+        `silent` message neither counts as unread nor causes a notification. `files` are the
+        user's uploads, or files forwarded from other messages; with files, `body` is optional.
+        `thread` is the `seq` of the thread's root message. With `keep_unread`, a thread reply
+        leaves earlier messages unread.
+
+        Cancelling the call does not cancel the send.
         """
         more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
         more |= extra_fields(reply_to, mentions, data, silent)
@@ -409,15 +409,15 @@ class AsyncClient(Operations, AsyncFiles):
         return message.client_id
 
     async def flush(self) -> None:
-        """Waits until all that was posted is answered."""
+        """Waits until every posted message has a response."""
         await self._outbox.flush()
 
     async def watch(self, users: Iterable[str]) -> Devices:
-        """Which devices of these users are online; `notices()` tells of changes from now on."""
+        """Returns these users' online devices. `notices()` reports later changes."""
         return await self._notices.watch(users)
 
     async def unwatch(self) -> None:
-        """Watches nobody any more."""
+        """Stops watching presence."""
         await self._notices.unwatch()
 
     async def watch_profiles(self, users: Iterable[str]) -> dict[str, Profile]:
@@ -425,7 +425,7 @@ class AsyncClient(Operations, AsyncFiles):
         return await self._live.watch(users)
 
     async def unwatch_profiles(self) -> None:
-        """Watches no profiles any more."""
+        """Stops watching profiles."""
         await self._live.unwatch()
 
 

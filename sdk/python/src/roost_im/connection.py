@@ -1,4 +1,4 @@
-"""One WebSocket to one node: requests, their answers, pushes, and whether the node still lives."""
+"""One WebSocket to one node: requests, responses, pushes and liveness checks."""
 
 from __future__ import annotations
 
@@ -20,15 +20,16 @@ from roost_im.model import Json
 from roost_im.nodes import Node
 from roost_im.traffic import HOLD_NEEDED_S, HOLD_NEW_S, MIN_BYTES_PER_S, MeteredSocket, Traffic
 
-# Silence while an answer is awaited, and otherwise, after which a node is asked for a sign of life;
-# and the time that it has for that. A frozen node is left within two seconds, or within 13.
+# The silence before a liveness probe, with and without pending requests, and the probe timeout.
+# An unresponsive node is abandoned within 2 or 13 seconds respectively.
 QUIET_S = 0.8
 IDLE_S = 8.0
 PROBE_S = 0.8
 IDLE_PROBE_S = 5.0
-# Between WebSocket pings. Those of the node wait behind a long frame, so it must hear from here.
+# WebSocket ping interval. The node's pings can queue behind a long frame, so the client pings
+# too.
 KEEP_ALIVE_S = 25.0
-# Answers in a row that say "not now" before another node is tried.
+# Consecutive retryable errors before switching to another node.
 TROUBLE_LIMIT = 4
 # Longer than any envelope of a node.
 MAX_FRAME_BYTES = 4 << 20
@@ -46,7 +47,7 @@ FINAL = {"replaced", "bad_frame", "frame_too_large"}
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """Why a connection ended, and whether to look for the next node."""
+    """Why a connection ended, and whether to try the next node."""
 
     code: str
     message: str
@@ -67,7 +68,7 @@ class Asked(NamedTuple):
 
 
 class Events(Protocol):
-    """Who is told what a connection brings, at once and in order."""
+    """Connection callbacks, invoked synchronously and in order."""
 
     traffic: Traffic
 
@@ -75,10 +76,10 @@ class Events(Protocol):
         """A request was answered; `connected`: it was `connect`. It may raise `RoostError`."""
 
     def pushed(self, push: Json) -> None:
-        """A push came."""
+        """Called for each push."""
 
     def ended(self, connection: Connection) -> None:
-        """The connection is of no use any more."""
+        """Called when the connection has ended."""
 
 
 class Connection:
@@ -101,7 +102,7 @@ class Connection:
         self._max_frame_bytes = MAX_FRAME_BYTES
         # Why it ended, once it has.
         self.end: asyncio.Future[End] = self._loop.create_future()
-        # Whether it did more than to connect.
+        # Whether it did any work beyond connecting.
         self.useful = False
         self._tasks = [asyncio.create_task(self._read())]
 
@@ -115,7 +116,7 @@ class Connection:
         timeout: float,
         tls: ssl.SSLContext | None,
     ) -> Connection:
-        """Connects and says `connect`. Raises `Refused`, or OSError where nobody answers."""
+        """Opens the socket and sends `connect`. Raises `Refused`, or `OSError` if unreachable."""
         try:
             socket = await connect(
                 node.websocket,
@@ -157,7 +158,7 @@ class Connection:
         number = next(self._numbers)
         text = json.dumps({"id": number, operation: fields})
         if len(text) > self._max_frame_bytes:
-            # A node would end the connection for it, and the next one again.
+            # A node would close the connection, and do so again on every retry.
             raise TooLarge("too_large", f"a request has up to {self._max_frame_bytes} bytes")
         answer: asyncio.Future[Json] = self._loop.create_future()
         self._answers[number] = Asked(answer, time.monotonic(), len(text))
@@ -166,8 +167,8 @@ class Connection:
             await self._socket.send(text)
             return await answer
         except ConnectionClosed as error:
-            # `_read` says why it ended. Before that, whoever repeats the request would find this
-            # connection again, at once and for ever.
+            # Wait for `_read` to report the close. Otherwise a retry would pick this connection
+            # again, in a busy loop.
             await asyncio.shield(self.end)
             raise Lost(str(error)) from error
         finally:
@@ -176,7 +177,7 @@ class Connection:
                 answer.exception()  # where sending failed, nobody has asked for it
 
     def put_off(self) -> None:
-        """Notes that the node could not serve a request now; after a few in a row, leaves it."""
+        """Records a retryable error, and disconnects after several in a row."""
         self._trouble += 1
         if self._trouble >= TROUBLE_LIMIT:
             self.finish(End("not_available", "the node cannot serve now"))
@@ -188,7 +189,7 @@ class Connection:
         self.end.set_result(end)
         self._socket.traffic = None
         self._traffic.end_frame()
-        # First, so that whoever repeats a request finds the next connection and not this one.
+        # Do this first, so that retries use the next connection.
         self._events.ended(self)
         for answer, _, _ in self._answers.values():
             if not answer.done():
@@ -244,7 +245,7 @@ class Connection:
             return
         ok = envelope.get("ok") or {}
         try:
-            # At once, because the first items may stand in the same packet.
+            # Notify immediately, because the first items may be in the same packet.
             self._events.answered(ok, connected=not self._connected)
             if not self._connected:
                 self._max_frame_bytes = ok["limits"]["max_frame_bytes"]
@@ -255,7 +256,7 @@ class Connection:
         answer.set_result(ok)
 
     async def _watch(self) -> None:
-        """Asks a silent node for a sign of life; any traffic is one."""
+        """Probes a silent node. Any traffic counts as proof of liveness."""
         while True:
             oldest = next((asked.since for asked in self._answers.values()), None)
             quiet, probe = (IDLE_S, IDLE_PROBE_S) if oldest is None else (QUIET_S, PROBE_S)
@@ -294,7 +295,7 @@ class Connection:
 
 
 def no_place(error: InvalidStatus) -> Refused:
-    """What a node, or a proxy before it, says in the place of a WebSocket."""
+    """The error for a WebSocket upgrade rejected by a node or proxy."""
     status = error.response.status_code
     wait = error.response.headers.get("Retry-After", "")
     return Refused(

@@ -47,7 +47,7 @@ class Download:
         return self._http.repeat(self._resume, self._trouble, self._stop.sleep)
 
     def close(self) -> None:
-        """Ends the response that is being read, which frees its place at the node."""
+        """Closes the current response, which frees its slot on the node."""
         if self._open is not None:
             (_, response), self._open = self._open, None
             response.close()

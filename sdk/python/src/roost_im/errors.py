@@ -1,4 +1,4 @@
-"""What can go wrong: one class for each code of the protocol, and two for nodes that are gone."""
+"""Exceptions for the protocol's error codes and for client-side failures."""
 
 from __future__ import annotations
 
@@ -7,15 +7,15 @@ from typing import Any
 
 
 class RoostError(Exception):
-    """All that this package raises on its own."""
+    """The base class of this package's exceptions."""
 
 
 class Unreachable(RoostError):
-    """No node gave an answer in time. Whether the last request was carried out is unknown."""
+    """No node responded in time. The outcome of the last request is unknown."""
 
 
 class Closed(RoostError):
-    """The client has ended, by `close()` or for good: `code` says why."""
+    """The client was closed, by `close()` or a fatal error. `code` gives the reason."""
 
     def __init__(self, code: str, message: str) -> None:
         super().__init__(f"{message} ({code})")
@@ -23,7 +23,7 @@ class Closed(RoostError):
 
 
 class Replaced(Closed):
-    """The same device has connected elsewhere, and that connection took this one's place."""
+    """Another connection of the same device replaced this one."""
 
 
 class Cancelled(RoostError):
@@ -31,7 +31,7 @@ class Cancelled(RoostError):
 
 
 class Restored(RoostError):
-    """The cluster was restored from a backup; the sequence in this request was another life's."""
+    """The cluster was restored from a backup, and this request's sequence predates the restore."""
 
 
 class StoreMismatch(RoostError):
@@ -39,10 +39,10 @@ class StoreMismatch(RoostError):
 
 
 class Refused(RoostError):
-    """A node said no.
+    """A node rejected the request.
 
-    `retry` says whether the same request may succeed later, `retry_after` after how many seconds.
-    What may succeed later has been repeated already when this is raised.
+    `retry` says whether the same request may succeed later, and `retry_after` after how many
+    seconds. Retryable requests have already been retried when this is raised.
     """
 
     def __init__(
@@ -56,20 +56,20 @@ class Refused(RoostError):
 
     @property
     def outcome_unknown(self) -> bool:
-        """Whether the request may have been carried out all the same."""
+        """Whether the request may still have taken effect."""
         return self.code in {"deadline_exceeded", "internal"}
 
 
 class BadRequest(Refused):
-    """A field is missing or wrong, or contradicts the state."""
+    """A field is missing or invalid, or conflicts with the current state."""
 
 
 class UnknownOperation(Refused):
-    """The node is of a version that has no such operation."""
+    """The node's version does not support this operation."""
 
 
 class Unauthorized(Refused):
-    """No, a bad or an expired token."""
+    """The token is missing, invalid or expired."""
 
 
 class Forbidden(Refused):
@@ -81,7 +81,7 @@ class NotAMember(Refused):
 
 
 class Blocked(Refused):
-    """The other user does not want it."""
+    """The other user has blocked this user."""
 
 
 class NotFound(Refused):
@@ -89,19 +89,19 @@ class NotFound(Refused):
 
 
 class AlreadyExists(Refused):
-    """There is one already."""
+    """The object already exists."""
 
 
 class ClientIdReused(Refused):
-    """The `client_id` names another request."""
+    """The `client_id` was already used for a different request."""
 
 
 class TooLarge(Refused):
-    """A published limit is passed."""
+    """The request exceeds a published limit."""
 
 
 class Busy(Refused):
-    """Not now: the node has too much to do, has no leader, or did not get done in time."""
+    """A temporary failure: the node is overloaded, has no leader, or timed out."""
 
 
 BY_CODE: dict[str, type[Refused]] = {

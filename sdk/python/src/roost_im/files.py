@@ -1,4 +1,4 @@
-"""The blocking calls for files, which `Client`, `Backend` and `Bot` share."""
+"""Blocking file operations, shared by `Client`, `Backend` and `Bot`."""
 
 from __future__ import annotations
 
@@ -26,31 +26,31 @@ from roost_im.source import Source, guess_type, opened
 from roost_im.transfer import Progress, Stop
 from roost_im.upload import Upload, delete
 
-# Files of one request for URLs.
+# Maximum files per URL request.
 URLS = 100
 
 
 @dataclass(frozen=True, slots=True)
 class Transfers:
-    """How transfers reach the nodes, and what ends them: `closed` all, `abandoned` one call."""
+    """The context of transfers. `closed` cancels all of them, and `abandoned` one call."""
 
     http: Http
     closed: threading.Event = field(default_factory=threading.Event)
     abandoned: threading.Event | None = None
 
     def of_call(self) -> tuple[Transfers, threading.Event]:
-        """The same for one call, and the event that cancels that call."""
+        """Returns a copy for one call, and the event that cancels that call."""
         abandoned = threading.Event()
         return replace(self, abandoned=abandoned), abandoned
 
     def stop(self, cancel: threading.Event | None = None) -> Stop:
-        """What ends one transfer. Raises if it has ended already."""
+        """The stop condition of one transfer. Raises if it is already met."""
         stop = Stop(self.closed, self.abandoned, cancel)
         stop.check()
         return stop
 
     def close(self) -> None:
-        """Ends the transfers that run, and closes the connections."""
+        """Cancels running transfers and closes the connections."""
         self.closed.set()
         self.http.close()
 
@@ -58,7 +58,7 @@ class Transfers:
 class Files:
     """A transfer takes as long as it needs: `timeout` limits only the time without progress.
 
-    Past that it raises `Unreachable` or `Busy`. Only a back end names a `user`.
+    Past that it raises `Unreachable` or `Busy`. Only a backend names a `user`.
     """
 
     def _transfers(self) -> Transfers:
@@ -82,7 +82,7 @@ class Files:
         """Stores a path, bytes or all of a seekable file. Send it within a day, or it is deleted.
 
         `name` defaults to the file's own, and `content_type` is guessed from it. `thumbnail` is an
-        earlier upload. A back end must name the `user` who owns the file.
+        earlier upload. A backend must name the `user` who owns the file.
 
         The same `client_id` again resumes the upload, also in another process: never use one for
         different content. `progress` gets the bytes done and the size, which are equal only once
@@ -119,14 +119,14 @@ class Files:
         after: str | None = None,
         limit: int | None = None,
     ) -> FilesPage:
-        """A page of the user's files. A back end lists a `user`'s, a `conversation`'s, or all."""
+        """A page of the user's files. A backend lists a `user`'s, a `conversation`'s, or all."""
         query = given(user=user, conversation=conversation, after=after, limit=limit)
         page = self._about_files("GET", path("files"), query)
         files = [StoredFile.parse(found, conversation) for found in page["files"]]
         return FilesPage(files, page["more"], page["next"])
 
     def file_usage(self, *, user: str | None = None) -> FileUsage:
-        """What the user's files take, and the quota. A back end without `user` gets the total."""
+        """The user's file usage and quota. A backend without `user` gets the total."""
         return FileUsage.parse(self._about_files("GET", path("file-usage"), given(user=user)))
 
     def remove_file(self, file: File) -> None:
@@ -150,7 +150,7 @@ class Files:
         """Writes a file, or its `thumbnail`, to `path` and returns its size.
 
         `path` changes only once all bytes are there. Never make it from the file's `name`, which
-        its sender chose. A back end reads any file, or only what `user` sees.
+        its sender chose. A backend reads any file, or only what `user` sees.
         """
         transfers = self._transfers()
         place = file_path(file, thumbnail, user)
@@ -186,7 +186,7 @@ class Files:
 
 
 class FilesOf(Files):
-    """The calls alone, without a client."""
+    """File operations without a client."""
 
     def __init__(self, transfers: Transfers) -> None:
         self._given = transfers

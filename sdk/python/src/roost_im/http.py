@@ -1,8 +1,8 @@
-"""Requests to the HTTP API of whichever node answers.
+"""HTTP API requests with failover.
 
-A request is repeated until a node answers it or its time is over: at the next node when one is
-dead, frozen or not available, with growing waits. All requests that this package makes may be
-repeated, because those that make something have a `client_id`.
+A request is retried with backoff until it gets a response or times out, moving to the next node
+when one is down, unresponsive or unavailable. All of this package's requests are safe to retry,
+because those that create something have a `client_id`.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ from roost_im.model import Json
 from roost_im.nodes import Addresses, Node, Nodes
 from roost_im.tokens import Tokens
 
-# A node that is up says something by then; one that is frozen never does.
+# A healthy node responds within these timeouts.
 CONNECT_S = 1.0
 ANSWER_S = 5.0
-# Connections that are kept for each node.
+# Connection pool size per node.
 KEPT = 32
 # The longest response that is read, except an export.
 MAX_RESPONSE_BYTES = 16 << 20
@@ -46,7 +46,7 @@ Sleep = Callable[[float], None]
 
 
 def path(*parts: str) -> str:
-    """A path of the API, with ids that may hold anything."""
+    """Builds an API path, escaping arbitrary IDs."""
     # urllib3 and proxies resolve them, so the request would reach another route.
     if {".", ".."} & set(parts):
         raise BadRequest("bad_request", "the IDs `.` and `..` cannot be part of a URL")
@@ -54,7 +54,7 @@ def path(*parts: str) -> str:
 
 
 class Http:
-    """Any number of threads may use one."""
+    """A thread-safe HTTP client for a cluster."""
 
     def __init__(
         self,
@@ -76,7 +76,7 @@ class Http:
         )
 
     def close(self) -> None:
-        """Closes the connections that were kept."""
+        """Closes the pooled connections."""
         self._pool.clear()
 
     def request(
@@ -89,10 +89,10 @@ class Http:
         wait_s: float = 0.0,
         sleep: Sleep | None = None,
     ) -> Json:
-        """The answer of the first node that has one. Raises `Refused` or `Unreachable`.
+        """Returns the first response from any node. Raises `Refused` or `Unreachable`.
 
-        `wait_s` is how long a node may wait on purpose before it answers. `sleep` waits between
-        attempts, and may raise to end them.
+        `wait_s` is the long-poll duration. `sleep` waits between attempts, and may raise to
+        abort.
         """
         given = {name: value for name, value in (query or {}).items() if value is not None}
         waited = time.monotonic() + wait_s
@@ -114,7 +114,7 @@ class Http:
         return self.repeat(attempt, trouble, sleep)
 
     def trouble(self, seconds: float | None = None) -> Trouble:
-        """Starts the time of a request: these seconds, or the usual ones."""
+        """Creates a request's retry state, with the given timeout or the default."""
         return Trouble(len(self._nodes), self._timeout if seconds is None else seconds)
 
     def repeat(
@@ -145,7 +145,7 @@ class Http:
 
     @property
     def origin(self) -> str:
-        """The URL of the node whose turn it is."""
+        """The current node's URL."""
         return self._nodes.current.http
 
     def open(
@@ -173,7 +173,7 @@ class Http:
         )
 
     def lines(self, path: str) -> list[Json]:
-        """A long answer in lines of JSON, from the first node that has it whole."""
+        """Reads a JSON Lines response from the first node that delivers it completely."""
         trouble = Trouble(len(self._nodes), self._timeout)
         while True:
             node = self._nodes.current
@@ -192,7 +192,7 @@ class Http:
                 time.sleep(wait)
 
     def each(self, path: str) -> Iterator[Json]:
-        """What one node after the other answers; those that have no answer are left out."""
+        """Queries each node in turn, skipping those that fail."""
         timeout = urllib3.Timeout(connect=CONNECT_S, read=ANSWER_S)
         for node in self._nodes:
             try:
@@ -235,16 +235,16 @@ def read(response: urllib3.BaseHTTPResponse) -> bytes:
 
 
 def refused_by(node: Node, status: int, answer: Json) -> Refused:
-    """Why an answer is none."""
+    """Converts an error response to an exception."""
     if isinstance(error := answer.get("error"), dict):
         return refused(error)
-    # Not a node's words: something between us and it.
+    # The response is from a proxy, not from a node.
     busy = status in {502, 503, 504}
     return Refused(f"http_{status}", f"{node.http} gave no API answer", retry=busy)
 
 
 class Trouble:
-    """What went wrong with one request so far, and how long to wait for it."""
+    """The retry state of one request: its failures, backoff and deadline."""
 
     def __init__(self, nodes: int, timeout: float) -> None:
         self._nodes = nodes
@@ -255,25 +255,25 @@ class Trouble:
         self.outcome_unknown = False
 
     def left(self) -> float:
-        """The request's time in seconds, with a little for a last attempt."""
+        """The remaining time in seconds, with a small minimum for a last attempt."""
         return max(0.01, self._ends - time.monotonic())
 
     def timeout(self, connect_s: float, read_s: float) -> urllib3.Timeout:
-        """The times of one attempt, within that of the request."""
+        """The timeouts of one attempt, capped by the request's deadline."""
         return urllib3.Timeout(connect=min(connect_s, self.left()), read=min(read_s, self.left()))
 
     def extend(self) -> None:
-        """Starts the time again, for a transfer that has moved."""
+        """Resets the deadline after a transfer has made progress."""
         self._ends = time.monotonic() + self._seconds
 
     def reset(self) -> None:
-        """Starts the time and the waits again, for a transfer that has stored more."""
+        """Resets the deadline and the backoff after a transfer has stored more bytes."""
         self.extend()
         self._waits.reset()
         self._failures = 0
 
     def wait(self, error: Exception) -> float:
-        """Seconds until the next attempt; raises what the caller is told if there is none."""
+        """Seconds until the next attempt. Raises the final error if there will be none."""
         self._failures += 1
         if isinstance(error, Refused):
             if not error.retry:
@@ -282,7 +282,7 @@ class Trouble:
             wait = self._waits.next(error.retry_after)
         else:
             self.outcome_unknown = True
-            # While there are nodes that were not tried, the next one at once.
+            # Do not wait while untried nodes remain.
             wait = 0.0 if self._failures % self._nodes else self._waits.next()
         if time.monotonic() + wait < self._ends:
             return wait

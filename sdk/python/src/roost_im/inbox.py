@@ -1,7 +1,7 @@
-"""The way of items from the connection to who takes them: each once, in order.
+"""Delivers items from the connection to the consumer, once each and in order.
 
-An item's position is saved and acknowledged once its taker is done with it and with all before it,
-so that what a program was at when it died comes again.
+An item's position is saved and acknowledged only when it and all earlier items are consumed, so
+items that were in progress during a crash are redelivered.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from roost_im.store import Keeper, Position
 
 @dataclass(slots=True, eq=False)
 class Ticket:
-    """Stands for a delivery until its taker is done with it."""
+    """Tracks a delivery until it is consumed."""
 
     position: Position
     done: bool = False
 
 
 class Inbox:
-    """One connection at a time gives; who takes may have several in hand."""
+    """Buffers items from one connection at a time. The consumer may hold several at once."""
 
     def __init__(self, keeper: Keeper, window: int) -> None:
         self._keeper = keeper
@@ -33,11 +33,11 @@ class Inbox:
         self._waiting: deque[tuple[Delivery, Position]] = deque()
         self._news = asyncio.Event()
         self._error: RoostError | None = None
-        # The newest item that came.
+        # The newest item received.
         self._came: Position | None = None
-        # What was taken, from the oldest on that somebody is not done with.
+        # Issued tickets, starting at the oldest unfinished one.
         self._taken: deque[Ticket] = deque()
-        # Up to where all is done with, and up to where the node was told so.
+        # The consumed position, and the acknowledged one.
         self.done: Position | None = None
         self._told = 0
         self.moved = asyncio.Event()
@@ -45,13 +45,13 @@ class Inbox:
         self.hurry = asyncio.Event()
 
     def begin(self, position: Position | None) -> None:
-        """Goes on from a position that was saved."""
+        """Resumes from a saved position."""
         self._came = self.done = position
 
     def resume(self) -> Json:
         """The fields of `connect` that say what to push next."""
         if len(self._waiting) >= self._window:
-            # Nobody takes items: each new connection would bring a window more.
+            # Without a consumer, each new connection would buffer another window of items.
             self._waiting.clear()
             self._came = self._taken[-1].position if self._taken else self.done
         if self._came is None:
@@ -60,16 +60,16 @@ class Inbox:
         return {"after": self._came.after, **mark}
 
     def is_new(self, ok: Json) -> bool:
-        """Whether neither this device nor the cluster, which answered `connect`, knows a place."""
+        """Whether neither this device nor the `connect` response has a queue position."""
         return self._came is None and ok["cursor"] == 0 and ok["tail"] > 0
 
     def skip(self, ok: Json) -> None:
-        """Passes over all that was there before the answer to `connect`."""
+        """Skips all items that predate the `connect` response."""
         self._came = self.done = Position(ok["tail"], ok.get("mark"), ok["applied"])
         self.moved.set()
 
     def connected(self, ok: Json) -> None:
-        """Takes the answer to `connect`."""
+        """Handles the `connect` response."""
         mark, applied = ok.get("mark"), ok["applied"]
         if ok["resumed"]:
             after = ok["cursor"] if self._came is None else self._came.after
@@ -84,7 +84,7 @@ class Inbox:
         self._put(Skipped(ok["head"], restored, missed=ok.get("missed", 0)), self._came)
 
     def pushed(self, items: Json) -> bool:
-        """Takes a push; False if items are missing before it."""
+        """Handles a push. Returns False if there is a gap before it."""
         for item in items["items"]:
             after = -1 if self._came is None else self._came.after
             if item["seq"] <= after:
@@ -100,12 +100,12 @@ class Inbox:
         self._news.set()
 
     def stop(self, error: RoostError) -> None:
-        """Nothing comes any more."""
+        """Ends the stream of items."""
         self._error = error
         self._news.set()
 
     async def take(self) -> tuple[Delivery, Ticket]:
-        """The next one, and what to `finish` afterwards. Raises why there is none any more."""
+        """Returns the next delivery and its ticket for `finish`. Raises once stopped."""
         while not self._waiting:
             if self._error is not None:
                 raise self._error
@@ -117,14 +117,14 @@ class Inbox:
         return delivery, ticket
 
     async def finish(self, ticket: Ticket) -> None:
-        """Its taker is done with it; once all before it are done with too, that is saved."""
+        """Marks a delivery consumed. Its position is saved once all earlier ones are too."""
         ticket.done = True
         position = None
-        # After a restore, tickets of before are not among these.
+        # Tickets from before a restore are no longer in this queue.
         while self._taken and self._taken[0].done:
             position = self._taken.popleft().position
         if position is not None:
-            # Also if who waits gives up meanwhile.
+            # Save even if the caller is cancelled.
             await asyncio.shield(asyncio.ensure_future(self._save(position)))
 
     async def _save(self, position: Position) -> None:
@@ -135,7 +135,7 @@ class Inbox:
             self.hurry.set()
 
     def to_acknowledge(self) -> int | None:
-        """What the consumer is done with since the last time."""
+        """The sequence to acknowledge, if the consumer has advanced."""
         if not self.moved.is_set() or self.done is None:
             return None
         self.moved.clear()

@@ -1,7 +1,7 @@
-"""The items of a user's queue, and what else a connection tells.
+"""Queue items and ephemeral notices.
 
-An item stands at `seq` of the queue, and for `count` sequences that end there: a node may sum up
-what a device missed. Match on the class, or on `kind`.
+An item covers `count` queue sequences ending at `seq`, because a node may summarize items that a
+device missed. Match on the class, or on `kind`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from roost_im.wire import Piece as Piece, ProfileChange as ProfileChange, Signal
 
 @dataclass(frozen=True, slots=True)
 class MessageItem:
-    """Somebody wrote; also one's own messages, from whichever device."""
+    """A new message, including the user's own from any device."""
 
     seq: int
     message: Message
@@ -25,7 +25,7 @@ class MessageItem:
 
 @dataclass(frozen=True, slots=True)
 class EditItem:
-    """A message has another body or data, or stopped streaming. It may not have come before."""
+    """A message was edited or stopped streaming. The original may not have been delivered."""
 
     seq: int
     message: Message
@@ -35,7 +35,7 @@ class EditItem:
 
 @dataclass(frozen=True, slots=True)
 class RecallItem:
-    """A message was taken back: `message_seq` of the conversation."""
+    """The conversation's message `message_seq` was recalled."""
 
     seq: int
     conversation: str
@@ -59,7 +59,7 @@ class ReadItem:
 
 @dataclass(frozen=True, slots=True)
 class ReactionItem:
-    """A user reacts to a message with `text`, or no longer does; `total` users do so now."""
+    """A user added or removed the reaction `text`, which `total` users now have."""
 
     seq: int
     conversation: str
@@ -86,7 +86,7 @@ class MemberItem:
 
 @dataclass(frozen=True, slots=True)
 class ConversationItem:
-    """A conversation shows something else, or its members have other roles: ask for it again."""
+    """A conversation's details or roles changed. Fetch it again."""
 
     seq: int
     conversation: str
@@ -96,7 +96,7 @@ class ConversationItem:
 
 @dataclass(frozen=True, slots=True)
 class RelationItem:
-    """Another user is something else to the user."""
+    """The user's relation to another user changed."""
 
     seq: int
     relation: Relation
@@ -106,7 +106,7 @@ class RelationItem:
 
 @dataclass(frozen=True, slots=True)
 class ExpiredItem:
-    """What was here is gone."""
+    """A placeholder for content that no longer exists."""
 
     seq: int
     count: int = 1
@@ -125,11 +125,11 @@ class OtherItem:
 
 @dataclass(frozen=True, slots=True)
 class Skipped:
-    """The queue does not go on where this device was.
+    """The queue cannot resume at this device's position.
 
-    Items before `head` are gone, `missed` of them before this device had them: read what it needs
-    by `history`. With `restored`, the cluster was restored from a backup and all that it has comes
-    anew, under sequences that may be lower: what was kept under old ones may be something else now.
+    Items before `head` are gone, and this device never received `missed` of them: use `history`
+    to catch up. With `restored`, the cluster was restored from a backup and redelivers the whole
+    queue, possibly at lower sequences: data cached by sequence may no longer be valid.
     """
 
     head: int
@@ -155,7 +155,7 @@ Delivery = Item | Skipped
 
 @dataclass(frozen=True, slots=True)
 class Typing:
-    """A user is typing; nobody says when they stop."""
+    """A user is typing. There is no notice when they stop."""
 
     conversation: str
     user: str
@@ -164,7 +164,7 @@ class Typing:
 
 @dataclass(frozen=True, slots=True)
 class Presence:
-    """A device of a watched user connected, or is gone."""
+    """A device of a watched user connected or disconnected."""
 
     user: str
     device: str
@@ -177,7 +177,7 @@ Notice = Typing | Presence
 
 
 def parse_item(item: Json) -> Item:
-    """Takes an element of `items`."""
+    """Parses an element of `items`."""
     seq, count, kind = item["seq"], item.get("count", 1), item["kind"]
     parse = _PARSERS.get(kind)
     try:
@@ -188,7 +188,7 @@ def parse_item(item: Json) -> Item:
 
 
 def parse_notice(push: Json) -> Notice | None:
-    """Takes a push without items; None for one that this version does not know."""
+    """Parses a push other than items. Returns None for an unknown kind."""
     if typing := push.get("typing"):
         return Typing(typing["conversation"], typing["user"])
     if seen := push.get("presence"):

@@ -1,4 +1,4 @@
-"""A lasting connection to a cluster: finds a node that answers, and the next when it is gone."""
+"""A persistent connection to a cluster, with automatic reconnection and failover."""
 
 from __future__ import annotations
 
@@ -29,35 +29,35 @@ from roost_im.traffic import Traffic
 
 log = logging.getLogger("roost_im")
 
-# Time to connect while some nodes were not tried, when all were, and from the third round.
+# Connect timeouts for the first, second and later rounds through the nodes.
 FIRST_LOOK_S = 1.0
 LOOK_S = 5.0
 LONGEST_LOOK_S = 10.0
-# Clients that lost the same node come to the next one within this time.
+# Reconnection jitter for clients that lost the same node.
 SPREAD_S = 0.02
-# So many tokens in a row may be refused; the second is a fresh one.
+# The limit on consecutive token rejections. The second attempt uses a fresh token.
 TOKENS = 2
 CLOSED = End("closed", "the client was closed", reconnect=False)
 
 
 class Session(Protocol):
-    """What stands on a link: says where it is, and is told what comes."""
+    """A link's owner, which supplies the resume position and receives events."""
 
     def resume(self) -> Json:
         """The fields of `connect` besides the token."""
 
     def connected(self, answer: Json) -> None:
-        """A node answered `connect`. What this raises ends the link."""
+        """Called with the `connect` response. An exception ends the link."""
 
     def pushed(self, push: Json) -> None:
-        """A push came."""
+        """Called for each push."""
 
     def stopped(self, error: RoostError) -> None:
-        """There will be no connection any more."""
+        """Called when the link has ended permanently."""
 
 
 class Link:
-    """Runs from its making to `close`, or until it cannot go on: `ended` says why."""
+    """Runs from construction until `close` or a fatal error. `ended` holds the reason."""
 
     def __init__(
         self, nodes: Nodes, tokens: AsyncTokens, session: Session, tls: ssl.SSLContext | None
@@ -70,7 +70,7 @@ class Link:
         self._ahead_ms = 0.0
         self.traffic = Traffic()
         self.applied = 0
-        # How often the cluster was restored from a backup since the start.
+        # The number of cluster restores seen since the link started.
         self.life = 0
         self.ended_by: RoostError | None = None
         self._task = asyncio.create_task(self._run())
@@ -82,17 +82,17 @@ class Link:
         return self._live.done() and self.ended_by is None
 
     def now_ms(self) -> int:
-        """The cluster's time; of use after the first connection only."""
+        """The cluster's time. Valid only after the first connection."""
         return int(time.monotonic() * 1000 + self._ahead_ms)
 
     async def connection(self) -> Connection:
-        """The connection, once there is one. Raises why there will be none."""
+        """Waits for a connection. Raises if the link has ended."""
         return await asyncio.shield(self._live)
 
     async def attempt(
         self, operation: str, fields: Json, waits: Backoff, life: int | None = None
     ) -> Json | None:
-        """Asks once. None: it was not answered or put off, and may be asked again now."""
+        """Makes one attempt. Returns None if it was lost or deferred, and may be retried now."""
         connection = await self.connection()
         if life is not None and life != self.life:
             raise Restored("the cluster was restored from a backup: look where the message is now")
@@ -110,14 +110,14 @@ class Link:
             return None
 
     async def call(self, operation: str, fields: Json, *, sequences: bool = False) -> Json:
-        """Asks until there is an answer. `sequences`: the fields name some of this life."""
+        """Retries until there is a response. `sequences`: a restore invalidates the fields."""
         life, waits = (self.life if sequences else None), Backoff()
         while (answer := await self.attempt(operation, fields, waits, life)) is None:
             pass
         return answer
 
     async def once(self, operation: str, fields: Json) -> Json:
-        """Asks once, when there is a connection. Raises `Unreachable` if that ends meanwhile."""
+        """Sends once, when connected. Raises `Unreachable` if the connection is lost."""
         connection = await self.connection()
         try:
             return await connection.request(operation, fields)
@@ -125,11 +125,11 @@ class Link:
             raise Unreachable(f"the connection ended before the response: {lost}") from lost
 
     async def renew(self) -> None:
-        """Connects anew, as `Session.resume` says by now."""
+        """Reconnects with the current result of `Session.resume`."""
         (await self.connection()).finish(End("renewed", "the client goes on elsewhere"))
 
     async def close(self) -> None:
-        """Ends the connection; whoever waits for one gets `Closed`."""
+        """Closes the link. Callers waiting for a connection get `Closed`."""
         live = self._live.result() if self.up else None
         self._stop(Closed(CLOSED.code, CLOSED.message))
         if live is not None:
@@ -166,7 +166,7 @@ class Link:
             self._live = asyncio.get_running_loop().create_future()
         self.ended_by = error
         self._live.set_exception(error)
-        self._live.exception()  # nobody has to wait for it
+        self._live.exception()  # mark the exception as retrieved
         self._session.stopped(error)
 
     def _ran(self, task: asyncio.Task[None]) -> None:
@@ -202,13 +202,13 @@ class Link:
             else:
                 self._nodes.leave(node)
                 failures += 1
-                # While there are nodes that were not tried, the next one at once.
+                # Do not wait while untried nodes remain.
                 tried_all = failures % len(self._nodes) == 0
                 wait = waits.next(end.retry_after) if tried_all else random.uniform(0, SPREAD_S)  # noqa: S311
                 await asyncio.sleep(wait)
 
     async def _token(self, refused: str | None) -> str:
-        """Asks the application until it has a token: its own server may be down as well."""
+        """Fetches a token with retries, since the application's server may be down too."""
         waits = Backoff()
         while True:
             try:
@@ -218,7 +218,7 @@ class Link:
                 await asyncio.sleep(waits.next())
 
     async def _serve(self, node: Node, token: str, timeout: float) -> tuple[End, bool]:
-        """One connection from its beginning to its end, and whether it was of use."""
+        """Runs one connection until it ends, and reports whether it did any work."""
         fields = {**self._session.resume(), "token": token}
         if self.applied:
             fields["applied"] = self.applied
@@ -238,7 +238,7 @@ class Link:
 
 
 def final(end: End) -> RoostError:
-    """The error that tells of an end for good."""
+    """The exception for a permanent close."""
     if end.code == "replaced":
         return Replaced(end.code, end.message)
     if end.code in BY_CODE:

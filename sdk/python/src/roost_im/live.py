@@ -20,7 +20,7 @@ POLL_S = 3.0
 
 
 class Live:
-    """Receives them on whichever connection there is."""
+    """Receives ephemeral pushes across reconnections."""
 
     def __init__(self, link: Link) -> None:
         self._link = link
@@ -30,11 +30,11 @@ class Live:
         # The watched users' profiles; None until the first is known.
         self._profiles: dict[str, Profile | None] = {}
         self._profile_pushes: Counter[str] = Counter()
-        # Who follows which message. None tells a follower to read the text again.
+        # The message that each follower follows. A queued None makes it reread the text.
         self._followers: dict[asyncio.Queue[Piece | None], tuple[str, int]] = {}
 
     def pushed(self, push: Json) -> None:
-        """Takes any push."""
+        """Handles any push."""
         if signal := push.get("signal"):
             self.signals.put(Signal.parse(signal))
         elif found := push.get("piece"):
@@ -52,7 +52,7 @@ class Live:
                     self._tell((item["conversation"], item["message"]["seq"]), None)
 
     def stop(self) -> None:
-        """Nothing comes any more."""
+        """Ends all streams of pushes."""
         for mailbox in (self.signals, self.pieces, self.profile_changes):
             mailbox.stop()
         for follower in self._followers:
@@ -73,7 +73,7 @@ class Live:
         return {user: one for user, one in known if one is not None and one != Profile()}
 
     async def watch_again(self) -> None:
-        """After a new connection, which watches nobody; reports what changed meanwhile."""
+        """Resubscribes after a reconnection, and reports missed changes."""
         await self._read(list(self._profiles))
 
     async def unwatch(self) -> None:

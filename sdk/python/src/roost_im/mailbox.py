@@ -19,17 +19,17 @@ class Mailbox(Generic[T]):
         self._stopped = False
 
     def put(self, push: T) -> None:
-        """Keeps a push for the reader."""
+        """Buffers a push for the reader."""
         self._waiting.append(push)
         self._news.set()
 
     def stop(self) -> None:
-        """Nothing comes any more."""
+        """Ends the stream of pushes."""
         self._stopped = True
         self._news.set()
 
     async def read(self) -> AsyncIterator[T]:
-        """Each push as it comes."""
+        """Yields pushes as they arrive."""
         while self._waiting or not self._stopped:
             if self._waiting:
                 yield self._waiting.popleft()

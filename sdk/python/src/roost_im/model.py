@@ -40,7 +40,7 @@ T = TypeVar("T")
 
 
 def given(**fields: Any) -> dict[str, Any]:
-    """The fields that are there."""
+    """The fields that are not None."""
     return {name: value for name, value in fields.items() if value is not None}
 
 
@@ -50,19 +50,19 @@ def thread_fields(thread: int | None, keep_unread: bool) -> dict[str, Any]:
 
 
 def as_written(retention: Retention) -> str | Json:
-    """How long messages are kept, as requests have it."""
+    """Encodes a retention for a request."""
     return {"ttl_ms": retention} if isinstance(retention, int) else retention
 
 
 def body_fields(body: str | bytes) -> dict[str, str]:
-    """A body as requests have it."""
+    """Encodes a body for a request."""
     if isinstance(body, str):
         return {"body": body}
     return {"body_base64": base64.b64encode(body).decode()}
 
 
 def content_fields(body: str | bytes | None, files: Iterable[File]) -> dict[str, Any]:
-    """The body and files of a new message, as requests have them."""
+    """Encodes a new message's body and files for a request."""
     attached = file_fields(files)
     if body is None and not attached:
         raise TypeError("a message needs a `body` or `files`")
@@ -70,7 +70,7 @@ def content_fields(body: str | bytes | None, files: Iterable[File]) -> dict[str,
 
 
 def edit_fields(body: str | bytes | None, data: Mapping[str, str] | None) -> dict[str, Any]:
-    """What changes a message, as requests have it."""
+    """The request fields of a message edit."""
     if body is None and data is None:
         raise TypeError("an edit needs a `body` or `data`")
     fields = {} if body is None else body_fields(body)
@@ -78,14 +78,14 @@ def edit_fields(body: str | bytes | None, data: Mapping[str, str] | None) -> dic
 
 
 def picture_field(picture: str | Attachment | None) -> str | None:
-    """A picture as requests have it."""
+    """Encodes a picture for a request."""
     return picture.as_picture if isinstance(picture, Attachment) else picture
 
 
 def extra_fields(
     reply_to: int | None, mentions: Iterable[str], data: Mapping[str, str] | None, silent: bool
 ) -> dict[str, Any]:
-    """What a sender says of a message besides its body, as requests have it; all of it copied."""
+    """The optional request fields of a message, copied from the arguments."""
     fields = {"mentions": list(mentions), "data": dict(data or {}), "silent": silent}
     said = {name: value for name, value in fields.items() if value}
     return said if reply_to is None else {"reply_to": reply_to, **said}
@@ -98,7 +98,7 @@ def change_fields(
     data: Mapping[str, str] | None,
     terms: Terms | None,
 ) -> dict[str, Any]:
-    """What changes a conversation, as requests have it."""
+    """The request fields of a conversation update."""
     return given(
         version=version,
         name=name,
@@ -110,7 +110,7 @@ def change_fields(
 
 @dataclass(frozen=True, slots=True)
 class Page(Generic[T]):
-    """A part of a longer list. While there is `more`, `next` is the `after` of the next page."""
+    """A page of a list. While `more` is true, pass `next` as `after`."""
 
     items: list[T]
     more: bool

@@ -1,4 +1,4 @@
-"""The addresses of a cluster's nodes, and whose turn it is."""
+"""Node addresses and failover order."""
 
 from __future__ import annotations
 
@@ -18,17 +18,17 @@ class Node:
 
     @property
     def http(self) -> str:
-        """Where its HTTP API begins."""
+        """The base URL of the HTTP API."""
         return f"{'https' if self.secure else 'http'}://{self.address}"
 
     @property
     def websocket(self) -> str:
-        """Where clients connect."""
+        """The WebSocket URL."""
         return f"{'wss' if self.secure else 'ws'}://{self.address}/v1/ws"
 
     @classmethod
     def parse(cls, text: str) -> Node:
-        """Takes `host:port`, and URLs with `http`, `https`, `ws` or `wss`."""
+        """Parses `host:port`, or an `http`, `https`, `ws` or `wss` URL."""
         url = urlsplit(text if "://" in text else f"http://{text}")
         if url.scheme not in {"http", "https", "ws", "wss"} or not url.hostname:
             raise ValueError(f"{text!r} is no node's address: host:port, or http(s)://host[:port]")
@@ -38,7 +38,7 @@ class Node:
 
 
 class Nodes:
-    """The nodes in the order in which they are asked; the one that answers stays first."""
+    """The nodes in failover order. The current node is used until it fails."""
 
     def __init__(self, addresses: Addresses) -> None:
         given = [addresses] if isinstance(addresses, str) else list(addresses)
@@ -55,10 +55,10 @@ class Nodes:
 
     @property
     def current(self) -> Node:
-        """Whose turn it is."""
+        """The current node."""
         return self._nodes[self._turn % len(self._nodes)]
 
     def leave(self, node: Node) -> None:
-        """Goes on to the next one, unless another thread has done so."""
+        """Advances to the next node, unless another thread already has."""
         if node == self.current:
             self._turn += 1

@@ -1,4 +1,4 @@
-"""Who types and who is online: told while it happens, kept nowhere."""
+"""Ephemeral typing and presence notices."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from roost_im.link import Link
 from roost_im.mailbox import Mailbox
 from roost_im.model import Json, Online
 
-# Who does not read misses the oldest.
+# A reader that falls further behind misses the oldest notices.
 KEPT = 1000
-# Users of one request.
+# Maximum users per request.
 USERS = 1000
 
 Devices = dict[str, list[Online]]
 
 
 class Notices:
-    """Watches users on whichever connection there is."""
+    """Watches users' presence across reconnections."""
 
     def __init__(self, link: Link) -> None:
         self._link = link
@@ -29,7 +29,7 @@ class Notices:
         self.waiting: Mailbox[Notice] = Mailbox(KEPT)
 
     async def watch(self, users: Iterable[str]) -> Devices:
-        """Who of them is online; from now on, changes are told."""
+        """Returns these users' presence, and subscribes to changes."""
         wanted = list(users)
         found, pushed = await self._ask(wanted)
         self._watched = list(dict.fromkeys([*self._watched, *wanted]))
@@ -58,7 +58,7 @@ class Notices:
         return found, pushed
 
     async def watch_again(self) -> None:
-        """After a new connection, which watches nobody; tells what changed meanwhile."""
+        """Resubscribes after a reconnection, and reports missed changes."""
         for earlier in self._pushed.values():
             earlier.clear()
         if not self._watched:
@@ -72,7 +72,7 @@ class Notices:
                 self._put(Presence(user, device, kind, online=True))
 
     def pushed(self, push: Json) -> None:
-        """Takes a push without items."""
+        """Handles a push other than items."""
         notice = parse_notice(push)
         if isinstance(notice, Presence):
             for pushed in self._pushed.values():

@@ -1,4 +1,4 @@
-"""What a user can ask for, besides sending: a call for each operation of the protocol."""
+"""A method for each user operation of the protocol, except sending."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from roost_im.model import (
 from roost_im.search import SearchPage
 from roost_im.wire import ReadersPage
 
-# Users of one request.
+# Maximum users per request.
 PROFILES = 100
-# So many profiles always fit in a frame.
+# This many profiles always fit in a frame.
 PROFILES_THAT_FIT = 32
 
 
 class Operations:
-    """Each call is repeated until a node answers it, except `signal`."""
+    """Every call except `signal` is retried until a node responds."""
 
     _link: Link
 
@@ -50,31 +50,31 @@ class Operations:
         *,
         data: Mapping[str, str] | None = None,
     ) -> None:
-        """Gives a message of one's own another body, or replaces its `data`, or both."""
+        """Replaces the body, the `data` or both of one of the user's messages."""
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
         await self._link.call("edit", {**fields, **edit_fields(body, data)}, sequences=True)
 
     async def stop(self, conversation: str, seq: int) -> None:
-        """Ends a streaming message for good, with its text so far."""
+        """Permanently stops a streaming message, with its text so far."""
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
         await self._link.call(
             "edit", {**fields, "interrupted": True, "final": True}, sequences=True
         )
 
     async def recall(self, conversation: str, seq: int) -> None:
-        """Takes a message back: nobody is shown its body from then on."""
+        """Recalls a message, which removes its body for everyone."""
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
         await self._link.call("recall", fields, sequences=True)
 
     async def react(self, conversation: str, seq: int, reaction: str, *, on: bool = True) -> None:
-        """Reacts to a message with an emoji or a word, or takes that back."""
+        """Adds or removes a reaction, which is an emoji or a word."""
         fields = {"conversation": conversation, "seq": seq, "reaction": reaction, "on": on}
         await self._link.call("react", fields, sequences=True)
 
     async def reactions(
         self, conversation: str, seq: int, *, after: str | None = None, limit: int | None = None
     ) -> Page[Reacting]:
-        """Who reacts to a message, and how."""
+        """Lists a message's reactions and their users."""
         wish = given(conversation=conversation, seq=seq, after=after, limit=limit)
         ok = await self._link.call("reactions", wish, sequences=True)
         found = [Reacting.parse(one) for one in ok["reactions"]]
@@ -94,7 +94,7 @@ class Operations:
         return ReadersPage.parse(await self._link.call("readers", fields, sequences=True))
 
     async def pin(self, conversation: str, seq: int, *, on: bool = True) -> None:
-        """Pins a message for all members, or no longer."""
+        """Pins or unpins a message for all members."""
         fields = {"conversation": conversation, "seq": seq, "on": on}
         await self._link.call("pin", fields, sequences=True)
 
@@ -161,7 +161,7 @@ class Operations:
         return Page(found, ok["more"], ok["next"])
 
     async def conversation(self, conversation: str) -> Conversation:
-        """One of the user's conversations, and for who runs it whom it has banned."""
+        """One of the user's conversations. Those who manage it also get its banned users."""
         ok = await self._link.call("conversation", {"conversation": conversation})
         return Conversation.parse(ok["conversation"], ok.get("banned", ()))
 
@@ -178,11 +178,11 @@ class Operations:
         unread: bool | None = None,
         cleared_to: int | None = None,
     ) -> None:
-        """Says where the user wants a conversation, on all devices; what is not named stays.
+        """Sets the user's view of a conversation on all devices. Omitted fields are unchanged.
 
-        `pinned`: at the top of the list; `hidden`: not in it until the next message; `unread`:
-        marked so until the user reads it. What was said up to the message `cleared_to` is gone for
-        this user alone.
+        `pinned` keeps it at the top of the list, `hidden` hides it until the next message, and
+        `unread` marks it unread until the user reads it. Messages up to `cleared_to` are cleared
+        for this user only.
         """
         wish = given(pinned=pinned, hidden=hidden, unread=unread, cleared_to=cleared_to)
         fields = {"conversation": conversation, **wish}
@@ -191,7 +191,7 @@ class Operations:
     async def members(
         self, conversation: str, *, after: str | None = None, limit: int | None = None
     ) -> Page[Member]:
-        """Who belongs to a conversation. Older nodes refuse it with `UnknownOperation`."""
+        """Lists a conversation's members. Raises `UnknownOperation` on older nodes."""
         wish = given(conversation=conversation, after=after, limit=limit)
         ok = await self._link.call("members", wish)
         return Page([Member.parse(member) for member in ok["members"]], ok["more"], ok["next"])
@@ -207,7 +207,7 @@ class Operations:
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
     ) -> str:
-        """Makes a conversation, owned by this user, and returns its id."""
+        """Creates a conversation owned by this user, and returns its ID."""
         wish = given(
             kind=kind,
             members=list(members),
@@ -227,33 +227,33 @@ class Operations:
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
     ) -> Changed:
-        """Changes what a group or channel shows, and its terms; only if it has that `version`.
+        """Updates a group's or channel's details and permissions, if it is still at `version`.
 
-        What is not named stays, and an empty text takes away what was there.
+        Omitted fields are unchanged, and an empty string clears a field.
         """
         fields = change_fields(version, name, picture, data, terms)
         ok = await self._link.call("change_conversation", {"conversation": conversation, **fields})
         return Changed.parse(ok)
 
     async def set_retention(self, conversation: str, retention: Retention) -> None:
-        """Changes how long a conversation keeps its messages, those that are there too."""
+        """Sets a conversation's retention, which also applies to existing messages."""
         fields = {"conversation": conversation, "retention": as_written(retention)}
         await self._link.call("set_retention", fields)
 
     async def set_role(self, conversation: str, user: str, role: Role) -> None:
-        """Gives a member other rights; a new owner takes the place of the old one."""
+        """Sets a member's role. A new owner replaces the previous one."""
         fields = {"conversation": conversation, "user": user, "role": role}
         await self._link.call("set_role", fields)
 
     async def mute(
         self, conversation: str, user: str, *, until_ms: int | None = None, on: bool = True
     ) -> None:
-        """Keeps a member from writing, until a time or until it is taken back."""
+        """Stops a member from sending, until a given time or until unmuted."""
         fields = given(conversation=conversation, user=user, until_ms=until_ms, on=on)
         await self._link.call("mute", fields)
 
     async def ban(self, conversation: str, user: str, *, on: bool = True) -> None:
-        """Removes a user for good, or lets them be added again."""
+        """Removes and bans a user, or lifts the ban."""
         await self._link.call("ban", {"conversation": conversation, "user": user, "on": on})
 
     async def add_members(self, conversation: str, users: Iterable[str]) -> int:
@@ -283,13 +283,13 @@ class Operations:
         picture: str | Attachment | None = None,
         data: Mapping[str, str] | None = None,
     ) -> None:
-        """Replaces all that the user shows of itself; `picture` is a URL or the user's upload."""
+        """Replaces the user's whole profile. `picture` is a URL or the user's upload."""
         own = None if data is None else dict(data)
         wish = given(name=name, picture=picture_field(picture), data=own)
         await self._link.call("set_profile", wish)
 
     async def profiles(self, users: Iterable[str]) -> dict[str, Profile]:
-        """What users show of themselves; those who show nothing are left out."""
+        """Fetches users' profiles, omitting empty ones."""
         return await read_profiles(self._link, list(users))
 
     async def set_relation(
@@ -301,10 +301,10 @@ class Operations:
         remark: str | None = None,
         blocked: bool | None = None,
     ) -> None:
-        """Changes what another user is to this one; what is not named stays.
+        """Updates the relation to another user. Omitted fields are unchanged.
 
-        `contact` asks to be contacts, or says yes to who asked; False takes that back, says no, or
-        ends it. `text` goes with the question, and `remark` is the user's own name for the other.
+        `contact=True` sends or accepts a contact request; False withdraws or declines it, or
+        removes the contact. `text` accompanies the request, and `remark` is a private nickname.
         """
         wish = given(contact=contact, text=text, remark=remark, blocked=blocked)
         await self._link.call("set_relation", {"user": user, **wish})
@@ -312,13 +312,13 @@ class Operations:
     async def relations(
         self, *, after: str | None = None, limit: int | None = None
     ) -> Page[Relation]:
-        """What others are to the user."""
+        """Lists the user's relations to other users."""
         ok = await self._link.call("relations", given(after=after, limit=limit))
         found = [Relation.parse(relation) for relation in ok["relations"]]
         return Page(found, ok["more"], ok["next"])
 
     async def typing(self, conversation: str) -> None:
-        """Says that the user types: repeat it every few seconds."""
+        """Sends a typing indicator. Repeat it every few seconds."""
         await self._link.call("typing", {"conversation": conversation})
 
     async def signal(
@@ -329,7 +329,7 @@ class Operations:
         *,
         to: str | None = None,
     ) -> None:
-        """Tells the members' connected devices, or only those of `to`, something that is not kept.
+        """Sends an ephemeral signal to the members' connected devices, or only to those of `to`.
 
         It is sent at most once: it raises `Busy` past the rate limit, and `Unreachable` if the
         connection ends before the response.
@@ -358,10 +358,10 @@ class Operations:
         await self._link.call("report", fields, sequences=seq is not None)
 
     async def set_push(self, token: str | None, *, service: str | None = None) -> None:
-        """Says how this device is notified while it is away.
+        """Registers this device for push notifications while it is offline.
 
-        `token` is what its push service calls the application there; with None it is notified no
-        more. `service` is the back end's own name for that service.
+        `token` is the push service's device token; None unregisters the device. `service` is the
+        backend's name for that service.
         """
         await self._link.call("set_push", given(token=token, service=service))
 

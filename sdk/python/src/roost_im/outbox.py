@@ -1,8 +1,8 @@
-"""Messages on their way to a node: in order, and stored once.
+"""Sends outgoing messages in order, without duplicates.
 
-Each conversation is a lane, in which a message goes once the one before is stored; so one that has
-to be repeated is never overtaken. Nodes know a `client_id` for a day. Past that, what may have been
-stored by an earlier attempt is looked for among the sender's own messages first.
+Each conversation is a lane that sends a message only after the previous one is stored, so
+retries never reorder messages. Nodes deduplicate by `client_id` for a day. After that, the
+sender's own messages are searched for an earlier attempt first.
 """
 
 from __future__ import annotations
@@ -21,12 +21,12 @@ from roost_im.store import Keeper, Outgoing
 
 log = logging.getLogger("roost_im")
 
-# Of the time for which nodes know a `client_id`, what is relied on.
+# The fraction of the nodes' deduplication window that the client relies on.
 TRUSTED = 0.9
 
 
 class Outbox:
-    """Sends what it is given until a node has answered each."""
+    """Retries each message until a node responds."""
 
     def __init__(self, link: Link, keeper: Keeper) -> None:
         self._link = link
@@ -35,10 +35,10 @@ class Outbox:
         self._lanes: dict[str, deque[Outgoing]] = {}
         self._answers: dict[str, asyncio.Future[Sent]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        # Direct conversations that were written to by the other user's name, so that both names
-        # are one lane.
+        # Direct conversations that were addressed by user ID, so that both addresses share a
+        # lane.
         self._direct: dict[str, str] = {}
-        # Replies that waited when the cluster was restored, by `client_id`.
+        # The `client_id`s of replies that were pending when the cluster was restored.
         self._stale: set[str] = set()
         self.user = ""
         self.dedup_ms = 0
@@ -47,7 +47,7 @@ class Outbox:
         return len(self._answers)
 
     async def add(self, message: Outgoing) -> asyncio.Future[Sent]:
-        """Keeps a message and sends it in its turn; the same `client_id` again is the same."""
+        """Stores and enqueues a message. A repeated `client_id` refers to the same message."""
         if (known := self._answers.get(message.client_id)) is not None:
             return known
         answer = self._answers[message.client_id] = asyncio.get_running_loop().create_future()
@@ -61,7 +61,7 @@ class Outbox:
         return answer
 
     async def load(self) -> None:
-        """Goes on with what the store has from before."""
+        """Resumes sending the stored messages."""
         for message in await self._keeper.run(self._keeper.store.outbox):
             answer = asyncio.get_running_loop().create_future()
             answer.add_done_callback(noticed)
@@ -85,19 +85,19 @@ class Outbox:
         return self._direct.get(conversation, conversation)
 
     def restored(self) -> list[str]:
-        """Gives up the waiting replies, whose `reply_to` may be another message now; their ids."""
+        """Abandons pending replies, whose `reply_to` may now be wrong, and returns their IDs."""
         waiting = (message for lane in self._lanes.values() for message in lane)
         replies = [message.client_id for message in waiting if is_reply(message)]
         self._stale.update(replies)
         return replies
 
     async def flush(self) -> None:
-        """Waits until all is answered."""
+        """Waits until every message has a response."""
         while self._tasks:
             await asyncio.wait(self._tasks)
 
     async def close(self) -> None:
-        """Ends, with what was not answered still in the store."""
+        """Stops sending. Unconfirmed messages stay in the store."""
         for task in self._tasks:
             task.cancel()
         if self._tasks:
@@ -128,7 +128,7 @@ class Outbox:
         del self._lanes[name]
 
     async def _send(self, lane: deque[Outgoing]) -> Sent:
-        """Sends the first of a lane until there is an answer."""
+        """Retries a lane's first message until there is a response."""
         waits = Backoff()
         while True:
             await self._link.connection()
@@ -169,6 +169,6 @@ def is_reply(message: Outgoing) -> bool:
 
 
 def noticed(answer: asyncio.Future[Sent]) -> None:
-    """Has a refusal told where nobody waits for the answer."""
+    """Reports a rejection when no caller awaits the response."""
     if not answer.cancelled() and (error := answer.exception()) is not None:
         log.warning("a message was not sent: %s", error)

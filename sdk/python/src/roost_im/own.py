@@ -1,7 +1,7 @@
-"""Whether a message is stored by an attempt whose answer never came.
+"""Detects whether a message was stored by an attempt whose response was lost.
 
-Nodes know a `client_id` for a day. Past that, a message is looked for among the sender's own ones
-in its conversation: those stay, however long the device was away.
+Nodes deduplicate by `client_id` for a day. After that, the client searches the sender's own
+messages in the conversation, which remain however long the device was offline.
 """
 
 from __future__ import annotations
@@ -14,22 +14,22 @@ from roost_im.link import Link
 from roost_im.model import Json, Sent, given
 
 PAGE = 500
-# By how much the clocks of two nodes may differ.
+# Maximum clock skew between nodes.
 SKEW_MS = 3_600_000
 
 
 class OwnMessages:
-    """The messages of one user, as far back as one was looked for."""
+    """A cache of one user's messages, as far back as they have been searched."""
 
     def __init__(self, link: Link) -> None:
         self._link = link
-        # What was read on one connection: newer attempts are known to the nodes by their names.
+        # The cache is valid for one connection. Nodes deduplicate newer attempts by `client_id`.
         self._connection: Connection | None = None
         self._read: dict[str, tuple[int, dict[str, Sent]]] = {}
         self._lock = asyncio.Lock()
 
     async def find(self, user: str, client_id: str, fields: Json, since_ms: int) -> Sent | None:
-        """The user's message with this name, if it was stored after that time."""
+        """The user's message with this `client_id`, if it was stored after the given time."""
         async with self._lock:
             connection = await self._link.connection()
             if connection is not self._connection:
@@ -41,7 +41,7 @@ class OwnMessages:
                 try:
                     found = await self._read_back(user, fields, since_ms)
                 except Refused:
-                    return None  # the send itself will tell why
+                    return None  # the send will report the error
                 self._read[target] = (since_ms, found)
             return self._read[target][1].get(client_id)
 

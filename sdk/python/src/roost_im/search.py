@@ -25,7 +25,7 @@ class SearchHit:
 
     @classmethod
     def parse(cls, found: Json) -> SearchHit:
-        """Takes an element of `hits`."""
+        """Parses an element of `hits`."""
         message = Message.parse(found["conversation"], found["message"])
         named = {file["index"]: file["ranges"] for file in found.get("files", ())}
         files = (indices(file.name, named.get(n, ())) for n, file in enumerate(message.files))
@@ -47,7 +47,7 @@ class SearchPage:
 
     @classmethod
     def parse(cls, found: Json) -> SearchPage:
-        """Takes the response to a search."""
+        """Parses a search response."""
         hits = [SearchHit.parse(hit) for hit in found["hits"]]
         return cls(hits, found["more"], found.get("next"), found["complete"])
 

@@ -1,4 +1,4 @@
-"""What is uploaded: a path, bytes or a seekable file, read in pieces at any offset."""
+"""Upload sources: a path, bytes or a seekable file, read in chunks at any offset."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""What a client keeps: how far it is in its user's queue, and what it sent without an answer.
+"""Client state: the queue position and unconfirmed outgoing messages.
 
-`MemoryStore` forgets it with the process; the node then knows the device's cursor. `SqliteStore`
-keeps it in a file. Anything with the methods of `Store` does as well.
+`MemoryStore` loses it on exit, and relies on the node's cursor for the device. `SqliteStore`
+persists it in a file. Any object with the methods of `Store` also works.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ R = TypeVar("R")
 
 @dataclass(frozen=True, slots=True)
 class Position:
-    """Where a device is: `after`, `mark` and `applied` as `connect` takes them."""
+    """A device's queue position: the `after`, `mark` and `applied` fields of `connect`."""
 
     after: int
     mark: str | None
@@ -47,35 +47,35 @@ class Store(Protocol):
     """Called by one thread at a time."""
 
     def owner(self) -> str | None:
-        """Whose it is; None if it is nobody's yet."""
+        """The user who owns the store; None if it is unclaimed."""
 
     def claim(self, user: str) -> None:
-        """Makes it a user's."""
+        """Assigns the store to a user."""
 
     def device(self) -> str:
-        """The lasting id of the device that uses it."""
+        """The persistent device ID."""
 
     def position(self) -> Position | None:
         """The newest position that was saved."""
 
     def save(self, position: Position) -> None:
-        """Keeps a position. It may be lost with the machine's power: items then come again."""
+        """Saves a position. If a power failure loses it, items are redelivered."""
 
     def outbox(self) -> list[Outgoing]:
-        """What has no answer, oldest first."""
+        """Unconfirmed messages, oldest first."""
 
     def put(self, message: Outgoing) -> None:
-        """Keeps a message, durably once this returns, in the place that its `client_id` has."""
+        """Durably stores a message. One with the same `client_id` is replaced in place."""
 
     def remove(self, client_id: str) -> None:
-        """Forgets a message that was answered."""
+        """Removes a message that has a response."""
 
     def close(self) -> None:
-        """Nothing is asked after this."""
+        """Closes the store. No calls follow."""
 
 
 class MemoryStore:
-    """Lives as long as the process."""
+    """An in-memory store, lost when the process exits."""
 
     def __init__(self) -> None:
         self._owner: str | None = None
@@ -91,7 +91,7 @@ class MemoryStore:
         self._owner = user
 
     def device(self) -> str:
-        """The same in all processes, because each new one would leave a device behind."""
+        """A fixed ID, because a new one for each process would leave stale devices behind."""
         return "python"
 
     def position(self) -> Position | None:
@@ -115,7 +115,7 @@ class MemoryStore:
         self._outbox.pop(client_id, None)
 
     def close(self) -> None:
-        """Keeps everything, so that another client can go on with it."""
+        """Keeps the state, so that another client can resume from it."""
 
 
 SCHEMA = """
@@ -130,7 +130,7 @@ CREATE TABLE IF NOT EXISTS outbox (
 
 
 class SqliteStore:
-    """A file of its own for one user on one device."""
+    """A SQLite file for one user on one device."""
 
     def __init__(self, path: str | PathLike[str]) -> None:
         self._db = sqlite3.connect(path, isolation_level=None, check_same_thread=False, timeout=10)
@@ -178,7 +178,7 @@ class SqliteStore:
     def put(self, message: Outgoing) -> None:
         """See `Store`."""
         row = (message.client_id, json.dumps(message.fields), message.tried_ms)
-        # Positions may be lost with the power; what somebody wrote may not.
+        # A power failure may lose positions, but must not lose messages.
         self._db.execute("PRAGMA synchronous = FULL")
         self._db.execute(
             "INSERT INTO outbox (client_id, fields, tried_ms) VALUES (?, ?, ?)"
@@ -197,7 +197,7 @@ class SqliteStore:
 
 
 class Keeper:
-    """A store for asyncio: its work is done in order, by one thread, beside the event loop."""
+    """Adapts a store to asyncio by running its calls in order on one worker thread."""
 
     def __init__(self, store: Store) -> None:
         self.store = store
@@ -213,7 +213,7 @@ class Keeper:
         )
 
     async def close(self) -> None:
-        """Ends the thread after all that it has to do."""
+        """Stops the thread after its pending work."""
         await self.run(self.store.close)
         if self._thread is not None:
             self._thread.shutdown(wait=False)

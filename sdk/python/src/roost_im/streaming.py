@@ -37,7 +37,7 @@ START: Json = {"body": "", "streaming": True}
 MAX_BODY_BYTES = 64 * 1024
 # The leader interrupts a message after 15 seconds without an append.
 KEEP_ALIVE_S = 4.0
-# The first come sooner: a node that missed a piece asks for it at the next one.
+# Early keep-alives are more frequent: a node that missed a piece requests it at the next one.
 FIRST_KEEP_ALIVE_S = 0.25
 # Pieces are collected for this long after each append.
 GATHER_S = 0.03
@@ -57,7 +57,7 @@ class Stream:
         self._characters = codecs.getincrementaldecoder("utf-16-le")("replace")
 
     async def write(self, text: str) -> None:
-        """Adds text. Raises why the message takes no more."""
+        """Appends text. Raises if the message accepts no more."""
         if not isinstance(text, str):
             raise TypeError(f"a piece of a streamed message is a string, not {text!r}")
         await self._add(self._characters.decode(text.encode("utf-16-le", "surrogatepass")))
@@ -121,7 +121,7 @@ class Draft:
         self._life = link.life
         self._place = {"conversation": sent.conversation, "seq": sent.seq}
         self._text = bytearray()
-        # What the node has. After a restart it may be text that this program did not write.
+        # The node's copy of the text. After a restart, another process may have written it.
         self._shown = b""
         # Whether an earlier program finished the message, which then stays as it is.
         self._complete = False
@@ -139,7 +139,7 @@ class Draft:
             self._appending = asyncio.create_task(self._run())
 
     def check(self) -> None:
-        """Raises why an append was refused."""
+        """Raises the error of a rejected append."""
         if self._error is not None:
             raise self._error
 
@@ -220,12 +220,13 @@ class Draft:
                 await asyncio.sleep(GATHER_S)
             else:
                 await asyncio.sleep(waits.next())
-                # A node without room for the piece still takes an empty one as a sign of life.
+                # A node without capacity for the piece still accepts an empty one as a
+                # keep-alive.
                 await self._append(b"")
                 self._due.set()
 
     async def _append(self, piece: bytes) -> bool:
-        """Tries once, and notes what the node has then. False if it is worth trying again."""
+        """Makes one attempt and records the node's text. Returns False if it should be retried."""
         await self._link.connection()
         if self._life != self._link.life:
             raise Restored("the cluster was restored from a backup during a streamed message")
@@ -279,7 +280,7 @@ async def elements(source: Iterable[T] | AsyncIterable[T]) -> AsyncGenerator[T, 
             yield found[0]
     finally:
         if close := getattr(plain, "close", None):
-            # At the interpreter's exit, no thread takes work any more.
+            # Executors reject new work during interpreter shutdown.
             with suppress(RuntimeError):
                 thread.submit(context.run, close)
         thread.shutdown(wait=False)

@@ -15,14 +15,14 @@ from roost_im.errors import Closed
 
 TokenSource = str | Callable[[], str] | Callable[[], Awaitable[str]]
 
-# Fetched anew this long before the end, so that no request meets it on the way.
+# Tokens are refreshed this long before expiry, so that none expires in flight.
 MARGIN_S = 30.0
 # How often a thread that waits for a token checks whether its client was closed.
 POLL_S = 0.05
 
 
 def ends_at(token: str) -> float:
-    """When a token ends, in seconds since 1970; 0 for what cannot be read, so that none is kept."""
+    """A token's expiry in Unix seconds; 0 if it cannot be parsed, so that it is not cached."""
     try:
         payload = token.split(".")[1]
         claims = json.loads(base64.urlsafe_b64decode(payload + "=" * (-len(payload) % 4)))
@@ -32,7 +32,7 @@ def ends_at(token: str) -> float:
 
 
 class Tokens:
-    """Gives the token for the next request, and a fresh one after a refusal."""
+    """A token cache, which fetches a fresh token after a rejection."""
 
     def __init__(self, source: str | Callable[[], str]) -> None:
         self._fetch = source if callable(source) else None
@@ -40,7 +40,7 @@ class Tokens:
         self._lock = threading.Lock()
 
     def get(self, refused: str | None = None) -> str:
-        """The token; not the one that was `refused`, if another can be had."""
+        """Returns a token, other than `refused` if possible."""
         if self._fetch is None:
             return self._token
         with self._lock:
@@ -50,7 +50,7 @@ class Tokens:
 
 
 class AsyncTokens:
-    """The same for one task of asyncio; the source may be of asyncio as well."""
+    """An asynchronous token cache for one task. The source may be sync or async."""
 
     def __init__(self, source: TokenSource) -> None:
         self._fetch = source if callable(source) else None
@@ -58,11 +58,11 @@ class AsyncTokens:
 
     @property
     def renewable(self) -> bool:
-        """Whether another one can be had."""
+        """Whether the source can supply a new token."""
         return self._fetch is not None
 
     async def get(self, refused: str | None = None) -> str:
-        """The token; not the one that was `refused`, if another can be had."""
+        """Returns a token, other than `refused` if possible."""
         if self._fetch is not None and not lasts(self._token, refused):
             if inspect.iscoroutinefunction(self._fetch):
                 found = await self._fetch()
@@ -78,7 +78,7 @@ class AsyncTokens:
 def for_threads(
     source: TokenSource, loop: asyncio.AbstractEventLoop, closed: threading.Event
 ) -> str | Callable[[], str]:
-    """The same source for threads beside `loop`, in which it runs if it is of asyncio."""
+    """Adapts a token source for worker threads. An async source runs in `loop`."""
     if isinstance(source, str):
         return source
 
@@ -100,5 +100,5 @@ def for_threads(
 
 
 def lasts(token: str, refused: str | None) -> bool:
-    """Whether a token can be used once more."""
+    """Whether a token is valid long enough for another request."""
     return token != refused and ends_at(token) - MARGIN_S >= time.time()

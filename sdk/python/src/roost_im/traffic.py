@@ -1,4 +1,4 @@
-"""Tells a slow link from a silent node, by the bytes that arrive rather than by whole frames."""
+"""Distinguishes a slow link from a silent node by tracking bytes rather than whole frames."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ R = TypeVar("R")
 
 # The payload that the slowest supported link, of 30 kbit/s, carries in a second.
 MIN_BYTES_PER_S = 3_000
-# Extra time for a sign of life, after each connection in a row that was given up as silent. The
-# first step covers a TLS record on that link.
+# Extra probe time after each consecutive connection that timed out. The first step covers a TLS
+# record on that link.
 EXTRA_S = (5.0, 15.0, 45.0)
 # How long extra time stays on a new connection, and after a silence that needed it.
 HOLD_NEW_S = 2.0
@@ -22,7 +22,7 @@ HOLD_NEEDED_S = 60.0
 
 
 class Traffic:
-    """What has arrived on a client's successive connections."""
+    """Inbound traffic timing across a client's connections."""
 
     def __init__(self) -> None:
         self.heard = time.monotonic()
@@ -48,15 +48,15 @@ class Traffic:
         self._in_frame = False
 
     def gave_up(self) -> None:
-        """A connection was given up as silent."""
+        """Records that a connection timed out."""
         self.extra_s = next((step for step in EXTRA_S if step > self.extra_s), self.extra_s)
 
     def hold(self, seconds: float) -> None:
-        """Keeps the extra time for so long."""
+        """Keeps the extra time for the given duration."""
         self._held_until = time.monotonic() + seconds
 
     def relax(self) -> None:
-        """The node owes no response."""
+        """Called when no response is pending."""
         if self.heard >= self._held_until:
             self.extra_s = 0.0
 
@@ -84,7 +84,7 @@ class MeteredSocket(ClientConnection):
         super().data_received(data)
 
     def process_event(self, event: Any) -> None:
-        """Takes a whole frame, which may be a ping."""
+        """Handles a complete frame, which may be a ping."""
         if self.traffic is not None:
             self.traffic.end_frame()
         super().process_event(event)

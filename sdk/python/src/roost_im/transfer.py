@@ -1,4 +1,4 @@
-"""What uploads and downloads share: their progress, their cancellation, and their refusals."""
+"""Progress, cancellation and error handling shared by uploads and downloads."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from roost_im.errors import Busy, Cancelled, Closed, Refused
 from roost_im.http import parsed, read, refused_by
 from roost_im.nodes import Node
 
-# Gets the bytes that are done, and the file's size.
+# Receives the number of bytes transferred, and the file's size.
 Progress = Callable[[int, int], object]
 
-# Read, written and reported at a time.
+# The chunk size for reads, writes and progress reports.
 PIECE_BYTES = 64 << 10
-# A node that moves no bytes for this long is left.
+# A transfer that stalls for this long fails over to another node.
 STALL_S = 10.0
 # How often a waiting transfer checks whether it was stopped.
 POLL_S = 0.05

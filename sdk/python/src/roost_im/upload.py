@@ -19,7 +19,7 @@ log = logging.getLogger("roost_im")
 TUS = {"Tus-Resumable": "1.0.0"}
 # The body of one request: what a node commits at a time. It is streamed, not held in memory.
 REQUEST_BYTES = 8 << 20
-# The time for deleting an abandoned upload, and for each node in it. Otherwise it expires in a day.
+# Total and per-node timeouts for deleting an abandoned upload. Otherwise it expires in a day.
 DISCARD_S = 5.0
 DISCARD_ANSWER_S = 2.0
 
@@ -48,7 +48,7 @@ class Upload:
         # The bytes that are committed, and whether a request may have added to them since.
         self._offset = 0
         self._stale = False
-        # The most bytes sent since the last commit, and the most reported.
+        # High-water marks of the bytes sent since the last commit, and of those reported.
         self._sent = 0
         self._reported = -1
 
@@ -124,7 +124,7 @@ class Upload:
         if body is None:
             timeout = self._trouble.timeout(CONNECT_S, ANSWER_S)
         else:
-            # urllib3 applies the time for connecting to each write of the body too.
+            # urllib3 also applies the connect timeout to each write of the body.
             timeout = self._trouble.timeout(STALL_S, STALL_S)
         place = path("uploads", self._id) if self._id else path("uploads")
         response = self._http.open(node, token, method, place, {**TUS, **headers}, body, timeout)

@@ -8,12 +8,12 @@ from datetime import datetime, timezone
 from typing import Any, Literal
 
 Json = Mapping[str, Any]
-# How long messages are kept; a number is so many milliseconds.
+# How long messages are kept. A number is in milliseconds.
 Retention = Literal["forever", "until_delivered"] | int
 
 
 def as_read(retention: Any) -> Retention:
-    """How long messages are kept, as answers have it."""
+    """Parses a retention from a response."""
     read: Retention = retention["ttl_ms"] if isinstance(retention, dict) else retention
     return read
 
@@ -36,5 +36,5 @@ def text_of(body: str | bytes) -> str:
 
 
 def moment(at_ms: int) -> datetime:
-    """A time of the protocol, in UTC."""
+    """Converts a protocol timestamp to a UTC datetime."""
     return datetime.fromtimestamp(at_ms / 1000, timezone.utc)
