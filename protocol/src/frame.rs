@@ -15,8 +15,7 @@ pub struct FrameTooLarge {
     pub len: usize,
 }
 
-/// Takes the first frame's envelope out of bytes that hold it whole, without copying it; `None` if
-/// they don't.
+/// Splits off the first frame's envelope without copying; `None` if it is incomplete.
 ///
 /// # Errors
 /// [`FrameTooLarge`]; the stream cannot be read any further.
@@ -36,13 +35,13 @@ fn announced(bytes: &[u8]) -> Result<Option<usize>, FrameTooLarge> {
     if len > MAX_FRAME_BYTES { Err(FrameTooLarge { len }) } else { Ok(Some(len)) }
 }
 
-/// Cuts a stream's bytes into frames. It looks at a length before it reserves room for it.
+/// Splits a byte stream into frames, validating each length before allocating.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct FrameDecoder;
 
 impl FrameDecoder {
-    /// Takes the next whole frame's envelope out of `buffer`; `None` if it is not all there. Room
-    /// for the rest of an announced frame is reserved then, so that the next read may fill it.
+    /// Removes the next frame's envelope from `buffer`. If it is incomplete, reserves space for the rest and returns
+    /// `None`.
     ///
     /// # Errors
     /// [`FrameTooLarge`], before anything is reserved; the stream cannot be read any further.
@@ -58,7 +57,7 @@ impl FrameDecoder {
     }
 }
 
-/// A length that is written after what it measures.
+/// A length prefix that is filled in after the payload is written.
 pub(crate) struct FrameHeader {
     at: usize,
 }

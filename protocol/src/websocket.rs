@@ -1,21 +1,21 @@
-//! Frames on a WebSocket, as a server reads and writes them (RFC 6455, section 5).
+//! Server-side WebSocket framing (RFC 6455, section 5).
 //!
-//! A connection that is idle needs no memory for this: the buffer is the caller's, and whole
-//! messages leave it without being copied. No extension is spoken. A length is looked at before
-//! room is made for it. The handshake and the order of closing are left to others.
+//! An idle connection needs no memory here: the caller owns the buffer, and whole messages are split off without
+//! copying. Extensions are not supported. Lengths are validated before allocating. The opening and closing handshakes
+//! are handled elsewhere.
 
 use bytes::{Buf as _, Bytes, BytesMut};
 
 use crate::wire::limits::MAX_FRAME_BYTES;
 
-/// Most bytes before a payload that a server writes.
+/// Maximum size of a server frame's header.
 pub const MAX_HEADER_BYTES: usize = 10;
 /// Longest payload of a control frame.
 const MAX_CONTROL_BYTES: usize = 125;
 /// Bytes of a client's masking key.
 const KEY_BYTES: usize = 4;
 
-/// Close codes of the protocol itself: it was broken, or a text was no UTF-8.
+/// Standard close codes for a protocol violation and for invalid UTF-8.
 const PROTOCOL_ERROR: u16 = 1002;
 const INVALID_TEXT: u16 = 1007;
 
@@ -23,7 +23,7 @@ const FIN: u8 = 0x80;
 const RESERVED: u8 = 0x70;
 const MASKED: u8 = 0x80;
 
-/// What a frame is.
+/// A frame's type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Opcode {
     /// The rest of a message.
@@ -32,11 +32,11 @@ pub enum Opcode {
     Text = 0x1,
     /// A message of bytes.
     Binary = 0x2,
-    /// The end.
+    /// Closes the connection.
     Close = 0x8,
     /// Asks for a pong.
     Ping = 0x9,
-    /// A sign of life.
+    /// A ping response or heartbeat.
     Pong = 0xa,
 }
 
@@ -58,8 +58,7 @@ impl Opcode {
     }
 }
 
-/// What answers a client's close frame with these bytes of code and reason: the same code, unless no
-/// client may send it.
+/// The payload that answers a client's close frame. It echoes the code, unless clients may not send it.
 pub fn close_answer(payload: &[u8]) -> Vec<u8> {
     let code = match payload {
         [] => return Vec::new(),
@@ -73,25 +72,25 @@ pub fn close_answer(payload: &[u8]) -> Vec<u8> {
     code.to_be_bytes().to_vec()
 }
 
-/// What a client sent.
+/// A message or control frame from a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Incoming {
-    /// A whole message of text; whether it is UTF-8 was not looked at.
+    /// A complete text message, not yet validated as UTF-8.
     Text(Bytes),
     /// A whole message of bytes.
     Binary(Bytes),
     /// To be answered with a pong of the same bytes.
     Ping(Bytes),
-    /// A sign of life.
+    /// A ping response or heartbeat.
     Pong,
     /// The client closes, with the bytes of code and reason.
     Close(Bytes),
 }
 
-/// Bytes that the connection can't go on after.
+/// A fatal framing error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WebSocketError {
-    /// A message passes [`MAX_FRAME_BYTES`].
+    /// A message exceeds [`MAX_FRAME_BYTES`].
     #[error("a message exceeds the limit of {MAX_FRAME_BYTES} bytes")]
     TooLarge,
     /// The client breaks the protocol.
@@ -116,8 +115,8 @@ pub struct WebSocketDecoder {
 }
 
 impl WebSocketDecoder {
-    /// Takes the next whole message or control frame out of `buffer`; `None` if it is not all
-    /// there. Room for the rest of an announced frame is reserved then.
+    /// Removes the next message or control frame from `buffer`. If it is incomplete, reserves space for the rest of the
+    /// frame and returns `None`.
     ///
     /// # Errors
     /// [`WebSocketError`]; the connection cannot be read any further.
@@ -169,7 +168,7 @@ impl WebSocketDecoder {
         Ok(())
     }
 
-    /// Takes in a checked frame; what it completes.
+    /// Processes a validated frame, and returns the message that it completes, if any.
     fn take(&mut self, header: &Header, payload: BytesMut) -> Option<Incoming> {
         let text = match header.opcode {
             Opcode::Close => return Some(Incoming::Close(payload.freeze())),
@@ -232,7 +231,7 @@ fn unmask(payload: &mut [u8], key: [u8; KEY_BYTES]) {
     }
 }
 
-/// Writes the header of a server's whole frame at the end of `room`; where it begins there.
+/// Writes an unfragmented server frame's header at the end of `room`, and returns its start offset.
 pub fn write_header(opcode: Opcode, payload: usize, room: &mut [u8; MAX_HEADER_BYTES]) -> usize {
     let start = match payload {
         0..=125 => MAX_HEADER_BYTES - 2,

@@ -48,7 +48,7 @@ pub(super) fn from_msgpack<'de, S: DeserializeSeed<'de>>(
     let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
     deserializer.set_max_depth(MAX_DEPTH);
     let value = seed.deserialize(&mut deserializer)?;
-    // This deserializer does not tell its position: nothing is left if it finds no next value.
+    // This deserializer does not expose its position, so detect trailing data by reading another value.
     match IgnoredAny::deserialize(&mut deserializer) {
         Err(Error::InvalidMarkerRead(_)) => Ok(value),
         _ => Err(Error::Uncategorized("bytes after the envelope".to_owned())),

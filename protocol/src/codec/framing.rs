@@ -19,11 +19,11 @@ pub enum Framing {
     WebSocket(Encoding),
     /// On a QUIC stream: a length, then MessagePack.
     Quic,
-    /// As they are, where something else tells them apart.
+    /// Unframed, for transports that delimit envelopes themselves.
     Bare(Encoding),
 }
 
-/// Capacity of the buffer in which a thread encodes; what grew beyond it is given back.
+/// Capacity of the per-thread encoding buffer. Any excess is freed.
 const SCRATCH_BYTES: usize = 64 * 1024;
 
 thread_local! {
@@ -39,8 +39,7 @@ impl Framing {
         }
     }
 
-    /// A node's envelope as the connection carries it, in memory of just its size: it may wait long
-    /// for a client that reads slowly.
+    /// Encodes and frames an envelope in an exact-size allocation, since it may be queued for a slow client.
     pub fn write_frame(self, frame: &Frame) -> Bytes {
         match frame {
             Frame::Push(push) => self.write_push(push),
@@ -51,7 +50,7 @@ impl Framing {
         }
     }
 
-    /// The same for a push that many connections share.
+    /// Encodes and frames a push that many connections share.
     pub fn write_push(self, push: &Push) -> Bytes {
         self.envelope(|out| match push {
             Push::Items(push) => items::encode(self.encoding(), push, out),
@@ -59,7 +58,7 @@ impl Framing {
         })
     }
 
-    /// The same for an `items` push of plain messages.
+    /// Encodes and frames an `items` push of plain messages.
     pub fn write_plain_items<'a>(
         self,
         items: impl ExactSizeIterator<Item = PlainItem<'a>>,
@@ -93,7 +92,7 @@ impl Framing {
         })
     }
 
-    /// Writes what goes before an envelope at the end of `space`; where it begins there.
+    /// Writes the frame header at the end of `space`, and returns its start offset.
     fn write_header(self, len: usize, space: &mut [u8; websocket::MAX_HEADER_BYTES]) -> usize {
         match self {
             Self::WebSocket(Encoding::Json) => websocket::write_header(Opcode::Text, len, space),

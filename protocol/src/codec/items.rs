@@ -13,7 +13,7 @@ use crate::current::{Item, ItemContent, ItemsPush};
 const SLOTS: usize = 256;
 /// The longest encoding that is cached.
 const MAX_BYTES: usize = 4 * 1024;
-/// Readers from which on a message is cached. A direct message has two.
+/// Minimum readers for a message to be cached. A direct message has two.
 const MIN_READERS: u8 = 3;
 
 thread_local! {
@@ -30,7 +30,7 @@ struct Cache(Vec<Slot>);
 
 #[derive(Default)]
 struct Slot {
-    /// The hash of the message that last came here, and how often it did.
+    /// The hash of the slot's latest message, and how often it was seen.
     key: u64,
     readers: u8,
     encoded: Option<Box<Encoded>>,
@@ -39,7 +39,7 @@ struct Slot {
 struct Encoded {
     encoding: Encoding,
     content: ItemContent,
-    /// What follows the item's `seq`.
+    /// The encoded bytes after the item's `seq`.
     rest: Vec<u8>,
 }
 

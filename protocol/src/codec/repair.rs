@@ -1,24 +1,23 @@
-//! JSON envelopes that no parser takes, though it is plain where they begin and end.
+//! Repairs malformed JSON envelopes whose boundaries are clear.
 //!
-//! A program that cuts a text in the middle of an emoji writes half of it as an escape; one that
-//! builds its JSON by hand forgets to escape a line's end. Such an envelope is repaired where what was
-//! meant is plain. In any case its `id` is found, so that it costs its own request and not the
-//! connection with all that is in flight there. Only what a parser refused comes here.
+//! Truncating a string inside an emoji produces a lone surrogate escape, and hand-built JSON may contain unescaped
+//! newlines. Such an envelope is repaired where the intent is clear. Either way its `id` is extracted, so that only that
+//! request fails, not the whole connection. This runs only after the parser has rejected the input.
 
 use std::fmt::Write as _;
 
-/// What takes the place of half a character.
+/// The replacement for a lone surrogate.
 pub(crate) const REPLACEMENT: char = '\u{fffd}';
 
-/// An envelope that was walked over.
+/// A scanned envelope.
 pub(crate) struct Repaired {
-    /// The same with half characters replaced and control characters escaped; perhaps still no JSON.
+    /// The text with lone surrogates replaced and control characters escaped. It may still be invalid JSON.
     pub(crate) text: String,
     /// The request's id.
     pub(crate) id: u64,
 }
 
-/// Walks over an envelope; `None` if it is no whole object with an id, or something follows it.
+/// Scans an envelope; `None` unless it is a complete object with an ID and no trailing data.
 pub(crate) fn repair(text: &str) -> Option<Repaired> {
     let mut rest = text.trim_start().strip_prefix('{')?;
     let mut repaired = String::with_capacity(text.len());
@@ -53,7 +52,7 @@ fn number_of_key(rest: &str) -> Option<u64> {
     number.bytes().all(|byte| byte.is_ascii_digit()).then(|| number.parse().ok())?
 }
 
-/// Copies a string up to and with its closing quote; what follows it.
+/// Copies a string through its closing quote, and returns the remaining input.
 fn mend_string<'t>(mut rest: &'t str, repaired: &mut String) -> Option<&'t str> {
     loop {
         let at = rest.find(|c: char| matches!(c, '"' | '\\' | '\0'..='\x1f'))?;
@@ -71,7 +70,7 @@ fn mend_string<'t>(mut rest: &'t str, repaired: &mut String) -> Option<&'t str> 
                     rest = &rest[6..];
                     continue;
                 }
-                // The escaped character may be a long one.
+                // The escaped character may be multi-byte.
                 _ => 1 + rest[1..].chars().next()?.len_utf8(),
             },
             [control, ..] => {

@@ -1,8 +1,7 @@
-//! From a frame's bytes to a [`Request`], or to the answer that it deserves.
+//! Decodes a frame into a [`Request`] or an error.
 //!
-//! A request that cannot be carried out still has an id, and its client waits for an answer: so
-//! this decoder reads the whole envelope first and validates the fields afterwards, by name. Messages
-//! name fields and kinds, never what was sent.
+//! An invalid request still has an ID, and its client awaits a response. The decoder therefore reads the whole envelope
+//! before it validates the fields. Error messages name fields and types, never the values sent.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -20,19 +19,19 @@ use crate::frame::FrameHeader;
 use crate::wire::fields::{Fields, Refusal};
 use crate::wire::value::{Budget, KeySeed, Value, ValueSeed, no_object, skip_value};
 
-/// Why bytes are no request that could be carried out.
+/// Why a request could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// They are no envelope with an id: the connection ends with `bad_frame`.
+    /// Not an envelope with an ID: the connection closes with `bad_frame`.
     #[error("bad frame: {0}")]
     BadFrame(&'static str),
-    /// They are an envelope; its request is answered with this error, and the connection goes on.
+    /// An envelope with an invalid request, which gets this error. The connection stays open.
     #[error("{code}: {message}")]
     Refused {
         /// The request's id.
         id: u64,
-        /// What it asks for, if that is one known operation.
+        /// The operation, if there is exactly one and it is known.
         operation: Option<RequestKind>,
         /// `bad_request`, `too_large` or `unknown_operation`.
         code: ErrorCode,
@@ -87,10 +86,10 @@ impl Serialize for Outgoing<'_> {
     }
 }
 
-/// Why a frame is no envelope.
+/// Errors for frames that are not envelopes.
 const NO_OBJECT: DecodeError = DecodeError::BadFrame("not an object in this connection's encoding");
 
-/// A request in JSON. What the parser dislikes inside an envelope is repaired, or costs that request.
+/// Decodes a JSON request. A syntax error inside the envelope is repaired, or fails only that request.
 fn json_request(text: &str) -> Result<(u64, Request), DecodeError> {
     if let Ok(envelope) = from_json(EnvelopeSeed::default(), text) {
         return envelope.into_request();
@@ -118,17 +117,17 @@ fn msgpack_request(bytes: &[u8]) -> Result<(u64, Request), DecodeError> {
     }
 }
 
-/// What people write and read: where half a character was, they see that something is missing.
+/// Human-readable fields, in which a replacement character is acceptable.
 const FREE_TEXTS: [&str; 3] = ["body", "name", "reason"];
 
 /// Reads an envelope's fields; the caller checks that nothing follows.
 #[derive(Default)]
 pub(crate) struct EnvelopeSeed<'i> {
-    /// Told the request's id as soon as it is read: what comes after it may be unreadable.
+    /// Set as soon as the request's ID is read, since the rest may be malformed.
     pub(crate) id: Option<&'i Cell<Option<u64>>>,
 }
 
-/// An envelope whose fields nobody has validated.
+/// An envelope with unvalidated fields.
 pub(crate) struct Envelope<'de> {
     id: Option<u64>,
     operation: Option<(RequestKind, Value<'de>)>,
@@ -181,8 +180,7 @@ impl<'de> Visitor<'de> for EnvelopeSeed<'_> {
 }
 
 impl Envelope<'_> {
-    /// The same after it was repaired: an id with another character in it would be another id, so it
-    /// counts as none.
+    /// Invalidates IDs that a repair altered, since they would identify something else.
     pub(crate) fn with_exact_ids(mut self) -> Self {
         if let Some((_, value)) = &mut self.operation {
             invalidate_repaired_ids(value);

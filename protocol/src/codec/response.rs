@@ -12,17 +12,17 @@ use super::encoding::{Encoding, from_json, from_msgpack};
 use crate::current::{ErrorBody, Frame, Push, RequestKind, Response};
 use crate::wire::value::KeySeed;
 
-/// Bytes from a node that are no envelope.
+/// A node sent an invalid envelope.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("not an envelope: {0}")]
 pub struct FrameError(String);
 
 impl Encoding {
-    /// Reads an envelope from a node; `operation` says what a request in flight asked for. `None`
-    /// for a reply to no such request and for an envelope of a later version: both are passed over.
+    /// Decodes an envelope from a node. `operation` maps a pending request's ID to its kind. Returns `None` for a
+    /// response to an unknown request or an envelope of a later version, which are both ignored.
     ///
     /// # Errors
-    /// [`FrameError`] for bytes that are no envelope.
+    /// [`FrameError`] for an invalid envelope.
     pub fn read_frame(
         self,
         bytes: &[u8],
@@ -59,7 +59,7 @@ pub(crate) struct ServerSeed<'f> {
     pub(crate) operation: &'f dyn Fn(u64) -> Option<RequestKind>,
 }
 
-/// What one pass found.
+/// The result of one decoding pass.
 pub(crate) enum Pass {
     /// The envelope.
     Frame(Frame),

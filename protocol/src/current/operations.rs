@@ -127,7 +127,7 @@ macro_rules! operations {
     };
 }
 
-/// What an operation changes, and so what a retry of it does.
+/// An operation's side effects, which determine its retry semantics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Effect {
@@ -135,7 +135,7 @@ pub enum Effect {
     Connection,
     /// The node answers by itself, and stores nothing.
     Query,
-    /// The same, and others are told of it in the order of its connection's requests.
+    /// Stores nothing, and is relayed to others in the order of its connection's requests.
     Relayed,
     /// A write. A retry changes nothing more.
     Logged,

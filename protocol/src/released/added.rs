@@ -69,7 +69,7 @@ added_operations! {
     Join = "join";
     /// Reports a message or a user to the moderators.
     Report = "report";
-    /// Tells connected members something that is not stored.
+    /// Sends an ephemeral signal to connected members.
     Signal = "signal";
     /// Adds a piece to a message that is streaming.
     Append = "append";

@@ -42,7 +42,7 @@ pub enum AnyPush {
 pub enum AnyFrame {
     /// The outcome of the request with this ID.
     Outcome(u64, Result<AnyAnswer, ErrorBody>),
-    /// Nobody asked for it.
+    /// An unsolicited push.
     Push(AnyPush),
 }
 
@@ -68,7 +68,7 @@ from! {
     AnyPush: Push, AddedPush;
 }
 
-/// What a conversation in a list has besides its [`ConversationSummary`].
+/// The fields of a listed conversation that [`ConversationSummary`] lacks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SummaryAdditions {
@@ -82,9 +82,9 @@ pub struct SummaryAdditions {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WholeAnswer {
-    /// Those that have a place in its type.
+    /// The fields that the released type can hold.
     pub ok: AnyAnswer,
-    /// The others of its conversations, by their IDs, as far as they have any.
+    /// Any additional fields of its conversations, by ID.
     pub additions: BTreeMap<CompactString, SummaryAdditions>,
 }
 

@@ -211,7 +211,7 @@ impl AnyKind {
         }
     }
 
-    /// The same, if it is a released one.
+    /// The released kind, if there is one.
     pub fn released(self) -> Option<OperationKind> {
         if let Self::Released(kind) = self { Some(kind) } else { None }
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use crate::current::{Attachment, FileRef};
 
-/// Where a message that was sent stands in threads, and whether its text is complete.
+/// A sent message's thread and streaming state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
@@ -57,19 +57,19 @@ impl Body {
         self.bytes.is_empty()
     }
 
-    /// The same with these files, for a message to send. An edit leaves a message's files as they are.
+    /// Attaches files to an outgoing message. An edit does not change a message's files.
     #[must_use]
     pub fn with_files(self, files: Vec<FileRef>) -> Self {
         self.with_options(|wanted| wanted.files = files)
     }
 
-    /// The same as a reply in the thread that starts at this message, for a message to send.
+    /// Makes an outgoing message a reply in the thread with this root.
     #[must_use]
     pub fn in_thread(self, thread: Option<u64>) -> Self {
         self.with_options(|wanted| wanted.thread = thread)
     }
 
-    /// The same as the start of a text that follows by `append`, for a message to send.
+    /// Marks an outgoing message as streaming: its text follows by `append`.
     #[must_use]
     pub fn streaming(self, streaming: bool) -> Self {
         self.with_options(|wanted| wanted.streaming = streaming)
@@ -111,7 +111,7 @@ impl Body {
         self.wanted().is_some_and(|wanted| wanted.streaming)
     }
 
-    /// The same bytes with these files and this status, for a message that was sent.
+    /// Sets a sent message's files and status.
     #[must_use]
     pub fn sent_with(self, files: Vec<Attachment>, status: Status) -> Self {
         let is_plain = files.is_empty() && status == Status::default();
@@ -163,14 +163,14 @@ impl std::fmt::Debug for Body {
     }
 }
 
-/// What the released message types have no fields for.
+/// Fields that the released message types lack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Extension {
     SendOptions(SendOptions),
     Sent(Vec<Attachment>, Status),
 }
 
-/// Of a message to send.
+/// The options of an outgoing message.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct SendOptions {
     files: Vec<FileRef>,

@@ -15,7 +15,7 @@ use crate::current::{ErrorCode, Frame};
 pub struct Request {
     /// The client's own number for it, unique among its requests in flight.
     pub id: u64,
-    /// What is asked.
+    /// The requested operation.
     pub operation: Operation,
 }
 
@@ -24,7 +24,7 @@ pub struct Request {
 pub struct RequestRef<'a> {
     /// The client's own number for it.
     pub id: u64,
-    /// What is asked.
+    /// The requested operation.
     pub operation: &'a Operation,
 }
 
@@ -40,18 +40,18 @@ impl Serialize for RequestRef<'_> {
     }
 }
 
-/// Why bytes are no request that could be carried out.
+/// Why a request could not be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// They are no envelope with an id: the connection ends with `bad_frame`.
+    /// Not an envelope with an ID: the connection closes with `bad_frame`.
     #[error("bad frame: {0}")]
     BadFrame(&'static str),
-    /// They are an envelope; its request is answered with this error, and the connection goes on.
+    /// An envelope with an invalid request, which gets this error. The connection stays open.
     #[error("{code}: {message}")]
     Refused {
         /// The request's id.
         id: u64,
-        /// What it asks for, if that is one released operation.
+        /// The operation, if there is exactly one and it is released.
         operation: Option<OperationKind>,
         /// `bad_request`, `too_large` or `unknown_operation`.
         code: ErrorCode,
@@ -73,18 +73,17 @@ impl From<DecodeError> for RequestError {
 }
 
 impl Framing {
-    /// A node's envelope as the connection carries it, in memory of just its size: it may wait long
-    /// for a client that reads slowly.
+    /// Encodes and frames an envelope in an exact-size allocation, since it may be queued for a slow client.
     pub fn server_frame(self, frame: &ServerFrame) -> Bytes {
         self.write_frame(&frame.clone().into())
     }
 
-    /// The same for the reply to request `id`, with the fields that its answer's type has no place for.
+    /// Encodes and frames the response to request `id`, including fields that the released type lacks.
     pub fn whole_reply(self, id: u64, ok: &WholeAnswer) -> Bytes {
         self.write_frame(&Frame::Outcome(id, Ok(ok.clone().into())))
     }
 
-    /// The same for a push of any version.
+    /// Encodes and frames a push of any version.
     pub fn push(self, push: &AnyPush) -> Bytes {
         self.write_push(&push.clone().into())
     }
@@ -152,11 +151,11 @@ impl Encoding {
         }
     }
 
-    /// Reads an envelope from a node; `operation` says what a request in flight asked for. `None`
-    /// for a reply to no such request and for an envelope of a later version: both are passed over.
+    /// Decodes an envelope from a node. `operation` maps a pending request's ID to its kind. Returns `None` for a
+    /// response to an unknown request or an envelope of a later version, which are both ignored.
     ///
     /// # Errors
-    /// [`FrameError`] for bytes that are no envelope.
+    /// [`FrameError`] for an invalid envelope.
     pub fn decode_server(
         self,
         bytes: &[u8],
@@ -188,7 +187,7 @@ impl Encoding {
         Ok((id, operation))
     }
 
-    /// The same, with the responses and pushes that were added since [`ServerFrame`] was released.
+    /// Decodes an envelope, including the responses and pushes added since [`ServerFrame`] was released.
     ///
     /// # Errors
     /// As [`Encoding::decode_server`].

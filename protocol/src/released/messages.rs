@@ -14,40 +14,40 @@ use crate::current::{Attachment, Target};
 pub struct Message {
     /// Its sequence in the conversation.
     pub seq: u64,
-    /// Who sent it.
+    /// The sender's user ID.
     pub sender: CompactString,
     /// When the leader stamped it, in milliseconds since the Unix epoch.
     pub at_ms: u64,
     pub body: Body,
     /// The body's media type, if the sender gave one.
     pub content_type: Option<CompactString>,
-    /// The sender's own name for the send.
+    /// The sender's idempotency key.
     pub client_id: CompactString,
-    /// From when on it is no longer shown, in milliseconds since the Unix epoch.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub expires_at_ms: Option<u64>,
-    /// What few have.
+    /// Rarely used fields.
     pub more: Option<Box<More>>,
 }
 
-/// All that few messages have besides their content.
+/// A message's rarely used fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct More {
-    /// What the sender said.
+    /// Optional fields set by the sender.
     pub extras: Extras,
-    /// Whether it is the application that speaks, not the sender.
+    /// Whether it is a system message from the application.
     pub system: bool,
     /// When it was edited last, in milliseconds since the Unix epoch.
     pub edited_at_ms: Option<u64>,
-    /// What members react with.
+    /// Members' reactions.
     pub reactions: Vec<Reaction>,
 }
 
-/// What a sender may say of a message besides its content.
+/// Optional message fields set by the sender.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extras {
     /// The sequence of the message that it answers, in the same conversation.
     pub reply_to: Option<u64>,
-    /// Whom it mentions.
+    /// The mentioned users.
     pub mentions: Vec<CompactString>,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,
@@ -58,9 +58,9 @@ pub struct Extras {
 /// Sends a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SendMessage {
-    /// Where to.
+    /// The destination.
     pub target: Target,
-    /// The sender's own name for this send, the same in each repetition.
+    /// The idempotency key, which retries must reuse.
     pub client_id: CompactString,
     pub body: Body,
     /// The body's media type.
@@ -69,12 +69,12 @@ pub struct SendMessage {
     pub ttl_ms: Option<u64>,
 }
 
-/// A message with what [`SendMessage`] has no place for. On the wire both are a `send`.
+/// A message with fields that [`SendMessage`] lacks. On the wire both are a `send`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Post {
     /// The message.
     pub message: SendMessage,
-    /// What else there is to say of it.
+    /// Its optional fields.
     pub extras: Box<Extras>,
 }
 
@@ -84,7 +84,7 @@ pub struct Edit {
     pub conversation: CompactString,
     /// The message.
     pub seq: u64,
-    /// The sender's own name for this change.
+    /// The idempotency key of this edit.
     pub client_id: CompactString,
     /// The new body.
     pub body: Body,
@@ -116,7 +116,7 @@ impl Message {
         self.body.attachments()
     }
 
-    /// Where it stands in threads, and whether its text is complete.
+    /// Its thread and streaming state.
     pub fn status(&self) -> Status {
         self.body.status().copied().unwrap_or_default()
     }

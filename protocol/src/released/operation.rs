@@ -5,14 +5,14 @@ use super::reply::*;
 use super::requests::*;
 use crate::current;
 
-/// What an operation leaves behind, and so what becomes of its repetition.
+/// An operation's side effects, which determine its retry semantics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Effect {
-    /// Nothing that lasts: the node that was asked answers by itself.
+    /// No persistent effect: the receiving node responds by itself.
     Nothing,
-    /// The log acknowledges it. A repetition changes nothing more, and is answered alike.
+    /// Committed to the log. A retry changes nothing more, and gets an equivalent response.
     Logged,
-    /// The log acknowledges it, under its `client_id`: a repetition gets the first one's answer, refusals too.
+    /// Committed to the log under its `client_id`. A retry gets the first response, even a rejection.
     Named,
 }
 
@@ -32,7 +32,7 @@ macro_rules! released_operations {
         $variant:ident($body:ident) = $name:literal, $effect:ident $(at $seq:ident)? => $answer:ident($ok:ty)
             $(as $asked:ident)?;
     )*) => {
-        /// What is asked, with its fields.
+        /// An operation with its fields.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum Operation {
             $($(#[$doc])* $variant($body),)*
@@ -78,13 +78,12 @@ macro_rules! released_operations {
                 match text { $($name => Some(Self::$variant),)* _ => None }
             }
 
-            /// What it leaves behind.
+            /// Its side effects.
             pub fn effect(self) -> Effect {
                 match self { $(Self::$variant => Effect::$effect,)* }
             }
 
-            /// Whether it changes something by a sequence that the caller had learned before (`at seq`): after a
-            /// restore that is another one's.
+            /// Whether it changes something identified by a sequence (`at seq`), which a restore may invalidate.
             pub fn names_sequence(self) -> bool {
                 match self { $(Self::$variant => given!($($seq)?),)* }
             }
@@ -147,7 +146,7 @@ released_operations! {
     Connect(Connect) = "connect", Nothing => Connected(Box<Connected>);
     /// Sends a message.
     Send(SendMessage) = "send", Named => Sent(Sent);
-    /// The same with a reply, mentions, data, or without a sound.
+    /// Sends a message with a quote, mentions, data or the silent flag.
     Post(Post) = "send", Named => Sent(Sent);
     /// Reads the queue.
     Pull(Pull) = "pull", Nothing => Page(Page);
@@ -159,7 +158,7 @@ released_operations! {
     Conversations(Conversations) = "conversations", Nothing => Conversations(ConversationsPage);
     /// Lists a conversation's members.
     Members(Members) = "members", Nothing => MembersPage(MembersPage);
-    /// Makes a conversation.
+    /// Creates a conversation.
     CreateConversation(CreateConversation) = "create_conversation", Named => Created(Created);
     /// Adds members.
     AddMembers(ChangeMembers) = "add_members", Logged => Members(MembersCount) as AddMembers;
@@ -167,43 +166,43 @@ released_operations! {
     RemoveMembers(ChangeMembers) = "remove_members", Logged => Members(MembersCount) as RemoveMembers;
     /// Ends the user's own membership.
     Leave(Leave) = "leave", Logged => Members(MembersCount);
-    /// Asks for nothing: traffic, and the node's time.
+    /// Checks liveness, and returns the node's time.
     Ping(Ping) = "ping", Nothing => Pong(Pong);
     /// Moves the user's read marker in a conversation.
     Read(MarkRead) = "read", Logged at seq => Read(ReadDone);
     /// Replaces a message's body.
     Edit(Edit) = "edit", Named at seq => Changed(Changed);
-    /// Takes a message back.
+    /// Recalls a message.
     Recall(Recall) = "recall", Named at seq => Changed(Changed);
     /// Shows online members that the user is typing.
     Typing(Typing) = "typing", Nothing => Typing(Nothing);
     /// Asks which devices of users are connected.
     Presence(QueryPresence) = "presence", Nothing => Presence(Presence);
-    /// Reacts to a message, or takes that back.
+    /// Adds or removes a reaction.
     React(React) = "react", Logged at seq => Noted(Noted);
-    /// Changes what a conversation shows of itself.
+    /// Updates a conversation's details.
     ChangeConversation(ChangeConversation) = "change_conversation", Logged => Described(Described);
     /// Changes how long a conversation keeps its messages.
     SetRetention(SetRetention) = "set_retention", Logged => Noted(Noted);
-    /// Gives a member other rights.
+    /// Sets a member's role.
     SetRole(SetRole) = "set_role", Logged => Noted(Noted);
-    /// Changes what the user shows of itself.
+    /// Sets the user's profile.
     SetProfile(Profile) = "set_profile", Logged => Noted(Noted);
-    /// Asks what users show of themselves.
+    /// Reads users' profiles.
     Profiles(QueryProfiles) = "profiles", Nothing => Profiles(Profiles);
-    /// Says how the device is notified while it is away.
+    /// Registers the device for push notifications.
     SetPush(SetPush) = "set_push", Logged => Noted(Noted);
     /// Turns the notifications of a conversation off or on, for all devices of the user.
     SetNotifications(SetNotifications) = "set_notifications", Logged => Noted(Noted);
-    /// Changes what another user is to the user.
+    /// Updates the relation to another user.
     SetRelation(SetRelation) = "set_relation", Logged => Noted(Noted);
     /// Lists the user's contacts, blocks, and names for others.
     Relations(Relations) = "relations", Nothing => Relations(RelationsPage);
     /// Reads one conversation.
     Conversation(OneConversation) = "conversation", Nothing => Conversation(Box<ConversationShown>);
-    /// Asks how much the user has not read.
+    /// Reads the user's unread count.
     Unread(Unread) = "unread", Nothing => Unread(UnreadCount);
-    /// Puts a conversation where the user wants it, on all of its devices.
+    /// Pins, hides, clears or marks a conversation as unread, on all of the user's devices.
     Arrange(Arrange) = "arrange", Logged at seq => Noted(Noted);
     /// Keeps a member from writing for a while.
     Mute(Mute) = "mute", Logged => Noted(Noted);

@@ -59,7 +59,7 @@ frozen! {
     Closing = Closing + Deserialize { code: CompactString, message: String, reconnect: bool, retry_after_ms: Option<u64> }
 }
 
-/// What users show of themselves; who shows nothing is left out.
+/// Profiles by user. Empty ones are omitted.
 pub type Profiles = BTreeMap<CompactString, Profile>;
 /// The devices of users that are online; a user without any has an empty list.
 pub type Presence = BTreeMap<CompactString, Vec<OnlineDevice>>;
@@ -110,7 +110,7 @@ pub enum OkBody {
     Presence(Presence),
     /// To `ping`.
     Pong(Pong),
-    /// To what is noted, such as `react` and `set_push`.
+    /// To writes without a specific result, such as `react` and `set_push`.
     Noted(Noted),
     /// To `change_conversation`.
     Described(Described),
@@ -127,7 +127,7 @@ pub enum OkBody {
 }
 
 impl OkBody {
-    /// The log index by which a node shows what this answer tells of; 0 if it tells of nothing in the log.
+    /// The log index that later reads must reflect; 0 if it has none.
     pub fn applied(&self) -> u64 {
         match self {
             Self::Connected(ok) => ok.applied,
@@ -187,7 +187,7 @@ pub enum Push {
     Items(ItemsPush),
     /// A member is typing.
     Typing(TypingPush),
-    /// A device came or went.
+    /// A device connected or disconnected.
     Presence(PresencePush),
     /// The node is about to close the connection.
     Closing(Closing),
@@ -220,7 +220,7 @@ pub enum ServerFrame {
         id: u64,
         error: ErrorBody,
     },
-    /// Nobody asked for it.
+    /// An unsolicited push.
     Push(Push),
 }
 

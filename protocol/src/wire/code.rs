@@ -74,7 +74,7 @@ error_codes! {
 }
 
 impl ErrorCode {
-    /// Whether the request may have taken effect all the same.
+    /// Whether the request may still have taken effect.
     pub fn outcome_unknown(self) -> bool {
         matches!(self, Self::DeadlineExceeded | Self::Internal | Self::Other)
     }

@@ -1,6 +1,6 @@
-//! Reading a request's fields by name: each kind of field with its limits and its words for what is wrong.
+//! Reads and validates a request's fields by name.
 //!
-//! Messages name fields and kinds, never what was sent.
+//! Error messages name fields and types, never the values sent.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ pub(crate) trait FromFields: Sized {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal>;
 }
 
-/// What is wrong with a field.
+/// A field validation error.
 pub(crate) struct Refusal {
     pub(crate) code: ErrorCode,
     pub(crate) message: String,
@@ -154,7 +154,7 @@ impl<'de> Fields<'de> {
         self.optional_u64(name)?.ok_or_else(|| Refusal::missing(name))
     }
 
-    /// A count: what passes 32 bits is as good as the largest.
+    /// A count, saturating at `u32::MAX`.
     pub(crate) fn optional_u32(&mut self, name: &str) -> Result<Option<u32>, Refusal> {
         let value = self.optional_u64(name)?;
         Ok(value.map(|value| u32::try_from(value).unwrap_or(u32::MAX)))
@@ -172,7 +172,7 @@ impl<'de> Fields<'de> {
         Ok(self.optional_flag(name)?.unwrap_or(false))
     }
 
-    /// A mark. What no node ever gave reads as the empty one: it is no error, but from before a restore.
+    /// A resume token. An invalid one is not an error: it reads as empty, and is treated as predating a restore.
     pub(crate) fn mark(&mut self) -> Option<CompactString> {
         self.take("mark").map(|value| match value {
             Value::Text(text) if text.len() <= MAX_MARK_BYTES => text.into(),

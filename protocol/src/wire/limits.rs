@@ -12,21 +12,21 @@ pub const MAX_CONTENT_TYPE_BYTES: usize = 128;
 pub const MAX_NAME_BYTES: usize = 256;
 /// Longest address of a picture, in bytes.
 pub const MAX_PICTURE_BYTES: usize = 1_024;
-/// Longest mark that a node gives, in bytes.
+/// Longest resume token, in bytes.
 pub const MAX_MARK_BYTES: usize = 64;
-/// Longest place in a list, as `next` names it, in bytes.
+/// Longest pagination cursor (`next`), in bytes.
 pub const MAX_PLACE_BYTES: usize = MAX_ID_BYTES + 32;
 /// Longest token, in bytes.
 pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
 /// Longest token of a push service.
 pub const MAX_PUSH_TOKEN_BYTES: usize = 2_048;
-/// Longest text with which one user asks another to be a contact, in bytes.
+/// Longest text of a contact request, in bytes.
 pub const MAX_GREETING_BYTES: usize = 1_024;
-/// Most files of one message.
+/// Maximum number of files of one message.
 pub const MAX_FILES_PER_MESSAGE: usize = 10;
-/// Most users that a message mentions.
+/// Maximum number of users that a message mentions.
 pub const MAX_MENTIONS: usize = 50;
-/// Most bytes of the application's own data that a message has, names included.
+/// Maximum size of a message's application data including keys, in bytes.
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
 /// Longest reaction, in bytes.
 pub const MAX_REACTION_BYTES: usize = 64;
@@ -34,7 +34,7 @@ pub const MAX_REACTION_BYTES: usize = 64;
 pub const MAX_CONVERSATION_KEY_BYTES: usize = 256;
 /// Longest reason of a report, in bytes.
 pub const MAX_REASON_BYTES: usize = 1_024;
-/// Most bytes of a signal's data, names included: enough for a WebRTC offer with audio and video.
+/// Maximum size of a signal's data including keys, in bytes: enough for a WebRTC offer with audio and video.
 pub const MAX_SIGNAL_BYTES: usize = 16 * 1024;
 /// A streaming message is marked as interrupted after this long without an `append`, in milliseconds.
 pub const STREAMING_SILENCE_MS: u64 = 15_000;
@@ -44,17 +44,17 @@ pub const MAX_STREAMING_MS: u64 = 30 * 60 * 1_000;
 pub const MAX_SEARCH_BYTES: usize = 256;
 /// Longest `next` of a page of hits, in bytes.
 pub const MAX_SEARCH_CURSOR_BYTES: usize = MAX_ID_BYTES + 48;
-/// Most hits in one page; a search that asks for more is refused.
+/// Maximum number of hits in one page; a search that asks for more is refused.
 pub const MAX_SEARCH_HITS: usize = 100;
 /// Hits in a page whose request names no limit.
 pub const DEFAULT_SEARCH_HITS: usize = 20;
-/// Most users that one request may name.
+/// Maximum number of users that one request may name.
 pub const MAX_USERS_PER_REQUEST: usize = 1_000;
-/// Most users whose profiles one request may read.
+/// Maximum number of users whose profiles one request may read.
 pub const MAX_PROFILES: usize = 100;
-/// Most requests of one connection that may wait for a reply.
+/// Maximum number of requests of one connection that may wait for a reply.
 pub const MAX_IN_FLIGHT: usize = 1_024;
-/// Most elements in one page; a request that asks for more is refused.
+/// Maximum number of elements in one page; a request that asks for more is refused.
 pub const MAX_PAGE: usize = 500;
 /// Elements in a page whose request names no limit.
 pub const DEFAULT_PAGE: usize = 100;
@@ -62,9 +62,9 @@ pub const DEFAULT_PAGE: usize = 100;
 pub const DEFAULT_WINDOW: u32 = 256;
 /// Largest window; a client that asks for more gets this one.
 pub const MAX_WINDOW: u32 = 4_096;
-/// How long a client id names the same send, in milliseconds (24 h).
+/// The deduplication window for client IDs, in milliseconds (24 h).
 pub const DEDUP_WINDOW_MS: u64 = 24 * 60 * 60 * 1_000;
-/// Time for the first request after the connection stands, in milliseconds.
+/// Timeout for a new connection's first request, in milliseconds.
 pub const CONNECT_TIMEOUT_MS: u64 = 10_000;
 /// Time between a server's liveness probes, in milliseconds.
 pub const KEEP_ALIVE_MS: u64 = 25_000;
@@ -72,7 +72,7 @@ pub const KEEP_ALIVE_MS: u64 = 25_000;
 pub const IDLE_TIMEOUT_MS: u64 = 60_000;
 /// Deepest nesting that a decoder follows.
 pub const MAX_DEPTH: usize = 32;
-/// Most values of one request that a decoder keeps.
+/// Maximum number of values of one request that a decoder keeps.
 pub const MAX_REQUEST_VALUES: usize = 4 * MAX_USERS_PER_REQUEST;
 
 // The longest body fits into a frame in its longest form: JSON, each byte escaped as \u00XX.
@@ -81,7 +81,7 @@ const _: () = assert!(DEFAULT_PAGE <= MAX_PAGE);
 const _: () = assert!(DEFAULT_WINDOW <= MAX_WINDOW);
 const _: () = assert!(KEEP_ALIVE_MS * 2 < IDLE_TIMEOUT_MS);
 
-/// How far ahead of the acknowledged item a connection is pushed to, for `connect`'s `window`.
+/// The effective limit on unacknowledged items for the `window` requested in `connect`.
 pub fn window_size(window: Option<u32>) -> u32 {
     window.map_or(DEFAULT_WINDOW, |window| window.min(MAX_WINDOW))
 }

@@ -1,4 +1,4 @@
-//! What all types of the protocol are built from: limits, error codes, and the reading and writing of fields.
+//! Building blocks of the protocol's types: limits, error codes, and field encoding and decoding.
 
 pub(crate) mod limits;
 #[cfg(feature = "schema")]
