@@ -16,7 +16,7 @@ use crate::{Error, FindError, Position};
 /// Looking up this many conversations in a segment costs as much as finding out one document's.
 const LOOKUPS_PER_DOCUMENT: u64 = 8;
 
-/// What every candidate fulfils.
+/// The conditions that every candidate meets.
 pub(crate) struct Conditions<'a> {
     pub(crate) plan: Plan<'a>,
     pub(crate) sender: Option<&'a UserId>,
@@ -77,7 +77,7 @@ impl<'a> Candidates<'a> {
 /// The candidates of one segment.
 struct Source<'a> {
     part: &'a Part,
-    /// The documents that are still to be looked at.
+    /// The documents not yet examined.
     documents: Range<u32>,
     /// `None` until the first candidate is asked for.
     matching: Option<Documents>,
@@ -147,7 +147,7 @@ fn matching(part: &Part, conditions: &Conditions<'_>) -> Result<Option<Documents
     let in_any = |ids: &[ConversationId]| {
         with_any(&segment.conversations, &mut ids.iter().map(ConversationId::as_str))
     };
-    // What takes one lookup comes first, since a prefix may take many.
+    // Single lookups come first, since a prefix may need many.
     let mut all = Vec::new();
     if let Some(sender) = conditions.sender {
         all.push(with_any(&segment.senders, &mut [sender.as_str()].into_iter())?);

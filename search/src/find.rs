@@ -19,7 +19,7 @@ use crate::{Error, Index, Query, QueryError, State};
 /// that has cost about as much as a longer list would.
 const MAX_LISTED: usize = 2_000;
 
-/// A message's place in the order of results, which is the same on every node. Results descend in it.
+/// A message's sort key, identical on every node. Results are in descending order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     pub(crate) at_ms: u64,
@@ -50,7 +50,7 @@ impl FromStr for Position {
 /// A search for one page.
 #[non_exhaustive]
 pub struct Request {
-    /// What must occur.
+    /// The terms to match.
     pub query: Query,
     /// The user whose view is searched; `None` for everything.
     pub reader: Option<UserId>,
@@ -62,7 +62,7 @@ pub struct Request {
     pub times: RangeInclusive<u64>,
     /// Where the previous page ended.
     pub after: Option<Position>,
-    /// The most hits; at least 1.
+    /// Maximum number of hits; at least 1.
     pub limit: usize,
     /// The time by which messages have expired.
     pub now_ms: u64,
@@ -84,9 +84,9 @@ pub struct Hit {
     pub conversation: ConversationId,
     /// The message, as history has it.
     pub message: Message,
-    /// What matched in its body.
+    /// The matching ranges in its body.
     pub body: Vec<Range<usize>>,
-    /// What matched in the name of each of its files.
+    /// The matching ranges in each file name.
     pub files: Vec<Vec<Range<usize>>>,
 }
 
@@ -104,8 +104,8 @@ pub enum FindError {
     Failed(#[from] Error),
 }
 
-/// Takes a hit into the page, in the view in which it was verified. It returns false if the page has no room for it, which
-/// it must not do for the first one.
+/// Adds a hit to the page, within the view that verified it. Returns false if the page is full, but must accept the
+/// first hit.
 type Accept<'a> = dyn FnMut(&View<'_>, Hit) -> Result<bool, Fault> + 'a;
 
 impl Index {
@@ -197,7 +197,7 @@ impl Index {
     }
 }
 
-/// A short view of the store: a snapshot's installation waits for none longer than that.
+/// Runs `ask` in a short-lived store view, so that a snapshot installation is not blocked for long.
 fn look<T>(store: &Store, ask: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> Result<T, FindError> {
     Ok(store.try_view(ask).ok_or(FindError::Installing)?.map_err(Error::from)?)
 }

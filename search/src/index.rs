@@ -1,4 +1,4 @@
-//! What `apply`, searches and the indexer share: the journal, and the newest published segments.
+//! State shared by `apply`, searches and the indexer: the journal and the latest published segments.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use crate::journal::Journal;
 use crate::limits::MAX_LAG;
 use crate::segment::Part;
 
-/// What an index is doing.
+/// An index's lifecycle state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum State {
     /// There is none.
@@ -44,19 +44,19 @@ pub enum Space {
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Status {
-    /// What it is doing.
+    /// Its lifecycle state.
     pub state: State,
-    /// How far its build has come; 100 only if it is ready.
+    /// Build progress; 100 only when ready.
     pub percent: u8,
-    /// The messages that it has.
+    /// The number of indexed messages.
     pub messages: u64,
     /// The length of its files.
     pub bytes: u64,
-    /// About what they will take once deleted documents are purged.
+    /// The estimated size after deleted documents are purged.
     pub live_bytes: u64,
     /// How long the oldest change of the store has been waiting.
     pub lag: Duration,
-    /// How long ago the oldest text left the store that may still be in the files.
+    /// The age of the oldest deletion whose text may still be in the files.
     pub purge_age: Duration,
     /// How often all or a part of it was discarded because of a problem, since the node started.
     pub repairs: u64,
@@ -75,7 +75,7 @@ pub(crate) struct Published {
     pub(crate) stale_since: Option<Instant>,
 }
 
-/// What others ask of the indexer, and what it has noted for them.
+/// Requests to the indexer, and its reports.
 #[derive(Debug, Default)]
 pub(crate) struct Control {
     pub(crate) space: Space,
@@ -130,12 +130,12 @@ impl Index {
         (control.log_end, control.problem) = (None, None);
     }
 
-    /// Takes in the effects of a log entry. It is called on the apply path, in order.
+    /// Records a log entry's effects. Called in order on the apply path.
     pub fn applied(&self, index: u64, effects: &[Effect]) {
         self.journal.applied(index, effects);
     }
 
-    /// Takes in that a snapshot has replaced the store's state.
+    /// Records that a snapshot has replaced the store's state.
     pub fn state_replaced(&self) {
         self.journal.mark_everything();
     }
@@ -147,8 +147,8 @@ impl Index {
         applied < covered && lag <= MAX_LAG && self.published().state == State::Ready
     }
 
-    /// Has the indexer take in the waiting changes at once. Returns whether that may soon make it complete, which a long
-    /// build will not.
+    /// Wakes the indexer to process pending changes. Returns whether the index may soon be complete, which is false
+    /// during a long build.
     pub fn hurry(&self) -> bool {
         self.journal.hurry();
         let Published { state, building_since, .. } = *self.published();
@@ -159,13 +159,13 @@ impl Index {
         }
     }
 
-    /// Has the index discarded and built again.
+    /// Requests a full rebuild.
     pub fn rebuild(&self) {
         self.control.lock().rebuilds = true;
         self.journal.hurry();
     }
 
-    /// Has deleted text purged at once, and returns whether the files are free of what had left the store at the first call.
+    /// Requests an immediate purge. Returns whether all text deleted before the first call is gone from the files.
     #[doc(hidden)]
     pub fn purge(&self, is_first: bool) -> bool {
         // In this order: the indexer publishes deletions before it reports their changes as done.
@@ -183,18 +183,18 @@ impl Index {
         waiting.into_iter().chain(published.stale_since).all(|since| since > before)
     }
 
-    /// Has the checksums of all files verified.
+    /// Requests verification of all file checksums.
     pub fn verify(&self) {
         self.control.lock().verifies = true;
         self.journal.hurry();
     }
 
-    /// Tells it how much disk space there is.
+    /// Sets the disk space level.
     pub fn set_space(&self, space: Space) {
         self.control.lock().space = space;
     }
 
-    /// What it is doing, and how large it is.
+    /// The index's state and size.
     pub fn status(&self) -> Status {
         let control = self.control.lock();
         let (repairs, problem, rebuilds) =

@@ -32,7 +32,7 @@ pub struct Options {
     pub purge_after: Duration,
     /// See [`PURGE_DEADLINE`].
     pub purge_deadline: Duration,
-    /// The least time between two saves that checkpoints cause.
+    /// The minimum interval between saves triggered by checkpoints.
     pub save_every: Duration,
     /// The messages that one batch reads. The segments in memory are saved once they have half as many.
     pub batch_messages: u64,
@@ -57,7 +57,7 @@ pub struct Indexer {
     options: Options,
     parts: Vec<Part>,
     next_number: u64,
-    /// What the store must have applied before a saved index is touched, and the mark that it must know then.
+    /// The index that the store must reach before a saved index is modified, and the mark that it must then recognize.
     awaited: Option<(u64, Option<Mark>)>,
     changes: Option<(Changes, Backlog)>,
     walk: Option<Walk>,
@@ -173,7 +173,7 @@ impl Indexer {
         self.building_since.get_or_insert_with(Instant::now);
     }
 
-    /// Does a bounded amount of what is due; returns whether there is more to do at once.
+    /// Does a bounded amount of work; returns whether more is ready.
     ///
     /// # Errors
     /// The store has stopped, or the index cannot be read or written.
@@ -231,7 +231,7 @@ impl Indexer {
         Ok(true)
     }
 
-    /// Indexes a batch of the changes; returns whether that were all that it had taken.
+    /// Indexes a batch of changes; returns whether all taken changes are done.
     fn follow(&mut self) -> Result<bool, Error> {
         let applied = || end_of(&self.store.applied_state());
         let taken = self.changes.take().or_else(|| self.index.journal.take(applied));
@@ -301,7 +301,7 @@ impl Indexer {
         }
     }
 
-    /// The parts on disk or in memory, with their places.
+    /// The parts on disk or in memory, with their indices.
     fn parts_on(&self, disk: bool) -> impl Iterator<Item = (usize, &Part)> {
         self.parts
             .iter()
@@ -309,7 +309,7 @@ impl Indexer {
             .filter(move |(_, part)| part.segment.number().is_some() == disk)
     }
 
-    /// Removes the parts at these places, and returns those that have documents.
+    /// Removes the parts at these indices, and returns the non-empty ones.
     fn take_parts(&mut self, mut places: Vec<usize>) -> Vec<Part> {
         places.sort_unstable();
         let taken = places.into_iter().rev().map(|place| self.parts.remove(place));
@@ -391,7 +391,7 @@ impl Indexer {
         Ok(())
     }
 
-    /// Takes in the result of the running merge, if it has ended or `waits` is set; returns whether it did.
+    /// Applies the running merge's result, if it has finished or `waits` is set; returns whether it did.
     ///
     /// # Errors
     /// The merge failed, or its result cannot be saved.
@@ -415,7 +415,7 @@ impl Indexer {
         if !self.has_store_caught_up()? {
             return Ok(());
         }
-        // What was taken before, and what came since. A longer backlog is not worth delaying a shutdown for.
+        // One pass for changes already taken, and one for newer ones. A longer backlog must not delay shutdown.
         for _ in 0..2 {
             if self.follow()? {
                 self.publish();
@@ -425,7 +425,7 @@ impl Indexer {
         self.save()
     }
 
-    /// When the oldest text left the store that may be in the files, apart from the changes that still wait.
+    /// The time of the oldest deletion whose text may still be in the files, excluding pending changes.
     fn stale_since(&self) -> Option<Instant> {
         let parts = self.parts_on(true).filter_map(|(_, part)| part.stale_since);
         let walk = self.walk.as_ref().and_then(|walk| walk.stale_since);

@@ -1,5 +1,5 @@
-//! Which messages have changed since the indexer last looked. `apply` adds to it, so it is bounded and never waits for
-//! more than a swap.
+//! Tracks changed messages for the indexer. `apply` writes to it, so it is bounded and never blocks for longer than a
+//! swap.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -93,7 +93,8 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Starts recording, unless it does. `start` has the store report changes, and returns the first entry with which it does.
+    /// Starts recording, if not already started. `start` enables the store's change reports, and returns the first
+    /// reported entry.
     pub(crate) fn record(&self, start: impl FnOnce() -> u64) {
         if !self.is_recording.swap(true, Ordering::SeqCst) {
             let first = start();

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-/// Most terms of a query. A phrase is one term.
+/// Maximum number of terms of a query. A phrase is one term.
 pub const MAX_TERMS: usize = 16;
-/// Fewest characters of a prefix.
+/// Minimum length of a prefix, in characters.
 pub const MIN_PREFIX_CHARS: usize = 2;
-/// Most words that a prefix could match in release 40f098e. There is no such limit now.
+/// Maximum number of words that a prefix could match in release 40f098e. There is no such limit now.
 pub const MAX_PREFIX_WORDS: usize = 1_000;
 /// A longer word is indexed by this many bytes, and verified whole.
 pub const INDEXED_WORD_BYTES: usize = 32;
-/// Most highlighted ranges of a body or a file name.
+/// Maximum number of highlighted ranges of a body or a file name.
 pub const MAX_RANGES: usize = 100;
 /// A page ends after this many candidates that the reader can see.
 pub const MAX_CANDIDATES: usize = 2_000;
@@ -22,7 +22,7 @@ pub const MAX_LAG: Duration = Duration::from_secs(2);
 pub const PURGE_AFTER: Duration = Duration::from_secs(30 * 60);
 /// If deleted text is still in the files after this long, the whole index is deleted and rebuilt.
 pub const PURGE_DEADLINE: Duration = Duration::from_secs(50 * 60);
-/// Most documents of a segment, which bounds the time and memory of a purge.
+/// Maximum number of documents of a segment, which bounds the time and memory of a purge.
 pub const MAX_SEGMENT_DOCUMENTS: u64 = 1_000_000;
-/// Most ranges of changed messages that wait for the indexer. Beyond that, it compares all messages.
+/// Maximum number of ranges of changed messages that wait for the indexer. Beyond that, it compares all messages.
 pub const MAX_PENDING_RANGES: usize = 100_000;

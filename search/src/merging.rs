@@ -1,6 +1,6 @@
-//! Which segments are merged, and a merge that runs beside the indexer.
+//! The merge policy and background merges.
 //!
-//! Merging keeps segments few, and is the only way in which deleted text leaves the files.
+//! Merging limits the number of segments, and is the only way that deleted text is removed from the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,7 @@ const FAN_IN: usize = 8;
 /// All segments below this weight count as similar.
 const SMALL: u64 = 4_096;
 
-/// Of these parts, given with their places, those that should become one because they are many.
+/// Selects parts of similar weight to merge, by index, once there are enough of them.
 pub(crate) fn similar<'a>(parts: impl Iterator<Item = (usize, &'a Part)>) -> Option<Vec<usize>> {
     let mut tiers: BTreeMap<Option<u32>, Vec<(u64, usize)>> = BTreeMap::new();
     for (place, part) in parts.filter(|(_, part)| part.weight() <= MAX_SEGMENT_DOCUMENTS / 2) {
@@ -59,7 +59,7 @@ pub(crate) fn to_purge<'a>(
 pub(crate) struct Merge {
     /// The new segment's number.
     pub(crate) number: u64,
-    /// What is merged, with the deletions of the moment when it began.
+    /// The source parts, with their deletions as of the start of the merge.
     sources: Vec<Part>,
     result: mpsc::Receiver<Result<Segment, Error>>,
     cancelled: Arc<AtomicBool>,
@@ -93,7 +93,7 @@ impl Merge {
         Ok(Self { number, sources, result, cancelled, _thread: thread })
     }
 
-    /// When the oldest text left the store that it removes.
+    /// The time of the oldest deletion that this merge purges.
     pub(crate) fn stale_since(&self) -> Option<Instant> {
         self.sources.iter().filter_map(|source| source.stale_since).min()
     }
@@ -107,7 +107,7 @@ impl Merge {
         self.sources.iter().find(|source| Arc::ptr_eq(&source.segment, &part.segment))
     }
 
-    /// If it has ended, puts the new segment in the place of its sources, with what was deleted from them meanwhile.
+    /// Once finished, replaces the sources with the new segment, carrying over deletions made during the merge.
     pub(crate) fn finish(&self, parts: &mut Vec<Part>, waits: bool) -> Result<bool, Error> {
         let result = if waits { self.result.recv().ok() } else { self.result.try_recv().ok() };
         let Some(result) = result else { return Ok(false) };
