@@ -1,21 +1,21 @@
-//! How long things become when they are encoded, before they are.
+//! Upper bounds of encoded sizes.
 //!
-//! A page must fit into a frame. So whoever gathers one adds up these bounds and stops in time;
-//! the bounds hold for both encodings, and are close for ordinary text.
+//! A page must fit in a frame, so its builder sums these bounds and stops at the limit. They hold for both encodings,
+//! and are tight for ordinary text.
 
 use super::limits::MAX_FRAME_BYTES;
 
-/// Space for what is around a page's elements: envelope, counters, ids.
+/// Space reserved for a page's envelope, counters and IDs.
 pub const PAGE_OVERHEAD_BYTES: usize = 1024;
-/// What a page's elements may take together, by their bounds.
+/// The size budget for a page's elements.
 pub const MAX_PAGE_BYTES: usize = MAX_FRAME_BYTES - PAGE_OVERHEAD_BYTES;
 /// Field names, punctuation and numbers of a message, in JSON.
 pub(crate) const MESSAGE_FIELDS: usize = 200;
-/// The same of an item, without its message.
+/// JSON overhead of an item, without its message.
 pub(crate) const ITEM_FIELDS: usize = 160;
-/// The same of a member, and of what it reacts with.
+/// JSON overhead of a member or a reaction.
 pub(crate) const MEMBER_FIELDS: usize = 120;
-/// A body's bytes in the longest form that any text or bytes have.
+/// The worst-case encoded size of one body byte.
 pub(crate) const LONGEST_BYTE: usize = 6;
 
 /// A text in JSON: quotes, and escapes of up to six bytes.

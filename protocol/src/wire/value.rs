@@ -1,8 +1,8 @@
-//! A request's fields as they were sent, before anybody knows whether they are right.
+//! A request's raw fields, before validation.
 //!
-//! Borrowed from the frame and bounded: past [`MAX_REQUEST_VALUES`] values, or deeper than any
-//! request needs, the rest is read over and stands as [`Value::Other`]. So a frame costs the
-//! decoder little more memory than its own length, whatever it says.
+//! They are borrowed from the frame and bounded: values beyond [`MAX_REQUEST_VALUES`], or nested deeper than any request
+//! needs, are skipped and become [`Value::Other`]. Decoding any frame therefore takes little more memory than its
+//! length.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -151,7 +151,7 @@ impl<'de> DeserializeSeed<'de> for KeySeed {
     }
 }
 
-/// Reads over a value, however it is made.
+/// Skips a value of any type.
 pub(crate) fn skip_value<'de, A: MapAccess<'de>>(map: &mut A) -> Result<(), A::Error> {
     map.next_value::<IgnoredAny>().map(|_| ())
 }
