@@ -52,7 +52,7 @@ static TARGETS: LazyLock<Targets> = LazyLock::new(|| {
     targets
 });
 
-/// What a name may have anywhere, without it being typed. A zero ends a name in the store.
+/// Whether a character may occur anywhere in a name without being typed. NUL terminates a name in the store.
 fn is_separator(character: char) -> bool {
     character != '\0' && (!is_letter(character) || is_ignored(character))
 }
@@ -94,7 +94,7 @@ impl NamePrefix {
         Self { spellings: all.into_iter().flat_map(spell).collect() }
     }
 
-    /// `None` if a name begins so. Otherwise a later text, such that no name between the two does.
+    /// `None` if the name matches. Otherwise the next key to seek to: no name in between matches.
     pub fn skip(&self, name: &str) -> Option<String> {
         let mut rests: BTreeSet<&str> = self.spellings.iter().map(String::as_str).collect();
         for (at, character) in name.char_indices() {

@@ -1,4 +1,4 @@
-//! The ways in which a text can have a term of a query. Each finds its occurrences, and says what the index then has.
+//! Patterns by which a query term can match a text. Each finds its occurrences and plans its index lookups.
 
 use std::ops::Range;
 

@@ -186,7 +186,7 @@ enum Source {
     /// The rarest first.
     All(Vec<Documents>),
     Any(Vec<Documents>),
-    /// Each piece with its two cuts, in the order of their ends; and room for a number at each cut.
+    /// Each piece with its two cuts, ordered by end, and scratch space for a number at each cut.
     Pieces(Vec<(usize, usize, Documents)>, Vec<u32>),
 }
 

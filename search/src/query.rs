@@ -1,4 +1,4 @@
-//! What a user typed, as terms that must all occur, and where a text has them. No syntax is an error.
+//! Parses a query into required terms, and locates them in a text. There are no syntax errors.
 
 use std::cell::LazyCell;
 use std::ops::Range;
@@ -115,7 +115,7 @@ impl Query {
         (!is_found.contains(&false)).then_some(highlights)
     }
 
-    /// What the index has of every match. With `has_format_1`, it also covers what such documents were found by.
+    /// The index lookups that cover every match. With `has_format_1`, they also cover format 1 documents.
     pub(crate) fn plan(&self, has_format_1: bool) -> Plan<'_> {
         let terms = self.terms.iter().enumerate().map(|(index, exact)| {
             let readings = self.readings.iter().filter(|it| it.terms.contains(&index));

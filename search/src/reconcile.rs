@@ -157,7 +157,7 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// The same sequences as ascending ranges that do not overlap.
+/// Merges ranges into ascending, disjoint ones.
 fn disjoint(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
     ranges.sort_unstable();
     ranges.dedup_by(|next, kept| {
@@ -201,7 +201,7 @@ impl Walk {
         }
     }
 
-    /// How far it has come in a store with so many messages; below 100.
+    /// Progress in percent, given the store's message count; always below 100.
     pub(crate) fn percent(&self, messages: u64) -> u8 {
         (100 * self.read / (messages + self.read_first).max(1)).min(99) as u8
     }

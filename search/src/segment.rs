@@ -39,7 +39,7 @@ const FINGERPRINT: Field = Field::from_field_id(5);
 const TOKENIZER: &str = "roost";
 /// tantivy sizes a new segment's table of terms by this. The table grows, and most segments stay small.
 const INITIAL_BYTES: usize = 1 << 20;
-/// A segment with long messages weighs as much as one with a document for each so many bytes.
+/// For long messages, this many bytes weigh as much as one document.
 const BYTES_PER_WEIGHT: u64 = 128;
 
 /// The fields, in the order of their constants.
@@ -309,7 +309,7 @@ impl Part {
         u64::from(self.segment.documents - self.deletions)
     }
 
-    /// About what it will take once it is purged.
+    /// Its estimated size after a purge.
     pub(crate) fn live_bytes(&self) -> u64 {
         self.segment.bytes * self.live() / u64::from(self.segment.documents)
     }

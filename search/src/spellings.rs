@@ -13,7 +13,7 @@ const KANA: [(&str, &str); 5] =
     [("ゔあ", "ば"), ("ゔい", "び"), ("ゔえ", "べ"), ("ゔお", "ぼ"), ("ゔ", "ぶ")];
 /// The Japanese verbs that most often begin a compound, in which their kana may be left out.
 const VERB_STEMS: &str = "申し 打ち 問い 引き 引っ 受け 取り 振り 払い 売り 買い 貸し 借り 切り 組み 立ち 立て 待ち 乗り 締め 差し 割り 繰り 持ち 呼び 積み";
-/// Most places in a term at which a long vowel is added or left out.
+/// Maximum positions in a term at which a long vowel is added or omitted.
 const MAX_VOWEL_PLACES: usize = 8;
 /// Fewest characters of another spelling.
 const MIN_CHARS: usize = 3;

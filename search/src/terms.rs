@@ -11,7 +11,7 @@ use crate::tokens::{Kind, Tokens};
 /// A longer word, or one with more runs of letters and of digits, is mostly a hash or a key, whose parts would fill the index.
 const MAX_CODE_BYTES: usize = 24;
 const MAX_CODE_PARTS: usize = 3;
-/// A number with so many digits is found by any [`DIGITS`] or more in a row.
+/// A number of this length is found by any [`DIGITS`] or more consecutive digits.
 const LONG_NUMBER: RangeInclusive<usize> = 6..=32;
 pub(crate) const DIGITS: usize = 4;
 

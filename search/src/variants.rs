@@ -34,7 +34,7 @@ static HAN: LazyLock<BTreeMap<char, char>> = LazyLock::new(|| {
     table.iter().map(|(from, to)| (*from, next(next(*to)))).collect()
 });
 
-/// The same for all of [`COMMON_HAN`], without a search.
+/// A direct lookup table of the simplified forms of [`COMMON_HAN`].
 static COMMON: LazyLock<Vec<char>> =
     LazyLock::new(|| COMMON_HAN.map(|it| HAN.get(&it).copied().unwrap_or(it)).collect());
 
