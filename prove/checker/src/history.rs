@@ -1,9 +1,9 @@
-//! What clients saw, event by event.
+//! The history of events that clients observed.
 //!
-//! A call has an `invoke` before its request leaves and one end after its answer came: `ok`, `fail`
-//! (it surely had no effect) or `unknown`. A call without an end is unknown too. Events stand in the
-//! order in which they happened, so "A ended before B began" is a comparison of places. What nobody
-//! asked for, a push or a fault's beginning, is an event of its own that carries its `op`.
+//! A call has an `invoke` before its request is sent, and one completion: `ok`, `fail` (definitely no effect) or
+//! `unknown`. A call without a completion is also unknown. Events are in real-time order, so "A ended before B began"
+//! compares their indices. An unsolicited occurrence, such as a push or the start of a fault, is a standalone event with
+//! its own `op`.
 
 mod answer;
 
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::answer::Answer;
 
-/// What an event says of its call.
+/// The stage of a call that an event records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Stage {
@@ -25,7 +25,7 @@ pub enum Stage {
     Ok,
     /// It had no effect, and never will.
     Fail,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
@@ -41,31 +41,31 @@ pub struct Event {
     pub node: u64,
     /// Which call; unique in the history.
     pub call: u64,
-    /// What happened to it.
+    /// The call's stage.
     #[serde(rename = "type")]
     pub stage: Stage,
-    /// What was asked, in a call's first event.
+    /// The request, in a call's first event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub op: Option<Op>,
-    /// What was answered, in an `ok`.
+    /// The response, in an `ok`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<Answer>,
-    /// Why not, in a `fail` or `unknown`: the protocol's code, or the transport's words.
+    /// The protocol's error code or the transport's message, in a `fail` or `unknown`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// What a client asks.
+/// A client operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case")]
 pub enum Op {
-    /// Makes a group; `members` are all its members, the owner too.
+    /// Creates a group; `members` includes the owner.
     Create {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Its own name for it.
+        /// The idempotency key.
         client_id: String,
-        /// Everybody in it.
+        /// The initial members.
         members: Vec<String>,
         /// Whether it keeps messages only until all devices of all members have them.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -76,9 +76,9 @@ pub enum Op {
     },
     /// Sends, to a conversation or directly to a user.
     Send {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// The same in every repetition.
+        /// The idempotency key, reused by retries.
         client_id: String,
         /// The body's text.
         body: String,
@@ -97,34 +97,34 @@ pub enum Op {
     },
     /// Adds members to a group.
     AddMembers {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which one.
+        /// The conversation ID.
         conversation: String,
-        /// Whom.
+        /// The affected users.
         members: Vec<String>,
     },
     /// Removes members from a group.
     RemoveMembers {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which one.
+        /// The conversation ID.
         conversation: String,
-        /// Whom.
+        /// The affected users.
         members: Vec<String>,
     },
     /// Leaves a group.
     Leave {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which one.
+        /// The conversation ID.
         conversation: String,
     },
     /// Reads the queue above a sequence.
     Pull {
-        /// Whose.
+        /// The owning user.
         user: String,
-        /// Above which.
+        /// The sequence to read after.
         after: u64,
         /// Whether everything that was completed before must show.
         #[serde(default)]
@@ -132,20 +132,20 @@ pub enum Op {
         /// The applied index that the client carried.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         applied: Option<u64>,
-        /// Part of the last reading, after all faults, of everything that this node holds.
+        /// Whether it is part of the final read of this node, after all faults.
         #[serde(default)]
         last: bool,
     },
     /// Items that a node pushed; an event of its own.
     Push {
-        /// Whose.
+        /// The owning user.
         user: String,
         /// The `call` of the `connect` on whose connection they came.
         connection: u64,
     },
     /// Acknowledges the queue.
     Ack {
-        /// Whose.
+        /// The owning user.
         user: String,
         /// Which device's cursor.
         device: String,
@@ -154,7 +154,7 @@ pub enum Op {
     },
     /// Opens a connection.
     Connect {
-        /// Whose.
+        /// The owning user.
         user: String,
         /// Which device.
         device: String,
@@ -167,56 +167,56 @@ pub enum Op {
     },
     /// Reads a conversation above a sequence.
     History {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which one.
+        /// The conversation ID.
         conversation: String,
-        /// Above which.
+        /// The sequence to read after.
         after: u64,
         /// As with `pull`.
         #[serde(default)]
         last: bool,
     },
-    /// Takes over, as a back end, what the feed has next.
+    /// Reads the next feed events, as a backend.
     Follow {},
-    /// Asks a node where it stands.
+    /// Reads a node's status.
     Status {},
     /// A fault: it begins at the `invoke` and has ended at the `ok`.
     Fault {
-        /// Which.
+        /// The fault's name.
         name: String,
         /// The nodes that it hits.
         nodes: Vec<u64>,
     },
     /// Replaces a message's body.
     Edit {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
-        /// Which message.
+        /// The message sequence.
         seq: u64,
-        /// The same in every repetition.
+        /// The idempotency key, reused by retries.
         client_id: String,
         /// The new body's text.
         body: String,
     },
     /// Recalls a message.
     Recall {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
-        /// Which message.
+        /// The message sequence.
         seq: u64,
     },
     /// Adds or removes a reaction.
     React {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
-        /// Which message.
+        /// The message sequence.
         seq: u64,
         /// The reaction's text.
         reaction: String,
@@ -225,60 +225,60 @@ pub enum Op {
     },
     /// Changes how long a conversation keeps its messages.
     SetRetention {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
         /// The new retention.
         retention: Retention,
     },
     /// Bans a user from a conversation, which ends the membership.
     Ban {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
-        /// Whom.
+        /// The affected user.
         member: String,
     },
     /// Clears a conversation's history for one user.
     Clear {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
         /// Up to which message.
         to: u64,
     },
     /// Hides from new members what was sent before they joined.
     HidePast {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
     },
     /// Shows it to them again.
     ShowPast {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
     },
     /// Changes a contact, a remark or a block.
     Relate {
-        /// Who.
+        /// The calling user.
         user: String,
         /// With whom.
         other: String,
     },
     /// Reads the replies in a thread above a sequence.
     Thread {
-        /// Who.
+        /// The calling user.
         user: String,
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
         /// The thread's first message.
         root: u64,
-        /// Above which.
+        /// The sequence to read after.
         after: u64,
     },
     /// Adds a piece to a streaming message.
     Append {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
-        /// Which message.
+        /// The message sequence.
         seq: u64,
         /// Where the piece begins in the whole text, in bytes.
         offset: u64,
@@ -287,14 +287,14 @@ pub enum Op {
     },
     /// Reads a streaming message's text so far; as an event of its own, a piece that a node pushed.
     Piece {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
-        /// Which message.
+        /// The message sequence.
         seq: u64,
     },
     /// Searches messages.
     Search {
-        /// Who.
+        /// The calling user.
         user: String,
         /// The query.
         text: String,
@@ -312,24 +312,24 @@ pub enum Op {
     },
     /// Deletes a conversation.
     DeleteConversation {
-        /// Which conversation.
+        /// The conversation ID.
         conversation: String,
     },
     /// Starts the deletion of a user, which goes on after the answer.
     DeleteUser {
-        /// Whom.
+        /// The affected user.
         user: String,
         /// Whether the user's messages stay, under another name.
         keeps_messages: bool,
     },
     /// Removes a device with its cursor.
     RemoveDevice {
-        /// Whose.
+        /// The owning user.
         user: String,
-        /// Which.
+        /// The device.
         device: String,
     },
-    /// Sets up a webhook that is told of every message.
+    /// Creates a webhook that receives every message.
     SetWebhook {
         /// Its name.
         name: String,
@@ -360,7 +360,7 @@ pub enum Op {
     },
 }
 
-/// What a send says besides its body.
+/// A send's optional fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Extras {
@@ -380,18 +380,18 @@ pub struct Extras {
     pub streaming: bool,
 }
 
-/// A line that is no event.
+/// Why a history could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The file.
+    /// An I/O error.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The line.
+    /// A line is not a valid event.
     #[error("line {line}: {reason}")]
     Line {
-        /// Which, from 1.
+        /// The line number, from 1.
         line: usize,
-        /// What is wrong with it.
+        /// The parse error.
         reason: serde_json::Error,
     },
 }

@@ -1,4 +1,4 @@
-//! What the checks look things up in, made in one pass over the history.
+//! Lookup tables for the checks, built in one pass over the history.
 
 mod bounds;
 pub(crate) mod causes;
@@ -17,19 +17,19 @@ use self::delivery::Receivers;
 use self::groups::{Change, Group};
 use crate::history::{Answer, Event, History, Op, Stage};
 
-/// A message's own name: its sender's, and the sender's name for the send.
+/// A message's identity: its sender and client ID.
 pub(crate) type Key<'h> = (&'h str, &'h str);
 
-/// A call with both its ends.
+/// A call with its invocation and completion.
 #[derive(Debug)]
 pub(crate) struct Call<'h> {
     pub(crate) id: u64,
     pub(crate) process: u64,
     pub(crate) node: u64,
     pub(crate) op: &'h Op,
-    /// The place of its first event.
+    /// The history index of its first event.
     pub(crate) begin: usize,
-    /// The place of its last event, if it has ended.
+    /// The history index of its last event, if it has ended.
     pub(crate) end: Option<usize>,
     pub(crate) stage: Stage,
     pub(crate) answer: Option<&'h Answer>,
@@ -39,7 +39,7 @@ pub(crate) struct Call<'h> {
 /// Items that somebody saw.
 #[derive(Debug)]
 pub(crate) struct Seen<'h> {
-    /// The place of the event that showed them.
+    /// The history index of the event that showed them.
     pub(crate) event: usize,
     pub(crate) user: &'h str,
     pub(crate) items: &'h [Item],
@@ -57,29 +57,29 @@ pub(crate) struct SeenMessages<'h> {
     pub(crate) applied: u64,
 }
 
-/// What the last reading found of one queue at one node.
+/// The final read of one queue on one node.
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
     pub(crate) head: u64,
     pub(crate) tail: u64,
     pub(crate) seqs: BTreeSet<u64>,
-    /// The place of its last page.
+    /// The history index of its last page.
     pub(crate) event: usize,
-    /// Whether the reading came to the tail.
+    /// Whether the read reached the tail.
     pub(crate) whole: bool,
 }
 
-/// Where a message stands: its conversation, and its sequence there.
+/// A message's conversation and sequence.
 pub(crate) type Position<'h> = (&'h str, u64);
 
 /// The attempts of one message.
 #[derive(Debug, Default)]
 pub(crate) struct Attempts {
-    /// Places in [`Index::calls`], in the order of their beginning.
+    /// Indices into [`Index::calls`], in invocation order.
     pub(crate) calls: Vec<usize>,
 }
 
-/// What is known of the message at a position.
+/// The known facts about the message at a position.
 #[derive(Debug)]
 pub(crate) struct Stored<'h> {
     pub(crate) key: Key<'h>,
@@ -99,22 +99,22 @@ pub(crate) struct Index<'h> {
     pub(crate) attempts: HashMap<Key<'h>, Attempts>,
     pub(crate) seen: Vec<Seen<'h>>,
     pub(crate) histories: Vec<SeenMessages<'h>>,
-    /// Queue → sequence → the first of the sights that say most about it.
+    /// Queue → sequence → the first of its most detailed observations.
     pub(crate) queues: HashMap<&'h str, BTreeMap<u64, (&'h Item, usize)>>,
-    /// Conversation → sequence → the first sight of it, in a queue or a history.
+    /// Conversation → sequence → its first observation, in a queue or a history.
     pub(crate) conversations: HashMap<&'h str, BTreeMap<u64, (&'h Message, usize)>>,
-    /// Queue and message → its sequence at the first sight.
+    /// Queue and message → its sequence when first observed.
     pub(crate) places: HashMap<(&'h str, Position<'h>), (u64, usize)>,
-    /// Message → every position that a reply or a sight gave it, with its time and the event. More
-    /// than one is no violation where the dedup window had ended between them.
+    /// Message → every acknowledged or observed position, with its time and event. Several are allowed if the
+    /// deduplication window expired between them.
     pub(crate) positions: HashMap<Key<'h>, BTreeMap<Position<'h>, (u64, usize)>>,
-    /// The messages that a reply or a sight gave a position.
+    /// Messages with an acknowledged or observed position.
     pub(crate) stored: HashMap<Position<'h>, Stored<'h>>,
     pub(crate) changes: Changes<'h>,
     receivers: Receivers<'h>,
     bounds: Bounds<'h>,
     groups: HashMap<&'h str, Group<'h>>,
-    /// Queue → node → the last reading.
+    /// Queue → node → the final read.
     pub(crate) drains: HashMap<&'h str, BTreeMap<u64, Drain>>,
 }
 
@@ -221,7 +221,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    /// Members that come and go. What failed changed nothing.
+    /// Records a membership change, unless it failed.
     fn take_change(&mut self, at: usize) {
         let call = &self.calls[at];
         let (conversation, users, joins) = match call.op {
@@ -289,7 +289,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    /// A message's own name. The message of a deleted user shows another sender, and is named as it was sent.
+    /// A message's key. A deleted user's message shows another sender, but keeps its original key.
     pub(crate) fn key(&self, conversation: &'h str, message: &'h Message) -> Key<'h> {
         let shown: Key<'h> = (&message.sender, &message.client_id);
         if self.changes.users.is_empty() || self.attempts.contains_key(&shown) {
@@ -338,8 +338,8 @@ impl<'h> Index<'h> {
             })
     }
 
-    /// Who must get what a send sends that took effect within the span of events: nobody of whom
-    /// that is not sure, because the group is not known or was changing.
+    /// The definite recipients of a send that took effect within `span`. Excludes users whose membership was unknown or
+    /// changing.
     pub(crate) fn recipients(&self, op: &'h Op, span: (usize, usize)) -> Vec<&'h str> {
         let mut candidates = self.candidates(op);
         if let Op::Send { conversation: Some(conversation), .. } = op {
@@ -349,7 +349,7 @@ impl<'h> Index<'h> {
         candidates
     }
 
-    /// Who may get it.
+    /// The possible recipients of a send.
     pub(crate) fn candidates(&self, op: &'h Op) -> Vec<&'h str> {
         let Op::Send { user, conversation, to, .. } = op else { return Vec::new() };
         match (conversation, to) {
@@ -407,8 +407,7 @@ impl<'h> Index<'h> {
         (begin, until)
     }
 
-    /// Whether all places of a message are of one dedup window, as far as anybody saw: then there may
-    /// be only one.
+    /// Whether all observed positions of a message fall in one deduplication window, so that only one is allowed.
     pub(crate) fn is_stored_once(&self, key: Key<'h>) -> bool {
         let times = self.positions.get(&key).into_iter().flat_map(|positions| positions.values());
         let times = times.map(|(at_ms, _)| *at_ms);
@@ -418,7 +417,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    /// The acknowledged attempts of a message, with their answers' places.
+    /// A message's acknowledged attempts, with the event indices of their responses.
     pub(crate) fn acknowledged<'a>(
         &'a self,
         attempts: &'a Attempts,
@@ -429,13 +428,13 @@ impl<'h> Index<'h> {
         })
     }
 
-    /// The places of a call's events.
+    /// The indices of a call's events.
     pub(crate) fn both_ends(&self, call: &Call<'h>) -> Vec<usize> {
         std::iter::once(call.begin).chain(call.end).collect()
     }
 }
 
-/// How much a sight of an item says about it.
+/// How detailed an observation of an item is.
 fn detail(item: &Item) -> u8 {
     match item.content {
         ItemContent::Expired => 0,

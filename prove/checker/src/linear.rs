@@ -1,51 +1,51 @@
-//! A search for a linear order of one small register's calls, after Wing and Gong, with Lowe's
-//! memory of the configurations that were tried (“Testing for linearizability”, 2017).
+//! Linearizability checking for one small register: Wing and Gong's search with Lowe's memoization (“Testing for
+//! linearizability”, 2017).
 //!
-//! A call whose outcome is unknown may take effect at any time after it began, or never: it ends
-//! after all others, and any answer is right for it.
+//! A call with an unknown outcome may take effect at any time after its invocation, or never. It is treated as
+//! completing last, with any response.
 
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// What a register may do.
+/// A register's sequential specification.
 pub trait Register {
-    /// What it holds.
+    /// The register's state.
     type State: Clone + Eq + Hash;
     /// A call, with its answer if that is known.
     type Call;
 
-    /// What it holds at first.
+    /// The initial state.
     fn initial(&self) -> Self::State;
-    /// What it holds after the call; `None` if the known answer is not the one that it would give.
+    /// The state after the call; `None` if the recorded response is inconsistent with it.
     fn step(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State>;
 }
 
 /// A call and when it was under way.
 #[derive(Debug, Clone, Copy)]
 pub struct Timed<C> {
-    /// The place of its beginning.
+    /// The event index of its invocation.
     pub begin: usize,
-    /// The place of its end; none if its outcome is unknown.
+    /// The event index of its completion; `None` if its outcome is unknown.
     pub end: Option<usize>,
     /// The call.
     pub call: C,
 }
 
-/// What a search found.
+/// The result of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Found {
     /// A linear order.
     Order,
-    /// That there is none; the most calls that an order could hold before it got stuck.
+    /// No linearization exists.
     None {
-        /// How many.
+        /// The length of the longest partial linearization.
         longest: usize,
     },
-    /// Nothing, within the bound.
+    /// The search reached its limit.
     Undecided,
 }
 
-/// Searches, looking at no more than `most_configurations`.
+/// Searches for a linearization, visiting at most `most_configurations`.
 pub fn search<R: Register>(
     register: &R,
     calls: &[Timed<R::Call>],
@@ -55,7 +55,7 @@ pub fn search<R: Register>(
     order.sort_by_key(|&at| calls[at].begin);
     let mut search = Search { register, calls, order, tried: HashSet::new(), longest: 0 };
     let known = calls.iter().filter(|call| call.end.is_some()).count();
-    // A stack of its own: a long history must not overflow the thread's.
+    // An explicit stack, so that a long history cannot overflow the thread's.
     let mut stack = vec![(Done::default(), register.initial(), 0)];
     while let Some((done, state, known_done)) = stack.pop() {
         if known_done == known {
@@ -70,8 +70,8 @@ pub fn search<R: Register>(
     Found::None { longest: search.longest }
 }
 
-/// Which calls, in the order of their beginning, stand in the order so far: all below `below`, and
-/// the places in `above`, which are few because few calls overlap.
+/// The calls linearized so far, by invocation index: all below `below`, plus those in `above`, which is small because
+/// few calls overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 struct Done {
     below: usize,
@@ -116,7 +116,7 @@ impl<R: Register> Search<'_, R> {
         known_done: usize,
         stack: &mut Vec<(Done, R::State, usize)>,
     ) {
-        // Who begins after another's end cannot come before it.
+        // A call invoked after another has completed cannot precede it.
         let mut first_end = usize::MAX;
         let mut next = Vec::new();
         for place in done.below..self.order.len() {

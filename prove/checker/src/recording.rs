@@ -64,7 +64,7 @@ impl Op {
         }
     }
 
-    /// The same for an operation of any version.
+    /// The record of a request of any protocol version.
     pub fn of_any(user: &str, device: &str, operation: &AnyOperation) -> Self {
         match operation {
             AnyOperation::Released(operation, additions) => {
@@ -181,7 +181,7 @@ impl Answer {
         }
     }
 
-    /// The same for an operation of any version.
+    /// The record of a response of any protocol version.
     pub fn of_any(answer: &AnyAnswer) -> Self {
         match answer {
             AnyAnswer::Released(ok) => Self::of(ok),

@@ -9,7 +9,7 @@ use crate::index::{Call, Index};
 use crate::linear::{Found, Register, Timed, search};
 use crate::report::Report;
 
-/// Configurations that a search may look at.
+/// Maximum configurations that a search visits.
 const MOST_CONFIGURATIONS: usize = 50_000;
 
 /// A device's cursor: acknowledging moves it to the maximum; connecting reads it.
@@ -57,7 +57,7 @@ enum DedupAnswer<'h> {
     Reused,
 }
 
-/// What is stored: the body, and where, once somebody was told.
+/// The stored body, and its position once acknowledged.
 type Stored<'h> = Option<(&'h str, Option<(&'h str, u64)>)>;
 
 impl<'h> Register for DedupKey<'h> {
@@ -103,7 +103,7 @@ fn cursors(index: &Index<'_>, report: &mut Report) {
                 };
                 ((user, device), CursorCall::Ack { seq: *seq, shown })
             }
-            // One that says where it is may be let in by a node that knows no leader.
+            // A node without a leader may accept a `connect` that has `after`.
             (
                 Op::Connect { user, device, after: None, .. },
                 Some(Answer::Connected { cursor, .. }),
@@ -121,7 +121,7 @@ fn cursors(index: &Index<'_>, report: &mut Report) {
 }
 
 fn dedup_keys(index: &Index<'_>, report: &mut Report) {
-    // One that is stored twice is a window's end, or a violation of its own.
+    // A message stored twice either outlived the dedup window or is reported separately.
     for (key, attempts) in index.attempts.iter().filter(|(key, _)| index.is_stored_once(**key)) {
         let calls: Vec<_> = attempts
             .calls
@@ -159,7 +159,7 @@ fn say<C>(report: &mut Report, promise: u8, what: &str, found: Found, calls: &[T
         Found::None { longest } => {
             let mut order: Vec<&Timed<C>> = calls.iter().collect();
             order.sort_by_key(|call| call.begin);
-            // The calls about the place where every order gets stuck.
+            // The calls around the point at which linearization fails.
             let about = order.iter().skip(longest.saturating_sub(2)).take(4);
             let events: Vec<usize> =
                 about.flat_map(|call| std::iter::once(call.begin).chain(call.end)).collect();

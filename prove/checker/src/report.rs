@@ -9,7 +9,7 @@ use crate::index::Index;
 /// Violations that are kept of each kind; the others are counted.
 const KEPT_OF_A_KIND: usize = 5;
 
-/// What a history says of the promises.
+/// The result of checking a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     /// No promise is broken, and everything was read at the end.
@@ -27,13 +27,13 @@ pub struct Violation {
     pub promise: u8,
     /// The anomaly's name.
     pub anomaly: &'static str,
-    /// What contradicts what.
+    /// A description of the contradiction.
     pub what: String,
-    /// The places of the events that show it, in order.
+    /// The indices of the events that show it, in order.
     pub events: Vec<usize>,
 }
 
-/// All that was found.
+/// The checker's findings.
 #[derive(Debug, Clone, Default)]
 pub struct Report {
     /// The first violations of each kind.

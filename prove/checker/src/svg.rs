@@ -79,7 +79,7 @@ pub fn draw(history: &History, violation: &Violation) -> String {
 
 fn draw_bar(out: &mut String, bar: &Bar<'_>, top: f64, x: &impl Fn(u64) -> f64) {
     let left = x(bar.from_ns);
-    // What never ended goes on to the edge.
+    // An incomplete call extends to the edge.
     let right = bar.to_ns.map_or(WIDTH - 20.0, x).max(left + MIN_BAR);
     let colour = match bar.stage {
         Stage::Ok => "#6aa84f",

@@ -19,13 +19,13 @@ fn library() -> anyhow::Result<PathBuf> {
     found.context("libfaketime is not installed (Debian: apt-get install libfaketime)")
 }
 
-/// What the server's environment needs so that its clock follows a file.
+/// The environment variables that make the server's clock follow a file.
 pub(crate) fn environment(file: &Path) -> anyhow::Result<Vec<(&'static str, PathBuf)>> {
     set(file, 0)?;
     Ok(vec![
         ("LD_PRELOAD", library()?),
         ("FAKETIME_TIMESTAMP_FILE", file.to_owned()),
-        // How often it looks, in seconds.
+        // The file's poll interval, in seconds.
         ("FAKETIME_CACHE_DURATION", "1".into()),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
         ("DONT_FAKE_MONOTONIC", "1".into()),

@@ -37,9 +37,9 @@ pub(crate) use damaging::Damage;
 pub(crate) use replacing::Gone;
 pub(crate) use saving::Saved;
 
-/// How long a node may take to get ready, or the cluster to stand still.
+/// Timeout for a node to become ready, or for the cluster to converge.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// The time between two looks.
+/// Poll interval.
 const POLL: Duration = Duration::from_millis(50);
 /// How long a node may take to stop when it is asked to.
 const STOP_PATIENCE: Duration = Duration::from_secs(20);
@@ -47,14 +47,14 @@ const STOP_PATIENCE: Duration = Duration::from_secs(20);
 /// The cluster under test.
 pub(crate) struct Cluster {
     binary: PathBuf,
-    /// What the nodes run until they are upgraded.
+    /// The binary that nodes run before the upgrade.
     before: Option<PathBuf>,
     /// The newest state machine version of the program that they start with.
     first_version: u64,
     folder: PathBuf,
     settings: Vec<String>,
     clocks: bool,
-    /// Whether a node that starts counts its whole store anew, and refuses one that is not whole.
+    /// Whether nodes verify their whole store at startup, and reject an inconsistent one.
     verifying: AtomicBool,
     nodes: Vec<Mutex<Node>>,
     /// Held while a node is replaced, or its store damaged: two that are gone for good are one too many.
@@ -63,7 +63,7 @@ pub(crate) struct Cluster {
     disks: Vec<LossyDisk>,
     /// The detour for packets.
     pub(crate) links: Arc<Links>,
-    /// Ends of nodes that nobody asked for.
+    /// Unexpected node exits.
     ended: Mutex<Vec<String>>,
     /// The newest backup.
     saved: Mutex<Option<Saved>>,
@@ -75,17 +75,17 @@ pub(crate) struct Cluster {
 struct Node {
     process: Option<Child>,
     paused: bool,
-    /// It may end by itself, for a fault that leaves it no choice.
+    /// Whether a fault permits it to exit.
     may_end: bool,
     /// Faults that keep it down.
     held: u32,
-    /// Whether it runs the program that is tested, and not the one of before.
+    /// Whether it runs the binary under test rather than the older one.
     upgraded: bool,
     /// Whether its peers find it at its other port.
     moved: bool,
-    /// What it joined with, if it took another one's place.
+    /// Its invitation, if it replaced another node.
     invitation: Option<String>,
-    /// Whom it does not hear, by each fault that says so.
+    /// The sources whose packets it drops, by fault.
     deaf: Vec<(u64, BTreeSet<u64>)>,
 }
 
@@ -159,7 +159,7 @@ impl Cluster {
         self.disks.get(node as usize - 1).expect("disks are mounted for the faults that need them")
     }
 
-    /// Sets a node's clock off.
+    /// Sets a node's clock offset.
     pub(crate) fn set_clock(&self, node: u64, offset_ms: i64) -> anyhow::Result<()> {
         clocks::set(&self.clock(node), offset_ms)
     }
@@ -168,7 +168,7 @@ impl Cluster {
         self.folder.join(format!("clock-{node}"))
     }
 
-    /// Says whether a node may end by itself.
+    /// Sets whether a node may exit on its own.
     pub(crate) fn may_end(&self, node: u64, may: bool) {
         self.look_for_ends();
         self.node(node).lock().may_end = may;
@@ -182,7 +182,7 @@ impl Cluster {
         }
     }
 
-    /// What a node printed.
+    /// The path of a node's output log.
     pub(crate) fn log(&self, node: u64) -> PathBuf {
         self.folder.join(format!("node-{node}.log"))
     }
@@ -332,13 +332,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops a node in its tracks.
+    /// Suspends a node's process.
     pub(crate) fn pause(&self, node: u64) -> anyhow::Result<()> {
         self.node(node).lock().paused = true;
         self.signal(node, Signal::STOP)
     }
 
-    /// Lets it go on.
+    /// Resumes a suspended node.
     pub(crate) fn go_on(&self, node: u64) -> anyhow::Result<()> {
         self.node(node).lock().paused = false;
         self.signal(node, Signal::CONT)
@@ -359,7 +359,7 @@ impl Cluster {
         state.process.is_some() && !state.paused
     }
 
-    /// From now on, for the fault `by`, a node does not hear these others (0: the clients).
+    /// Drops a node's inbound packets from these sources (0: the clients), for the fault `by`.
     pub(crate) async fn deafen(&self, by: u64, node: u64, to: BTreeSet<u64>) -> anyhow::Result<()> {
         let all = {
             let mut state = self.node(node).lock();
@@ -389,13 +389,13 @@ impl Cluster {
         }
     }
 
-    /// The ends that nobody asked for, so far.
+    /// Takes the unexpected exits recorded so far.
     pub(crate) fn take_ends(&self) -> Vec<String> {
         self.look_for_ends();
         std::mem::take(&mut self.ended.lock())
     }
 
-    /// What a node says of the cluster; `None` if it does not answer.
+    /// A node's view of the cluster status; `None` if it does not respond.
     pub(crate) async fn status(&self, node: u64) -> Option<Value> {
         self.get(node, "/v1/cluster").await.ok()
     }
@@ -423,7 +423,7 @@ impl Cluster {
         None
     }
 
-    /// Where every node stands, in a line.
+    /// A one-line summary of every node's status.
     pub(crate) async fn stand(&self) -> String {
         let mut all = Vec::new();
         for node in self.numbers() {
@@ -457,7 +457,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a node again whenever it ends, until it has done something; from then on it may not end by itself any more.
+    /// Restarts a node whenever it exits, until a condition holds. Later exits are unexpected.
     async fn start_until<F: Future<Output = bool>>(
         &self,
         node: u64,
@@ -477,7 +477,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until every node stands at the same entry.
+    /// Waits until all nodes have reached the same entry.
     pub(crate) async fn await_standstill(&self) -> anyhow::Result<()> {
         let deadline = Instant::now() + PATIENCE;
         loop {

@@ -1,8 +1,8 @@
-//! The engines alone, on disks that lose their power: what they had said to be durable must be there
-//! afterwards, in the version that they had said it of, or in one that was written later.
+//! Power-loss tests of the storage engines alone. Every key reported durable must survive, in that version or a later
+//! one.
 //!
-//! The writer changes keys checkpoint by checkpoint as the cold tier does and says when each is
-//! durable. What the reader finds is compared with that.
+//! The writer changes keys in checkpoints, like the cold tier, and reports when each is durable. The reader's findings
+//! are compared with those reports.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -30,10 +30,10 @@ const REST: Duration = Duration::from_millis(300);
 /// Findings that are shown for each disk.
 const SHOWN: usize = 5;
 
-/// What the engine said, and so must keep.
+/// The state that the engine reported as durable.
 #[derive(Default)]
 pub(crate) struct Said {
-    /// Of which checkpoint each key is, where it is.
+    /// The checkpoint that last wrote each existing key.
     durable: BTreeMap<u64, u64>,
     /// The newest durable checkpoint; they begin at 1.
     number: u64,
@@ -42,7 +42,7 @@ pub(crate) struct Said {
 }
 
 impl Said {
-    /// What is wrong with the keys that a reader found.
+    /// Durability violations among the keys that a reader found.
     fn breaches(&self, seed: u64, found: &BTreeMap<u64, u64>) -> Vec<String> {
         let under_way = match self.begun {
             true => checkpoint(seed, self.number + 1),
@@ -102,7 +102,7 @@ impl Subject for Said {
     }
 }
 
-/// What a checkpoint changes: a value's length, or `None` where the key goes.
+/// A checkpoint's changes: a value length, or `None` for a deletion.
 fn checkpoint(seed: u64, number: u64) -> BTreeMap<u64, Option<usize>> {
     let mut rng = StdRng::seed_from_u64(seed.wrapping_mul(1_000_003).wrapping_add(number));
     let mut changes = BTreeMap::new();
@@ -119,7 +119,7 @@ fn checkpoint(seed: u64, number: u64) -> BTreeMap<u64, Option<usize>> {
     changes
 }
 
-/// A value that says of which checkpoint it is.
+/// A value that encodes its checkpoint number.
 fn value(number: u64, length: usize) -> Vec<u8> {
     // Noise, so that the tables grow and split.
     let mut value = vec![0; length.max(8)];
@@ -162,7 +162,7 @@ fn write_checkpoints(part: &Part, engine: &dyn Engine, numbers: Range<u64>) -> a
     Ok(())
 }
 
-/// Says each key with the checkpoint that its value is of.
+/// Prints each key with its value's checkpoint number.
 pub(crate) fn read(part: &Part) -> anyhow::Result<()> {
     let engine = open(part)?;
     let mut stdout = std::io::stdout().lock();

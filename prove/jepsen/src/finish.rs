@@ -1,4 +1,4 @@
-//! After the faults: everything comes to stand, and every node is read whole.
+//! The final read: after the faults, waits for convergence and reads everything from every node.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::clients::{Shared, follower, operator};
 
-/// Who reads, in the history.
+/// The reader's process ID in the history.
 const READER: u64 = 20_000;
 /// How often a node's queues are read, at most, until none changes meanwhile.
 const READINGS: usize = 5;
@@ -36,7 +36,7 @@ pub(crate) async fn read_everything(
         read_queues(shared, node, &everybody).await?;
     }
     follower::finish(shared).await?;
-    // What is read above may be right by what a node has in memory.
+    // The reads above may have been served from memory.
     shared.cluster.restart_verifying().await.context("over stores that are counted anew")
 }
 

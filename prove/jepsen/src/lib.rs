@@ -44,10 +44,10 @@ use options::{Arguments, Command};
 
 pub use proof::{Proof, prove};
 
-/// Does what its command line says.
+/// Runs the command line.
 ///
 /// # Errors
-/// What kept it from coming to a verdict.
+/// Any failure that prevented a verdict.
 pub fn main() -> anyhow::Result<ExitCode> {
     match Arguments::parse().command {
         Command::Clean => {

@@ -1,10 +1,9 @@
-//! Slow, lossy, reordering links: packets of chosen nodes take the way through the runner, which
-//! holds each back for a time of its own, loses some and doubles some.
+//! Slow, lossy and reordering links. Selected nodes' packets are routed through the runner, which delays, drops and
+//! duplicates them.
 //!
-//! The kernel here has no netem. So the nodes' routes to each other lead to the bridge's own address,
-//! and from there into a TUN device, whose other end is this module; what it writes back is routed on
-//! as usual. It works for every protocol, begins and ends without any connection noticing, and costs
-//! nothing while no node takes that way.
+//! The kernel here has no netem, so routes between nodes lead to the bridge's address and then into a TUN device that
+//! this module serves. Packets written back are routed normally. This works for every protocol, is transparent to
+//! connections, and costs nothing while unused.
 
 mod device;
 
@@ -27,12 +26,12 @@ const LONGEST_PACKET: usize = 65_536;
 /// Packets that are held back at most; more are lost, as in any router.
 const MOST_HELD: usize = 20_000;
 
-/// What happens to packets.
+/// Network conditions.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Weather {
     /// Every packet's delay.
     pub(crate) delay: Duration,
-    /// And up to so much more, by chance, so that packets overtake each other.
+    /// Maximum random extra delay, which reorders packets.
     pub(crate) jitter: Duration,
     /// The share that is lost.
     pub(crate) loss: f64,
@@ -94,7 +93,7 @@ impl Links {
         !self.lasting.is_zero()
     }
 
-    /// What happens to packets from now on, besides the lasting delay.
+    /// Sets the network conditions, in addition to the permanent delay.
     pub(crate) fn set(&self, weather: Weather) {
         *self.weather.lock() = Weather { delay: self.lasting + weather.delay, ..weather };
     }

@@ -1,8 +1,8 @@
-//! Lives of a disk: a writer works on it until it is killed, the disk may have been full for a moment,
-//! the power goes, and a reader opens what is left.
+//! Crash cycles on a disk: a writer runs until it is killed, the disk may fill briefly, the power fails, and a reader
+//! opens what remains.
 //!
-//! Both are processes of their own, of this program. What they say on their standard output is judged
-//! by the subject of the test: an engine alone (`engines`), or a whole store (`stores`).
+//! Both are child processes of this program. The test's subject checks their standard output: an engine alone
+//! (`engines`), or a whole store (`stores`).
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -20,7 +20,7 @@ use roost_storage::engine::EngineKind;
 use crate::disk::LossyDisk;
 use crate::sandbox;
 
-/// How often each disk's power goes, or its writer dies.
+/// Crash cycles per disk.
 const LIVES: u64 = 12;
 /// How long a reader may take; sled's may wait for ever for a thread that has panicked.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -52,7 +52,7 @@ pub(crate) struct Part {
     pub(crate) from: u64,
 }
 
-/// What is on the disk, as far as its writers have said.
+/// The expected disk state, according to the writers' output.
 pub(crate) trait Subject: Default {
     /// The writer's subcommand: writes until it is killed, or fails.
     const WRITER: &'static str;
@@ -62,10 +62,10 @@ pub(crate) trait Subject: Default {
     /// Where the next writer begins.
     fn next(&self) -> u64;
 
-    /// Takes in what a writer said.
+    /// Processes a writer's output.
     fn hear(&mut self, seed: u64, said: &str) -> anyhow::Result<()>;
 
-    /// What is wrong with what a reader found, if anything is.
+    /// Checks a reader's output, and returns any violation.
     fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>>;
 }
 
@@ -87,7 +87,7 @@ pub(crate) fn run<S: Subject>(options: &Options) -> anyhow::Result<ExitCode> {
     Ok(if lost == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Several lives of one disk; what it lost, if it did.
+/// Runs one disk's crash cycles, and returns any data loss.
 fn lives<S: Subject>(
     options: &Options,
     seed: u64,
@@ -149,7 +149,7 @@ fn has_ended(process: &mut Child) -> anyhow::Result<bool> {
     Ok(false)
 }
 
-/// Starts this program in another part; what it says goes into a file, which never fills up.
+/// Spawns this program as a writer or reader. Its output goes to a file, which cannot block as a pipe would.
 fn part(
     verb: &str,
     engine: EngineKind,

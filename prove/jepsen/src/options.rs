@@ -1,4 +1,4 @@
-//! What a run is told.
+//! Command-line options.
 
 use std::path::{Path, PathBuf};
 use std::process::Command as Process;

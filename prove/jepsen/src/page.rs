@@ -1,4 +1,4 @@
-//! The page that is left of a round: what was done and what was not, the verdict, and how to have it again.
+//! A round's report page: coverage, verdict, and how to reproduce it.
 
 use std::fmt::Write as _;
 
@@ -7,17 +7,17 @@ use roost_checker::{Event, History, Op, Stage};
 use crate::options::Options;
 use crate::tried::Gap;
 
-/// What a round came to.
+/// A round's results.
 pub(crate) struct Shown<'a> {
     pub(crate) options: &'a Options,
     pub(crate) seed: u64,
     /// Whether every promise was kept.
     pub(crate) sound: bool,
-    /// What was wrong besides the promises.
+    /// Problems other than broken promises.
     pub(crate) wrong: &'a [String],
     /// The operations that succeeded.
     pub(crate) tried: &'a str,
-    /// What it did not try.
+    /// Coverage gaps.
     pub(crate) gaps: &'a [Gap],
     /// The report in words.
     pub(crate) text: &'a str,
@@ -61,7 +61,7 @@ pub(crate) fn write(shown: &Shown<'_>, faults: &[Row]) -> String {
         faults.len(),
         options.time.as_secs(),
     );
-    // Text takes whatever is written to it.
+    // Writing to a string cannot fail.
     if !wrong.is_empty() {
         let items: String =
             wrong.iter().map(|what| format!("<li>{}</li>", escaped(what))).collect();

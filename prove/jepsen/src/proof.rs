@@ -1,4 +1,4 @@
-//! `roost prove`: the server's own program, tried by whoever wants to rely on it, with the faults that the machine allows.
+//! `roost prove`: lets users test their server binary with the faults that their machine supports.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use crate::options::Options;
 use crate::run::say;
 use crate::{block_on, network, run, sandbox};
 
-/// What works everywhere.
+/// Faults that work on any machine.
 const EVERYWHERE: [Kind; 12] = [
     Kind::Kill,
     Kind::KillLeader,
@@ -28,23 +28,24 @@ const EVERYWHERE: [Kind; 12] = [
     Kind::BackUp,
     Kind::LongPause,
 ];
-/// What comes first in a network of one's own, so that a short run checks delivery during a fault and repeated effects.
+/// Faults that run first in a network namespace, so that a short run checks delivery during a fault and repeated
+/// effects.
 const FIRST: [Kind; 2] = [Kind::CutOff, Kind::LostResponses];
-/// What a network of one's own allows.
+/// Faults that need a network namespace.
 const APART: [Kind; 1] = [Kind::Partition];
-/// What a file system of one's own allows.
+/// Faults that need the user-space file system.
 const ON_DISKS: [Kind; 2] = [Kind::PowerLoss, Kind::PowerLossAll];
 
-/// What is asked of a proof.
+/// The options of `roost prove`.
 #[derive(Debug, Clone)]
 pub struct Proof {
-    /// The program that is tried.
+    /// The binary under test.
     pub program: PathBuf,
     /// How long faults are made.
     pub time: Duration,
     /// How many nodes there are.
     pub nodes: u64,
-    /// Where chance begins; drawn if nobody says.
+    /// The random seed; generated if absent.
     pub seed: Option<u64>,
     /// The folder that gets the page, the history and the nodes' logs.
     pub out: PathBuf,

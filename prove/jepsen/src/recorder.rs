@@ -1,4 +1,4 @@
-//! The history, as it happens: in memory for the checker, and in a file for whoever looks later.
+//! Records the history in memory for the checker, and in a file for later inspection.
 
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -58,7 +58,7 @@ impl Recorder {
         self.end(ticket, Stage::Ok, Some(answer), None);
     }
 
-    /// It was not, or nobody knows.
+    /// Records a failure or an unknown outcome.
     pub(crate) fn error(&self, ticket: Ticket, error: &ClientError) {
         let stage = if error.outcome_unknown() { Stage::Unknown } else { Stage::Fail };
         let text = error.code().map_or_else(|| error.to_string(), |code| code.to_string());
@@ -70,12 +70,12 @@ impl Recorder {
         self.end(ticket, Stage::Fail, None, Some(why.to_owned()));
     }
 
-    /// Nobody knows what came of it, in words.
+    /// Records an unknown outcome, with a reason.
     pub(crate) fn no_answer(&self, ticket: Ticket, why: &str) {
         self.end(ticket, Stage::Unknown, None, Some(why.to_owned()));
     }
 
-    /// Something that nobody asked for.
+    /// Records an unsolicited event.
     pub(crate) fn event(&self, process: u64, node: u64, op: Op, answer: Answer) {
         let blank = blank(process, node, Stage::Ok);
         self.write(Event { op: Some(op), answer: Some(answer), ..blank });
@@ -128,7 +128,7 @@ impl Recorder {
             book.calls += 1;
             event.call = book.calls;
         }
-        // Taken under the lock: times rise with the places.
+        // Read under the lock, so that times ascend in event order.
         event.time_ns = u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX);
         let ticket = Ticket { call: event.call, process: event.process, node: event.node };
         // A full disk of the runner's must not pass for a fault of the server's: the history in

@@ -29,7 +29,7 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<ExitCode> {
     Ok(if sound { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The same with this folder for the nodes' data, which goes at the end.
+/// Runs all rounds with the nodes' data in `scratch`, which is removed afterwards.
 pub(crate) async fn run_in(options: Options, scratch: PathBuf) -> anyhow::Result<bool> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -60,7 +60,7 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     Ok(sound)
 }
 
-/// One cluster's life; whether it kept its promises.
+/// Runs one cluster; returns whether it kept its promises.
 async fn one_round(
     options: &Options,
     seed: u64,
@@ -213,7 +213,7 @@ fn lines(before: &str, all: &[String]) -> String {
     all.iter().map(|line| format!("{before}{line}\n")).collect()
 }
 
-/// Tells whoever runs it.
+/// Prints to standard output.
 pub(crate) fn say(text: &str) {
     // Nobody may be listening.
     let _ = writeln!(std::io::stdout().lock(), "{text}");

@@ -20,7 +20,7 @@ use anyhow::Context as _;
 
 /// Set inside; holds the scratch folder.
 const INSIDE: &str = "ROOST_JEPSEN_SCRATCH";
-/// The scratch folders' names begin so.
+/// The prefix of scratch folder names.
 const PREFIX: &str = "roost-jepsen-";
 
 /// Whether this process is in its sandbox.
@@ -52,7 +52,7 @@ pub(crate) fn enter(binary: PathBuf) -> anyhow::Error {
     }
 }
 
-/// What runs a command in namespaces of its own.
+/// A command that runs its arguments in new namespaces.
 fn apart() -> Command {
     let mut command = Command::new("unshare");
     if !rustix::process::geteuid().is_root() {

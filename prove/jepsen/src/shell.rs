@@ -1,4 +1,4 @@
-//! Commands of the system, whose failure says what they said.
+//! Runs system commands, and includes their output in errors.
 
 use std::process::Stdio;
 
@@ -11,7 +11,7 @@ pub(crate) async fn sh(line: &str) -> anyhow::Result<String> {
     with_input(line, "").await
 }
 
-/// The same, with something on its standard input.
+/// Runs a command line with the given standard input.
 pub(crate) async fn with_input(line: &str, input: &str) -> anyhow::Result<String> {
     let mut words = line.split_whitespace();
     let mut child = Command::new(words.next().context("a command has a name")?)

@@ -1,11 +1,9 @@
-//! The store alone, on disks that lose their power: after each life it must stand where a store that
-//! never failed stands.
+//! Power-loss tests of the store alone. After each crash it must match a reference store that never failed.
 //!
-//! Entries follow from the seed and their index, as a log would give them again. The writer applies
-//! them from where the store stands, checkpoints under pressure on a thread of its own, as a node does,
-//! and now and then puts a snapshot of itself in the place of its state. The reader counts everything
-//! anew (`StoreOptions::verify`) and says digest and index, which are compared with those of a store in
-//! memory. What the engine was told and what it holds (`witness`) says whose fault it is.
+//! Entries are derived from the seed and their index, so they can be replayed like a log. The writer applies them from
+//! the store's applied index, checkpoints under pressure on a separate thread as a node does, and occasionally installs
+//! its own snapshot. The reader verifies the store (`StoreOptions::verify`) and prints its digest and index, which are
+//! compared with those of an in-memory store. The engine's trace (`witness`) shows which layer is at fault.
 
 use std::fs;
 use std::io::Write as _;
@@ -38,14 +36,14 @@ const DIRTY_BYTES: usize = 256 * 1024;
 const SNAPSHOT_EVERY: u32 = 3_000;
 /// Lost keys that are shown for each disk.
 const SHOWN: usize = 3;
-/// The reader has told what is in the engine, and opens the store.
+/// Printed once the reader has dumped the engine, before it opens the store.
 const LOOKED_AT: &str = "looked at\n";
 /// The store's folder on the disk.
 const DIR: &str = "state";
 /// The store's time between two entries, so that the dedup window moves on in a life.
 const ENTRY_MS: u64 = 60_000;
 
-/// What the store said to be durable, and a store beside it that never fails.
+/// The state reported as durable, and the reference store.
 pub(crate) struct Said {
     engine: Held,
     /// Entries that are durable: their indexes are below this.
@@ -69,7 +67,7 @@ impl Default for Said {
 }
 
 impl Said {
-    /// The digest that a store has after so many entries.
+    /// The expected digest after `entries` entries.
     fn due(&mut self, seed: u64, entries: u64) -> anyhow::Result<Option<&str>> {
         while (self.digests.len() as u64) < entries {
             apply(&self.reference, seed, self.digests.len() as u64)?;
@@ -169,8 +167,7 @@ fn applies(part: &Part, store: &Store, alone: &Mutex<()>) -> anyhow::Result<()> 
     }
 }
 
-/// Says what the engine holds, then counts everything anew and says where the store stands, and what the
-/// engine holds since.
+/// Dumps the engine, verifies the store, and prints its position and the engine's later changes.
 pub(crate) fn read(part: &Part) -> anyhow::Result<()> {
     let engine = engine(part)?;
     engine.tell()?;
@@ -207,7 +204,7 @@ fn apply(store: &Store, seed: u64, index: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The chance that an entry's making depends on.
+/// The random generator for one entry.
 fn chance(seed: u64, index: u64) -> StdRng {
     StdRng::seed_from_u64(seed.wrapping_mul(1_000_003).wrapping_add(index))
 }

@@ -19,7 +19,7 @@ pub(crate) const FIND: &str = "search with hits";
 pub(crate) const RECEIVE_PIECE: &str = "receive a piece of a streamed reply";
 const READ_THREAD: &str = "read a thread";
 
-/// What back ends and operators can do. No client of this runner does those that have no constant.
+/// Backend and operator operations. This runner issues only those that have a constant.
 const BACK_END: [&str; 15] = [
     DELETE_CONVERSATION,
     DELETE_USER,
@@ -38,7 +38,7 @@ const BACK_END: [&str; 15] = [
     "eviction on a full disk",
 ];
 
-/// A form of an operation that is counted on its own, and how to tell it.
+/// A separately counted form of an operation, and its predicate.
 type Form = (&'static str, fn(&Operation) -> bool);
 
 const FORMS: [Form; 9] = [

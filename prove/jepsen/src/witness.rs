@@ -1,5 +1,5 @@
-//! What an engine was told and said, line by line on the standard output of whoever uses it, and what
-//! it must hold by that. So a loss is told to be the engine's or that of whoever builds on it.
+//! Traces an engine's operations to standard output, and derives its expected contents. This attributes a loss to the
+//! engine or to the layer above it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -44,7 +44,7 @@ fn say(line: &str) -> Result<(), Fault> {
 
 fn hex(key: &[u8]) -> String {
     key.iter().fold(String::new(), |mut text, byte| {
-        // Text takes whatever is written to it.
+        // Writing to a string cannot fail.
         let _ = write!(text, "{byte:02x}");
         text
     })
@@ -112,20 +112,19 @@ impl Engine for Witnessed {
 /// A value's hash; `None` where there is none.
 type Value = Option<u64>;
 
-/// What an engine must hold.
+/// An engine's expected contents.
 #[derive(Default)]
 pub(crate) struct Held {
     /// What it holds now, if nothing was lost.
     current: BTreeMap<String, u64>,
-    /// Of keys that changed since the last flush, what each was at it and became since: any of these may
-    /// be left by a crash.
+    /// For each key changed since the last flush, its flushed and later values. A crash may leave any of them.
     open: BTreeMap<String, BTreeSet<Value>>,
-    /// What was found in it.
+    /// The contents actually found.
     found: BTreeMap<String, u64>,
 }
 
 impl Held {
-    /// Takes in a line; `false` if it is none of an engine's.
+    /// Processes a line; `false` if it is not part of an engine trace.
     pub(crate) fn hear(&mut self, line: &str) -> anyhow::Result<bool> {
         let words: Vec<&str> = line.split(' ').collect();
         match words[..] {
@@ -154,7 +153,7 @@ impl Held {
         };
     }
 
-    /// The keys that are not as they may be, of those found since the last time, each with what it is.
+    /// The keys with unexpected values since the last check, each with a description.
     pub(crate) fn lost(&mut self) -> Vec<String> {
         let found = std::mem::take(&mut self.found);
         let keys: BTreeSet<&String> = self.current.keys().chain(found.keys()).collect();

@@ -3,7 +3,7 @@
 use roost_protocol::{Item, Message};
 use serde::{Deserialize, Serialize};
 
-/// What a node answers.
+/// A node's response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case")]
 pub enum Answer {
@@ -22,7 +22,7 @@ pub enum Answer {
         at_ms: u64,
         /// Whether an earlier attempt had stored it.
         duplicate: bool,
-        /// From which applied index on it shows.
+        /// The applied index at which it becomes visible.
         applied: u64,
     },
     /// To `pull`; also what a `push` brings (with `head` 0 and `applied` 0).
@@ -87,7 +87,7 @@ pub enum Answer {
     },
     /// To `follow` and `webhook`.
     Heard {
-        /// The messages that it told of, in order: conversation and sequence.
+        /// The reported messages, in order: conversation and sequence.
         messages: Vec<(String, u64)>,
         /// Whether the feed had nothing more, after all faults.
         last: bool,
@@ -111,7 +111,7 @@ pub enum Answer {
     Ended {},
     /// To all others.
     Done {
-        /// From which applied index on it shows; 0 if unknown.
+        /// The applied index at which it becomes visible; 0 if unknown.
         applied: u64,
     },
 }

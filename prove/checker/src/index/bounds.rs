@@ -1,11 +1,11 @@
-//! Where in a queue a message must be that nobody saw there: between its neighbours, and the tails that were seen.
+//! Bounds the queue sequence of an unobserved message, using adjacent messages and observed tails.
 
 use std::collections::{BTreeMap, HashMap};
 
 use super::{Call, Index, Position};
 use crate::history::{Answer, Op};
 
-/// What is known of the order of each queue.
+/// The known ordering of each queue.
 #[derive(Debug, Default)]
 pub(crate) struct Bounds<'h> {
     /// Queue and conversation → a message's sequence → its item's.

@@ -11,12 +11,12 @@ use super::{Index, Position, Stored};
 /// How long a conversation that keeps messages until they are delivered keeps them at most, in milliseconds.
 const UNDELIVERED_MS: u64 = 30 * 24 * 3_600_000;
 
-/// Who missed a message, where and when.
+/// An observation that a message is missing.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Miss<'h> {
-    /// The place of the event that shows it.
+    /// The history index of the event that shows it.
     pub(crate) event: usize,
-    /// Nobody for the feed.
+    /// `None` for the feed.
     pub(crate) reader: Option<&'h str>,
     pub(crate) place: Place,
 }
@@ -157,7 +157,7 @@ impl<'h> Index<'h> {
             Some(changes) if !changes.created.is_empty() => &changes.created,
             _ => &self.changes.unanswered,
         };
-        // What ended before this began had been replaced by `from`.
+        // Settings that completed before this one began were superseded by `from`.
         let replacing = retained.iter().filter(|(_, effect)| effect.is_before(from));
         let replaced = replacing.map(|(_, effect)| effect.begin).max().unwrap_or(0);
         let all = created.iter().chain(retained);

@@ -15,9 +15,9 @@ const UNRECORDED_SKEW_MS: u64 = 24 * 3_600_000;
 /// When a call may have taken effect.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Effect {
-    /// The place of its first event.
+    /// The history index of its first event.
     pub(crate) begin: usize,
-    /// The place of its `ok`; none if the outcome is unknown.
+    /// The history index of its `ok`; none if the outcome is unknown.
     pub(crate) end: Option<usize>,
     /// The applied index from which it shows, if that is known.
     applied: Option<u64>,
@@ -59,7 +59,7 @@ pub(crate) struct Edit<'h> {
 /// A user's reaction: who, and its text.
 pub(crate) type Reaction<'h> = (&'h str, &'h str);
 
-/// What was done to one message.
+/// Changes to one message.
 #[derive(Debug, Default)]
 pub(crate) struct OfMessage<'h> {
     pub(crate) edits: Vec<Edit<'h>>,
@@ -68,10 +68,10 @@ pub(crate) struct OfMessage<'h> {
     pub(crate) reactions: HashMap<Reaction<'h>, Vec<(bool, Effect)>>,
 }
 
-/// What was done to one conversation.
+/// Changes to one conversation.
 #[derive(Debug, Default)]
 pub(crate) struct OfConversation<'h> {
-    /// What it was created with, and what was set later.
+    /// Its initial retention, and later settings.
     pub(crate) created: Vec<(Retention, Effect)>,
     pub(crate) retained: Vec<(Retention, Effect)>,
     pub(crate) deletions: Vec<Effect>,
@@ -90,7 +90,7 @@ pub(crate) struct Limit<'h> {
     begin: usize,
 }
 
-/// All of them.
+/// All changes in a history.
 #[derive(Debug, Default)]
 pub(crate) struct Changes<'h> {
     pub(crate) messages: HashMap<Position<'h>, OfMessage<'h>>,
@@ -114,7 +114,7 @@ pub(crate) struct Changes<'h> {
 }
 
 impl<'h> Changes<'h> {
-    /// Takes in a call; they come in the order of their beginnings.
+    /// Records a call. Calls arrive in invocation order.
     pub(crate) fn take(&mut self, call: &Call<'h>) {
         if call.stage == Stage::Fail {
             return;

@@ -1,7 +1,7 @@
-//! Who still waits for a message in a conversation that keeps messages until they are delivered.
+//! Finds the outstanding recipients of a message under `until_delivered` retention.
 //!
-//! An acknowledgement counts from the moment at which it was attempted, a device or webhook only if it surely was
-//! there from before the send.
+//! An acknowledgement counts from its invocation. A device or webhook counts only if it definitely existed before the
+//! send.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -14,7 +14,7 @@ use crate::history::{Answer, Op, Stage};
 /// Devices that a user may have; with more, the least recently used one is removed.
 const MOST_DEVICES: usize = 64;
 
-/// Who had not got it.
+/// A recipient that had not received the message.
 #[derive(Debug)]
 pub(crate) enum Awaited<'h> {
     /// A user's device, which had not acknowledged this item.
@@ -57,7 +57,7 @@ struct Webhook<'h> {
     /// Each time that it was set up, with the user whose queue it reads.
     set: Vec<(Option<&'h str>, Effect)>,
     removed: Vec<Effect>,
-    /// When its receiver was first told of each message.
+    /// When each message was first delivered to it.
     told: HashMap<Position<'h>, usize>,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct Receivers<'h> {
 }
 
 impl<'h> Receivers<'h> {
-    /// Takes in a call; they come in the order of their beginnings.
+    /// Records a call. Calls arrive in invocation order.
     pub(crate) fn take(&mut self, call: &Call<'h>) {
         if call.stage == Stage::Fail {
             return;
@@ -165,7 +165,7 @@ impl<'h> Index<'h> {
         if let Some((name, _)) = lacking {
             return Some(Awaited::Device(user, name, seq));
         }
-        // Who has no device has acknowledged nothing, unless a webhook reads the queue.
+        // A user without devices has acknowledged nothing, unless a webhook reads the queue.
         let mut webhooks = self.receivers.webhooks.values().flat_map(|webhook| &webhook.set);
         let is_read = devices.any(|(_, device)| device.may_have(seq, until))
             || webhooks.any(|(whose, set)| *whose == Some(user) && set.begin < until);

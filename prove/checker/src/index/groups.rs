@@ -6,11 +6,11 @@ pub(super) struct Change<'h> {
     pub(super) user: &'h str,
     pub(super) joins: bool,
     pub(super) begin: usize,
-    /// The place of its answer; none if nobody knows.
+    /// The event index of its response; `None` if the outcome is unknown.
     pub(super) end: Option<usize>,
 }
 
-/// A group: who was in it when it was made, and what changed, in the order of the beginnings.
+/// A group's initial members, and its changes in invocation order.
 #[derive(Debug, Default)]
 pub(crate) struct Group<'h> {
     pub(super) initial: &'h [String],

@@ -24,8 +24,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts: &Attempts) {
     let Some(&first) = attempts.calls.first() else { return };
     let op = index.calls[first].op;
-    // Of a message that was stored again after the dedup window, nobody knows which attempt did it, and so who was a
-    // member then.
+    // If a message was stored again after the dedup window, the responsible attempt is unknown, and so is the membership
+    // at that time.
     if !index.is_stored_once(key) {
         return;
     }
@@ -52,7 +52,7 @@ fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts
     }
 }
 
-/// For each queue, the sequences that an applied index demands; then each page is held to it.
+/// Computes the sequence that each queue must reach at each applied index, and checks every page against it.
 fn by_applied_index(index: &Index<'_>, report: &mut Report) {
     let mut demands: HashMap<&str, Vec<(u64, u64, usize)>> = HashMap::new();
     for call in &index.calls {

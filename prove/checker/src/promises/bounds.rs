@@ -25,7 +25,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let connections: HashMap<u64, Connection<'_>> =
         index.calls.iter().filter_map(connection).collect();
     let mut acknowledged: HashMap<(&str, &str), u64> = HashMap::new();
-    // In the order of their beginnings.
+    // In invocation order.
     for call in &index.calls {
         match (call.op, call.answer) {
             (Op::Ack { user, device, seq }, _) => {

@@ -65,7 +65,7 @@ fn end(
         Some(Answer::Connected { cursor, tail, .. }) => (*cursor, Some(*tail)),
         _ => return,
     };
-    // A connect that says where it is may be let in by a node that knows no leader.
+    // A node without a leader may accept a `connect` that has `after`.
     let fresh = !matches!(call.op, Op::Connect { after: Some(_), .. });
     if fresh && cursor < floor.0 {
         let what = || format!("a cursor of {cursor} after one of {}", floor.0);

@@ -52,12 +52,12 @@ fn conversations(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// What the last readings found of one conversation.
+/// The final reads of one conversation.
 #[derive(Default)]
 pub(super) struct LastHistory<'h> {
     seqs: BTreeSet<u64>,
     reader: &'h str,
-    /// The place of the last page.
+    /// The event index of the last page.
     pub(super) event: usize,
 }
 

@@ -77,7 +77,7 @@ fn items(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// An expired item, with the most that anybody saw of it.
+/// Checks an expired item, given its most detailed observation.
 fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Miss<'h>) {
     let reader = miss.reader.unwrap_or_default();
     if let Some(position) = position_of(known) {
@@ -135,7 +135,7 @@ fn unseen(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// What is wrong if no item up to `highest` can stand for a message that was acknowledged at the event `end`.
+/// The anomaly if no item up to `highest` can account for a message acknowledged at event `end`.
 fn unexplained<'h>(
     index: &Index<'h>,
     user: &'h str,
@@ -161,7 +161,7 @@ fn unexplained<'h>(
     Some(wrong)
 }
 
-/// What pages of history leave out: before their last message, and after it where they say that there is no more.
+/// Checks history pages for omissions: before their last message, and after it if `more` is false.
 fn histories(index: &Index<'_>, report: &mut Report) {
     let mut acknowledged: HashMap<&str, BTreeMap<u64, (u64, usize)>> = HashMap::new();
     for call in &index.calls {

@@ -1,8 +1,8 @@
-//! Promise 19: a back end that follows the feed hears of each message, once, in the order of its conversation.
+//! Promise 19: a backend that follows the feed receives each message once, in conversation order.
 //!
-//! *Feed skip* and *told twice*: from one message of a conversation to the next that was told of. *Untold write*: a
-//! send that was acknowledged after the feed began is not there when the feed has nothing more. *Lost place*: nothing
-//! led on from where the back end was.
+//! *Feed skip* and *told twice*: a gap or duplicate between a conversation's consecutive feed messages. *Untold write*:
+//! a send acknowledged after the feed began is missing once the feed is drained. *Lost place*: the feed could not resume
+//! from the backend's position.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -12,14 +12,14 @@ use crate::report::Report;
 
 const PROMISE: u8 = 19;
 
-/// What one back end heard.
+/// The feed as one backend received it.
 #[derive(Default)]
 struct Follower<'h> {
-    /// The place of its first answer: from there on it hears of everything.
+    /// The event index of its first response, after which it must receive everything.
     begun: usize,
-    /// Where the reading began that found nothing more.
+    /// The start of the read that drained the feed.
     ended: Option<usize>,
-    /// The newest message of each conversation, with the event that told of it.
+    /// The newest message of each conversation, with the event that reported it.
     newest: HashMap<&'h str, (u64, usize)>,
     heard: BTreeSet<(&'h str, u64)>,
 }
@@ -66,7 +66,7 @@ fn hear<'h>(
     let Some((before, then)) = follower.newest.insert(conversation, (seq, event)) else { return };
     let anomaly = match seq {
         _ if seq <= before => "told twice",
-        // What was gone by then says no more where it was.
+        // The feed no longer reports the position of a removed message.
         _ if (before + 1..seq).any(|seq| !index.may_be_gone((conversation, seq), None, event)) => {
             "feed skip"
         }

@@ -1,8 +1,8 @@
-//! Promise 3: (user, sequence) names one item, on all nodes, for ever; (conversation, sequence)
-//! names one message.
+//! Promise 3: (user, sequence) permanently identifies one item on all nodes; (conversation, sequence) identifies one
+//! message.
 //!
-//! *Inconsistent offset*: two looks at the same place show different things. That a message is gone is left to
-//! promise 20, and what edits and reactions change to promises 2 and 7.
+//! *Inconsistent offset*: two reads of the same position differ. Promise 20 covers removed messages, and promises 2 and
+//! 7 cover edits and reactions.
 
 use roost_protocol::{Item, ItemContent, Message};
 
@@ -56,7 +56,7 @@ fn is_same(known: &Item, item: &Item) -> bool {
     }
 }
 
-/// Whether two sights of a message differ only in what some call may have changed.
+/// Whether two observations of a message differ only in ways that some call explains.
 fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Message) -> bool {
     let changes = index.changes.messages.get(&(conversation, one.seq));
     let retained = index.changes.conversations.get(conversation);

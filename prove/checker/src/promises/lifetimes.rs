@@ -32,7 +32,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let Some(end) = call.end else { continue };
         let upto = times.partition_point(|(at, ..)| at <= applied);
         if upto == times.len() {
-            // Stamps may have come back since, in an entry that nobody was told of.
+            // Log time may have moved backwards since, in an unobserved entry.
             continue;
         }
         let Some(&(at, now_ms, event)) = upto.checked_sub(1).map(|last| &times[last]) else {
@@ -70,7 +70,7 @@ fn times(index: &Index<'_>) -> Vec<(u64, u64, usize)> {
     });
     let mut times: Vec<_> = sent.collect();
     times.sort_unstable();
-    // A stamp above a later one is of a clock that was ahead: nobody knows when, and to what, the time came back.
+    // A timestamp above a later one came from a fast clock. When and how far the time moved back is unknown.
     let mut later_ms = u64::MAX;
     times.reverse();
     times.retain(|(_, at_ms, _)| {

@@ -14,7 +14,7 @@ use crate::index::{Index, Position, message_of};
 use crate::report::Report;
 
 const PROMISE: u8 = 11;
-/// Up to so much, in milliseconds, clocks may differ without any effect.
+/// Tolerated clock skew, in milliseconds.
 pub(crate) const CLOCK_SKEW_MS: u64 = 60 * 1_000;
 
 /// The times that sends were answered with.

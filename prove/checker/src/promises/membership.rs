@@ -1,10 +1,8 @@
-//! Promise 15, as queues show it: who is not a member gets nothing of a group, and who is misses
-//! nothing.
+//! Promise 15, for queues: non-members receive nothing from a group, and members miss nothing.
 //!
-//! A queue says itself when its user joined and left a group; between the two it has every message
-//! of the group in the order of the group's sequence. *Received outside*: something of a group in a
-//! queue while its user is no member. *Missed inside*: the group's sequence has a hole there.
-//! A queue that nobody saw from its beginning without a gap says nothing.
+//! A queue records when its user joined and left a group; in between, it has all of the group's messages in order.
+//! *Received outside*: a group's item arrived while the user was not a member. *Missed inside*: the group's sequence has
+//! a gap during a membership. Only queues observed from their start without a gap are checked.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -16,7 +14,7 @@ use crate::report::Report;
 
 const PROMISE: u8 = 15;
 
-/// What a queue's user is to a group.
+/// A user's membership state in a group.
 #[derive(Debug, Default)]
 struct Standing {
     /// Whether the user is a member, and the event that says so.
@@ -83,7 +81,7 @@ fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&s
                 report.add(PROMISE, "received outside", what(how), &events);
             }
             ItemContent::Message { message, .. } => {
-                // What expired may be what is missing.
+                // Expired items may account for the gap.
                 let hole = standing.newest.filter(|(newest, before)| {
                     message.seq.saturating_sub(newest + 1) > expired - before
                 });

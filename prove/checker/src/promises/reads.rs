@@ -31,7 +31,7 @@ impl Floor {
     }
 }
 
-/// What a client has seen of a queue, and how much it must carry for that to bind.
+/// A client's observations of a queue, and the applied index that it must send for them to be binding.
 #[derive(Debug, Clone, Copy, Default)]
 struct Session {
     read: Floor,
@@ -41,9 +41,9 @@ struct Session {
 
 #[derive(Default)]
 struct Walk<'h> {
-    /// Queue → what everybody's completed operations demand.
+    /// Queue → the floor implied by all completed operations.
     floors: HashMap<&'h str, Floor>,
-    /// (client, queue) → what its own demand.
+    /// (client, queue) → the floor implied by that client's operations.
     sessions: HashMap<(u64, &'h str), Session>,
     /// Call → the floor when it began.
     at_begin: HashMap<usize, (Floor, Session)>,
@@ -120,7 +120,7 @@ impl<'h> Walk<'h> {
                 own.read.raise(*tail, event);
                 own.applied = own.applied.max(*applied);
             }
-            // One that says where it is may be let in by a node that knows no leader.
+            // A node without a leader may accept a `connect` that has `after`.
             (Op::Connect { user, after: None, .. }, Some(Answer::Connected { tail, .. })) => {
                 let (floor, _) = self.at_begin.remove(&at).unwrap_or_default();
                 fresh(report, call, *tail, floor, event);

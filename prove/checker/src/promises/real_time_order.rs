@@ -21,7 +21,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let spans: HashMap<Key<'_>, Span> = index
         .attempts
         .iter()
-        // Of one that is stored twice, nobody knows which attempt is which.
+        // For a message stored twice, attempts cannot be matched to copies.
         .filter(|(key, _)| index.is_stored_once(**key))
         .filter_map(|(&key, attempts)| {
             let begin = index.calls[*attempts.calls.first()?].begin;

@@ -48,7 +48,7 @@ fn counts(index: &Index<'_>, report: &mut Report) {
         let held: u64 =
             drains.iter().map(|(_, drain)| drain.seqs.range(drain.head..).count() as u64).sum();
         let mut different: HashSet<(&str, u64)> = HashSet::new();
-        // Of what may have been removed, nobody knows whether it still counts.
+        // It is unknown whether possibly removed messages are still counted.
         let mut unknown = index.changes.first_removal.is_some();
         for (user, drain) in &drains {
             let queue = &index.queues.get(user);

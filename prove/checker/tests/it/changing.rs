@@ -1,4 +1,4 @@
-//! What ends, by hand: lifetimes, the dedup window, memberships; and the window of pushes.
+//! Hand-written histories for lifetimes, the dedup window, membership changes and the push window.
 
 use roost_checker::{Answer, Op};
 use roost_protocol::limits::DEDUP_WINDOW_MS;

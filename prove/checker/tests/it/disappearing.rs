@@ -21,7 +21,7 @@ fn group(until_delivered: bool) -> Script {
     script
 }
 
-/// The same with two messages, which bob has read.
+/// Alice's and bob's group with two messages, which bob has read.
 fn two_messages() -> Script {
     let mut script = group(false);
     script.call(1, group_send("a"), sent(1));

@@ -1,5 +1,5 @@
-//! The checker held to histories whose verdict is known: written by hand, and of a simulated
-//! service that keeps its promises until one event is spoilt.
+//! Tests the checker on histories with known verdicts: hand-written ones, and those of a correct simulated service with
+//! one event corrupted.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests fail by panicking")]
 

@@ -1,4 +1,4 @@
-//! A sound run passes whatever its seed; the same run with one item spoilt does not.
+//! A correct run passes for every seed, and fails once one item is corrupted.
 
 use proptest::prelude::*;
 use roost_checker::{Answer, History, Verdict, check};
@@ -7,7 +7,7 @@ use roost_protocol::{Item, ItemContent};
 use crate::service::history;
 use crate::support::{Script, item, send, sent};
 
-/// A way to spoil a page.
+/// A way to corrupt a page.
 #[derive(Debug, Clone, Copy)]
 enum Spoil {
     /// An item is missing, the last one too: a page says whether there is more.
@@ -90,7 +90,7 @@ proptest! {
 
 #[test]
 fn a_long_history_is_no_trouble() {
-    // A check that looked at everything for each event would not end within any test's patience.
+    // A quadratic check would time out here.
     let mut script = Script::default();
     let sends = 40_000;
     for seq in 1..=sends {

@@ -1,4 +1,4 @@
-//! A back end that follows the feed, at whichever node.
+//! A backend that follows the feed on any node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::Shared;
 use crate::tried;
 
-/// Who it is in the history.
+/// Its process ID in the history.
 const PROCESS: u64 = 30_000;
 
 pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
@@ -30,13 +30,13 @@ pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     }
 }
 
-/// Takes over all that is left of the feed, once nothing happens any more.
+/// Drains the feed once the cluster is idle.
 pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<()> {
     while take(shared, 1, true).await.context("reading the feed")? {}
     Ok(())
 }
 
-/// Takes over what comes next; whether there was anything.
+/// Reads the next page; returns whether it had events.
 async fn take(shared: &Shared, node: u64, last: bool) -> anyhow::Result<bool> {
     let place = shared.place.lock().clone();
     let path = match &place {

@@ -1,4 +1,4 @@
-//! A device that is pushed to: it acknowledges now and then, and moves from node to node.
+//! A device that receives pushes, acknowledges occasionally, and moves between nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +65,7 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
                 }
                 Ok(Some(_)) => {}
                 Ok(None) => break,
-                // Silence: what is open is acknowledged, so that the window opens.
+                // When idle, acknowledge outstanding items to reopen the window.
                 Err(_) if newest > acknowledged => {
                     acknowledged = newest;
                     session.ack(acknowledged).await;
@@ -86,7 +86,7 @@ async fn record_piece(session: &mut Session, piece: Append) {
     if session.rng.random_bool(0.3) {
         let mut partial = Partial::default();
         (partial.conversation, partial.seq) = (conversation, seq);
-        // What it shows is in the history.
+        // The result is recorded in the history.
         let _ = session.call_any(AnyOperation::Added(partial.into())).await;
     }
 }

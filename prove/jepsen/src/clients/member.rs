@@ -19,7 +19,7 @@ use super::requests::{Draw, Place, topic};
 use super::session::Session;
 use super::{Shared, User};
 
-/// A request with a client id whose outcome is unknown is repeated as often; then it stays unknown.
+/// Retry limit for a request with a client ID and an unknown outcome.
 const REPETITIONS: usize = 20;
 /// Messages that it remembers, of its own and of others.
 const REMEMBERED: usize = 12;
@@ -84,7 +84,7 @@ pub(super) async fn run(
         }
         if shared.cluster.has_all_features() && member.session.rng.random_bool(0.1) {
             let query = member.query();
-            // What it shows is in the history.
+            // The result is recorded in the history.
             let _ = member.session.call_any(query).await;
             continue;
         }

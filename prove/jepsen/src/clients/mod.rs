@@ -46,19 +46,19 @@ const MEMBERS: usize = 5;
 const COMMUNITY: u64 = 5;
 /// Their processes are numbered from here.
 const COMMUNITY_PROCESSES: u64 = 50_000;
-/// Who gets the probes' messages.
+/// The recipient of probe messages.
 const SINK: &str = "sink";
 
-/// What all clients share.
+/// State shared by all clients.
 pub(crate) struct Shared {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) recorder: Arc<Recorder>,
-    /// True when clients shall come to an end.
+    /// True when clients must stop.
     pub(crate) stop: watch::Receiver<bool>,
     pub(crate) think: Duration,
     pub(crate) groups: Vec<Group>,
     pub(crate) users: Vec<User>,
-    /// Up to where the back end has the feed.
+    /// The backend's feed position.
     pub(crate) place: Mutex<Option<String>>,
     pub(crate) community: Mutex<member::Community>,
     pub(crate) uploads: Mutex<uploader::Uploads>,

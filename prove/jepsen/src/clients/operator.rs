@@ -1,4 +1,4 @@
-//! What an operator does among the members meanwhile: limits queues, deletes conversations, and deletes guests.
+//! Operator actions during the workload: limiting queues, and deleting conversations and guests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,15 +16,15 @@ use super::{Shared, member};
 use crate::recorder::Ticket;
 use crate::tried;
 
-/// Who it is in the history; guests are numbered from there.
+/// Its process ID in the history. Guests' IDs follow it.
 const PROCESS: u64 = 40_000;
 /// The members whose queues are limited.
 const LIMITED: [&str; 2] = ["m0", "m1"];
-/// What guests' names begin with.
+/// The prefix of guest names.
 const GUEST: &str = "guest";
 /// Groups and channels beyond which the oldest one is deleted.
 const MOST_GROUPS: usize = 10;
-/// How often a request is made until it is answered.
+/// Maximum attempts per request.
 const ATTEMPTS: usize = 20;
 /// How long deletions may take once all faults have ended.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -1,5 +1,4 @@
-//! A sender at each node that finds out when the node can write: one small send after the other,
-//! with short patience.
+//! Probes each node's write availability with a series of small sends and a short timeout.
 
 use std::sync::Arc;
 use std::time::Duration;

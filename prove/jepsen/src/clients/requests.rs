@@ -65,7 +65,7 @@ const BURST: usize = 64;
 /// A message: its conversation and its sequence.
 pub(super) type Place = (CompactString, u64);
 
-/// What a member's next requests are drawn from.
+/// The inputs for generating a member's next requests.
 pub(super) struct Draw<'a> {
     pub(super) rng: &'a mut StdRng,
     /// Counts the member's client ids.

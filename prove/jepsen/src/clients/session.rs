@@ -15,7 +15,7 @@ use roost_client::{AddedCalls as _, ClientError, Connection, Pushes, Transport};
 use super::{Shared, User, any_transport};
 use crate::tried;
 
-/// Most items of a page.
+/// Maximum items per page.
 const PAGE: u32 = 100;
 
 /// A client's state.
@@ -37,7 +37,7 @@ pub(crate) enum SendEnd {
     Stored,
     /// It is surely not, or was refused.
     Failed,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
@@ -112,7 +112,7 @@ impl Session {
         self.connect(node, None, None, 0).await.is_some()
     }
 
-    /// Makes a call on the connection of the moment and writes it down.
+    /// Makes a call on the current connection and records it.
     pub(crate) async fn call(&mut self, request: Operation) -> Result<OkBody, ClientError> {
         match Box::pin(self.call_any(request.into())).await? {
             AnyAnswer::Released(ok) => Ok(ok),
@@ -122,7 +122,7 @@ impl Session {
         }
     }
 
-    /// The same for an operation of any version.
+    /// Makes and records a call of any protocol version.
     pub(crate) async fn call_any(
         &mut self,
         request: AnyOperation,
@@ -198,13 +198,13 @@ impl Session {
             limit: Some(PAGE),
             applied: Some(self.applied),
         };
-        // What it shows is in the history.
+        // The result is recorded in the history.
         let _ = self.call(Operation::History(request)).await;
     }
 
     /// Acknowledges the queue.
     pub(crate) async fn ack(&mut self, seq: u64) {
-        // Whether it was, is in the history.
+        // The result is recorded in the history.
         let _ = self.call(Operation::Ack(Ack { seq })).await;
     }
 }

@@ -17,7 +17,7 @@ use super::{Shared, User};
 
 /// The groups' owner.
 pub(super) const HOST: &str = "host";
-/// Who is added and removed.
+/// The user who is added and removed.
 pub(super) const VISITOR: &str = "visitor";
 /// Togglers at each node: with two, most batches of commands hold a call of one.
 pub(super) const PER_NODE: u64 = 2;

@@ -23,14 +23,14 @@ const MOST_FILES: usize = 6;
 const PATIENCE: Duration = Duration::from_secs(90);
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// What the uploader knows.
+/// The uploader's state.
 #[derive(Default)]
 pub(crate) struct Uploads {
     /// Each acknowledged file's ID, with its bytes.
     stored: Vec<(String, Vec<u8>)>,
     /// Files that are to be deleted, until a node has confirmed that.
     needless: Vec<String>,
-    /// What nodes said that cannot be true.
+    /// Inconsistent responses from nodes.
     wrong: Vec<String>,
 }
 

@@ -1,5 +1,4 @@
-//! A client that sends into groups and to other users, repeats what it does not know the outcome of,
-//! and reads on whichever node it is.
+//! A client that sends group and direct messages, retries unknown outcomes, and reads from its current node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +11,7 @@ use roost_client::protocol::Target;
 use super::session::{SendEnd, Session};
 use super::{Shared, User};
 
-/// Sends whose outcome is unknown are repeated as often; then they stay unknown.
+/// Retry limit for a send with an unknown outcome.
 const REPETITIONS: usize = 20;
 
 /// A send that may be made again.
@@ -95,7 +94,7 @@ async fn deliver(session: &mut Session, draft: &Draft) {
     }
 }
 
-/// Sends an old one once more: the same, or another body under its name.
+/// Resends an earlier client ID, with the same body or a different one.
 async fn repeat(session: &mut Session, sent: &[Draft]) {
     let newest = &sent[sent.len().saturating_sub(50)..];
     let Some(draft) = newest.choose(&mut session.rng).cloned() else { return };
@@ -103,7 +102,7 @@ async fn repeat(session: &mut Session, sent: &[Draft]) {
         true => format!("another {}", draft.body),
         false => draft.body.clone(),
     };
-    // Every end of it is in the history.
+    // The result is recorded in the history.
     let _ = session.send(draft.target, &draft.client_id, &body).await;
 }
 

@@ -1,5 +1,5 @@
-//! A node's store or log is damaged on its disk. The node must find out, and take a neighbour's state or a new number by
-//! itself.
+//! Corrupts a node's store or log on disk. The node must detect it, and recover on its own from a peer's state or under
+//! a new node ID.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -16,16 +16,16 @@ use super::{Cluster, PATIENCE};
 /// A byte in the first frame of a segment of the log. Damage to the newest frame can't be told from a torn write.
 const IN_FIRST_FRAME: u64 = 4096 + 8;
 
-/// What happens to a node's files.
+/// A kind of file damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Damage {
-    /// One bit of one of the engine's files is another one.
+    /// A bit is flipped in an engine file.
     Bit,
     /// A file is gone.
     File,
     /// All of them are.
     All,
-    /// One bit of the log is another one.
+    /// A bit is flipped in the log.
     LogBit,
     /// The log is gone.
     Log,
@@ -44,7 +44,7 @@ impl Damage {
         }
     }
 
-    /// Returns what it happened to.
+    /// Applies the damage, and returns its target.
     fn happen(self, shard: &Path, rng: &mut StdRng) -> anyhow::Result<PathBuf> {
         let (engine, log) = (shard.join("engine"), shard.join("log"));
         let is_segment = |file: &PathBuf| file.extension().is_some_and(|end| end == "log");
@@ -103,7 +103,7 @@ impl Cluster {
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
         let _alone = self.replacing.lock().await;
-        // It gives up if no neighbour answers for a while, as one does that other faults keep away.
+        // It exits if no peer responds for a while, which other faults may cause.
         self.may_end(node, true);
         self.hold_down(node).await?;
         let victim = damage.happen(&self.data(node).join("shards/0"), &mut rng)?;
@@ -124,8 +124,7 @@ impl Cluster {
         })
     }
 
-    /// Whether a node has its role, and finds its store whole. What it does not need at its start, it finds when it reads
-    /// everything.
+    /// Whether a node has its role and an intact store. A full scan finds damage that startup does not.
     async fn is_whole(&self, node: u64) -> bool {
         let Some(status) = self.status(node).await else { return false };
         let own = &status["nodes"][status["node"].to_string()];

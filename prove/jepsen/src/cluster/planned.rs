@@ -1,5 +1,4 @@
-//! What an operator does to a cluster that people talk over, killed in the middle: another node leads, a node moves, all
-//! nodes are upgraded in turn.
+//! Planned maintenance under load, interrupted by kills: leadership transfer, address changes and rolling upgrades.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -14,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::{Cluster, PATIENCE};
 use crate::network::{self, CLIENT_PORT};
 
-/// Until when, after it began, something may be killed in the middle: as long as it takes about.
+/// The window for a kill: roughly the operation's duration.
 const HAND_OVER: Duration = Duration::from_millis(300);
 const START: Duration = Duration::from_millis(2_500);
 /// How long the upgrade of a node waits until it serves; with another fault about, it may not.
@@ -29,7 +28,7 @@ impl Cluster {
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
         let url = format!("http://{}:{CLIENT_PORT}/v1/cluster/leader", network::address(successor));
-        // One that was replaced has another number than its place.
+        // A replaced node's ID differs from its slot number.
         let Some(status) = self.status(successor).await else { return Ok(()) };
         let wish = json!({ "node": status["node"] });
         let asked = self.http.post(url).bearer_auth(&self.admin).json(&wish).send();
@@ -41,12 +40,12 @@ impl Cluster {
             sleep(START.mul_f64(rng.random())).await;
             self.release(victim)
         };
-        // Whether it leads then is the cluster's affair.
+        // The transfer need not succeed.
         let (_, killed) = tokio::join!(asked, killed);
         killed
     }
 
-    /// A node goes on at another address, and tells the others.
+    /// Restarts a node at a new address, which it announces to its peers.
     pub(crate) async fn relocate(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
         let _alone = self.replacing.lock().await;
         self.hold_down(node).await?;
@@ -70,7 +69,7 @@ impl Cluster {
         known.with_context(|| format!("nobody hears that node {node} moved to {there}"))
     }
 
-    /// Whether nodes are left that run the program of before.
+    /// Whether any node still runs the older binary.
     pub(crate) fn is_upgrade_due(&self) -> bool {
         let is_old = |node: u64| !self.node(node).lock().upgraded;
         self.before.is_some() && self.numbers().into_iter().any(is_old)
@@ -91,7 +90,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops all nodes and starts them again, each over a store that it has counted anew.
+    /// Restarts all nodes with full store verification.
     pub(crate) async fn restart_verifying(&self) -> anyhow::Result<()> {
         self.verifying.store(true, Ordering::Relaxed);
         for node in self.numbers() {

@@ -1,5 +1,4 @@
-//! A node's place is taken by a new one: removed, its machine emptied, and joined with an invitation, as
-//! `docs/operations/membership.md` has it.
+//! Replaces a node as in `docs/operations/membership.md`: remove it, wipe its data, and join with an invitation.
 
 use std::fs;
 use std::time::Duration;
@@ -14,12 +13,12 @@ use super::{Cluster, PATIENCE, POLL};
 use crate::network::{self, CLIENT_PORT};
 use crate::shell::sh;
 
-/// The node at which others are invited, so nobody takes its place while faults go on.
+/// The node that issues invitations. It is never replaced during faults.
 const OFFICE: u64 = 1;
 /// For how long a node that lost its disk tries to be the old one.
 const PRETENDS: Duration = Duration::from_secs(2);
 
-/// Why a node goes.
+/// Why a node is replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Gone {
     /// It died.
@@ -62,7 +61,7 @@ impl Cluster {
         self.node(node).lock().invitation = Some(invitation);
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;
-        // It ends if the office does not answer.
+        // It exits if the inviting node does not respond.
         let has_joined =
             self.start_until(node, PATIENCE, move || async move { self.has_joined(node) });
         has_joined
@@ -79,7 +78,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes the member out that is, or was, in this place.
+    /// Removes this slot's member from the cluster.
     async fn remove(&self, node: u64) -> anyhow::Result<()> {
         // By its host: one that has moved may be shown at either port.
         let host = format!("{}:", network::address(node));
@@ -110,7 +109,7 @@ impl Cluster {
         }
     }
 
-    /// What a new node joins with.
+    /// Creates an invitation for a new node.
     async fn invite(&self, office: u64) -> anyhow::Result<String> {
         // A node that has joined has keys of its own.
         let own = Some(self.data(office).join("keys")).filter(|keys| keys.exists());
@@ -136,7 +135,7 @@ impl Cluster {
         told.is_ok_and(|told| !told.contains("invitation"))
     }
 
-    /// Takes all that a node has. Its disk may be mounted there.
+    /// Empties a node's data folder, which may be a mount point.
     fn empty(&self, node: u64) -> anyhow::Result<()> {
         for entry in fs::read_dir(self.data(node))? {
             let path = entry?.path();

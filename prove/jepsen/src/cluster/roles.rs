@@ -49,7 +49,7 @@ impl Cluster {
         Ok(if all.len() - replicas.len() >= 3 { all } else { replicas })
     }
 
-    /// The places of the replicas.
+    /// The replicas' slots.
     pub(crate) async fn replicas(&self) -> anyhow::Result<Vec<u64>> {
         let status = self.leaders_status().await?.1;
         let is_replica = |node: &u64| {
@@ -58,7 +58,7 @@ impl Cluster {
         Ok(self.numbers().into_iter().filter(is_replica).collect())
     }
 
-    /// The leader's place, and what it says of the cluster.
+    /// The leader's slot and its view of the cluster status.
     async fn leaders_status(&self) -> anyhow::Result<(u64, Value)> {
         let deadline = Instant::now() + PATIENCE;
         while Instant::now() < deadline {

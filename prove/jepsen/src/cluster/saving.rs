@@ -1,5 +1,5 @@
-//! Backups of a cluster that people talk over, each but the first with only what is new, and what they are worth: all are
-//! restored into a new cluster, which must hold what was acknowledged before the last one, as the old one has it.
+//! Incremental backups under load. They are restored into a new cluster, which must match the old one for everything
+//! acknowledged before the last backup.
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -22,18 +22,18 @@ use crate::shell::sh;
 
 /// Where the restored cluster's one node is, beside the clients.
 const RESTORED: &str = "127.0.77.200";
-/// Until when, after a backup began, its node may be killed: as long as one takes about.
+/// The window for killing the node: roughly a backup's duration.
 const MIDDLE: Duration = Duration::from_millis(400);
 /// For how long that node stays down.
 const DOWN: Duration = Duration::from_millis(1_500);
 
-/// Who reads the restored cluster, in the history.
+/// The process ID of the restored cluster's reader.
 const READER: u64 = 21_000;
 
 /// A queue's pages, each with the sequence after which it was asked for.
 type Pages = Vec<(u64, Page)>;
 
-/// A backup that came to its end.
+/// A completed backup.
 pub(crate) struct Saved {
     begun: Instant,
 }
@@ -209,7 +209,7 @@ fn record(recorder: &Recorder, user: &str, pages: Pages) {
     }
 }
 
-/// The messages whose senders knew before that moment that they are stored, with these senders.
+/// The messages acknowledged before `before_ns`, with their senders.
 fn acknowledged(history: &History, before_ns: u64) -> HashMap<(String, u64), String> {
     let mut senders = HashMap::new();
     let mut sent = HashMap::new();

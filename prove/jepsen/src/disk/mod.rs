@@ -16,14 +16,14 @@ use rand::rngs::StdRng;
 
 use tree::Tree;
 
-/// A node's disk. It is unmounted when it goes.
+/// A node's disk, unmounted on drop.
 pub(crate) struct LossyDisk {
     state: Arc<Mutex<State>>,
     #[cfg(target_os = "linux")]
     _session: fuser::BackgroundSession,
 }
 
-/// What the file system and the faults share.
+/// State shared by the file system and the faults.
 #[derive(Default)]
 struct State {
     tree: Tree,
@@ -64,13 +64,13 @@ impl LossyDisk {
         state.tree.lose_power(rng);
     }
 
-    /// From now on it is full, but for some bytes.
+    /// Limits free space to `room` bytes.
     pub(crate) fn fill(&self, room: u64) {
         let mut state = self.state.lock();
         state.capacity = Some(state.tree.used() + room);
     }
 
-    /// From now on it has room, and syncs as it should.
+    /// Clears the space limit and sync faults.
     pub(crate) fn mend(&self) {
         let mut state = self.state.lock();
         state.capacity = None;

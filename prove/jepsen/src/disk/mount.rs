@@ -17,11 +17,11 @@ use parking_lot::Mutex;
 use super::State;
 use super::tree::{BLOCK, Node, ROOT, Refused, Tree};
 
-/// Nothing is believed for longer.
+/// Disables the kernel's metadata cache.
 const TTL: Duration = Duration::ZERO;
 /// `fallocate` without growing the file.
 const KEEP_SIZE: i32 = 1;
-/// What `statfs` says of a disk without a bound.
+/// The size that `statfs` reports for an unlimited disk.
 const PLENTY: u64 = 1 << 40;
 /// The path of the search index, whose files a node maps into memory.
 const MAPPED: [&str; 3] = ["shards", "0", "search"];
@@ -87,7 +87,7 @@ fn done(reply: ReplyEmpty, result: Result<(), Refused>) {
 }
 
 impl State {
-    /// Whether so many more bytes may be written.
+    /// Whether `bytes` more bytes fit.
     fn has_room(&self, bytes: u64) -> bool {
         self.capacity.is_none_or(|capacity| self.tree.used() + bytes <= capacity)
     }

@@ -18,7 +18,7 @@ pub(super) const ROOT: u64 = 1;
 
 type Block = Arc<[u8; BLOCK as usize]>;
 
-/// What a file holds. Blocks that are not there read as zeros.
+/// A file's content. Missing blocks read as zeros.
 #[derive(Debug, Clone, Default)]
 struct Content {
     blocks: BTreeMap<u64, Block>,
@@ -211,7 +211,7 @@ impl Tree {
         Ok(())
     }
 
-    /// Only what is durable is left; half of the times, also some of what was on its way.
+    /// Discards unsynced data. Half of the time, some of it survives.
     pub(super) fn lose_power(&mut self, rng: &mut StdRng) {
         let torn = rng.random_bool(0.5);
         for node in self.nodes.values_mut() {

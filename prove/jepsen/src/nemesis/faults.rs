@@ -14,7 +14,7 @@ use crate::clocks::MOST_OFFSET_MS;
 use crate::cluster::{Cluster, Damage, Gone};
 use crate::links::{self, Weather};
 
-/// Clients, as somebody whom a node may not hear.
+/// The ID that represents the clients in a partition.
 const CLIENTS: u64 = 0;
 /// How long a node that has stopped at a fault may take to exit: it first gives clients and peers a few seconds to leave.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a node may take to report a hung disk, also with the timers for slow links.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Who does not hear whom.
+/// For each node, the sources whose packets it drops.
 type Cuts = BTreeMap<u64, BTreeSet<u64>>;
 
 /// A fault that is under way.
@@ -32,7 +32,7 @@ pub(crate) struct Fault {
     end: End,
 }
 
-/// What ends it.
+/// An action that ends a fault.
 enum End {
     Start,
     GoOn,
@@ -298,7 +298,7 @@ impl Fault {
                         cluster.must_have_ended(node);
                     }
                     cluster.hold_down(node).await?;
-                    // What a failed sync left is anybody's guess.
+                    // The disk's state after a failed sync is undefined.
                     cluster.disk(node).lose_power(&mut StdRng::from_os_rng());
                     cluster.disk(node).mend();
                     cluster.may_end(node, false);
@@ -339,7 +339,7 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
     };
     let name = match rng.random_range(0..6) {
         0 => {
-            // One alone, with its clients: what it says, nobody may believe too long.
+            // Isolate one node with its clients, which must not trust its stale state for long.
             for &other in &nodes[1..] {
                 deaf(nodes[0], other);
                 deaf(other, nodes[0]);

@@ -1,4 +1,4 @@
-//! When faults come and go, and what is measured of it.
+//! Fault scheduling and recovery measurements.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -27,7 +27,7 @@ const NOTICE: Duration = Duration::from_millis(150);
 /// Faults at a time, at most.
 const AT_A_TIME: usize = 3;
 
-/// What a run measured of its faults.
+/// A run's fault measurements.
 #[derive(Debug, Default)]
 pub(crate) struct Figures {
     /// How many there were of each.
@@ -109,7 +109,7 @@ pub(crate) async fn run(
         }
         let names: Vec<String> = running.iter().map(|one| one.fault.name.clone()).collect();
         running.reverse();
-        // What goes on by itself may need the nodes that others hold.
+        // Self-terminating faults may need nodes that other faults keep down.
         running.sort_by_key(|one| one.fault.ends_by_itself());
         for one in running {
             let name = one.fault.name.clone();
@@ -177,7 +177,7 @@ async fn measure_recovery(clients: &Clients, name: &str, bound: Duration, figure
     let deadline = ended + 3 * bound;
     let mut stand = None;
     loop {
-        // Where the nodes stand when it takes long: what whoever looks for the reason asks first.
+        // Capture the nodes' status during a slow recovery, for diagnosis.
         if stand.is_none() && ended.elapsed() > bound / 2 {
             stand = Some(clients.shared.cluster.stand().await);
         }
