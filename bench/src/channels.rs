@@ -1,4 +1,4 @@
-//! What a large channel costs one Roost node: a send to offline members, and a delivery to online ones.
+//! The cost of a large channel on one node: sending to offline members, and delivering to online ones.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ pub(crate) async fn offline(
         send(&backend, owner, &id, 3).await?;
         channels.push((owner, id, size));
     }
-    // This one takes the costs that the first sends of a process have in any channel.
+    // This channel absorbs the process's warm-up costs.
     let (spare_owner, spare, _) = channels.remove(0);
     let mut results = Vec::new();
     for (restarted, sends) in [(false, BLOCK), (true, 1)] {

@@ -1,4 +1,4 @@
-//! A cluster of `roost dev` on this machine, in a folder that goes with it.
+//! A local `roost dev` cluster in a temporary folder.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use super::process::Processes;
 const START: Duration = Duration::from_secs(30);
 /// Ports that a server may use, from `--port` on.
 pub(crate) const PORTS: u16 = 30;
-/// Between two looks at a node.
+/// Poll interval.
 pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Which Roost, and where.
@@ -40,7 +40,7 @@ pub(crate) struct Roost {
     pub(crate) environment: Vec<(&'static str, &'static str)>,
 }
 
-/// A running cluster. It stops and vanishes with this value.
+/// A running cluster, stopped and deleted on drop.
 pub(crate) struct Cluster {
     program: PathBuf,
     launcher: Launcher,
@@ -61,7 +61,7 @@ impl Roost {
         })
     }
 
-    /// Starts so many nodes on empty data.
+    /// Starts `nodes` nodes with empty data.
     pub(crate) fn start(&self, nodes: usize) -> anyhow::Result<Cluster> {
         let program = self.roost.clone().map_or_else(beside_this_program, Ok)?;
         let folder = self.folder()?;
@@ -114,7 +114,7 @@ impl Cluster {
         self.folder.path().join("keys")
     }
 
-    /// Runs `roost bench --json` with these arguments; its line.
+    /// Runs `roost bench --json` with these arguments, and returns its result.
     pub(crate) fn bench(&self, arguments: &[String]) -> anyhow::Result<Value> {
         let mut command = Command::new(&self.program);
         command.arg("bench").arg("--json").arg("--data").arg(self.folder.path()).args(arguments);
@@ -169,7 +169,7 @@ impl Drop for Cluster {
     }
 }
 
-/// Looks again and again whether something holds.
+/// Polls until a condition holds.
 pub(crate) fn until(
     patience: Duration,
     holds: impl Fn() -> anyhow::Result<bool>,

@@ -56,7 +56,7 @@ pub(crate) struct Compare {
 }
 
 impl Compare {
-    /// Runs everything. A run that fails is said and left out.
+    /// Runs everything. A failed run is reported and omitted.
     pub(crate) fn run(&self) -> anyhow::Result<()> {
         for round in 1..=self.rounds {
             for group in &self.groups {

@@ -53,7 +53,7 @@ pub(crate) struct Connections {
     port: u16,
 }
 
-/// A node's process, which ends with this value.
+/// A node's process, stopped on drop.
 struct Node(Process);
 
 impl Node {
@@ -66,7 +66,7 @@ impl Node {
     }
 }
 
-/// What all clients share.
+/// State shared by all clients.
 struct Crowd {
     node: SocketAddr,
     first: Semaphore,
@@ -76,7 +76,7 @@ struct Crowd {
 }
 
 impl Crowd {
-    /// Waits until so many connections are open, after `ended` have ended.
+    /// Waits until `open` connections are open, after `ended` have closed.
     async fn reaches(&self, open: usize, ended: usize) -> anyhow::Result<()> {
         let began = Instant::now();
         loop {

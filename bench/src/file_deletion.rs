@@ -91,7 +91,7 @@ async fn measure(cluster: &Cluster, count: usize, saved: Value) -> anyhow::Resul
     Ok([median(seconds).context("nothing was deleted")?, idle, idle_percent(&nodes).await])
 }
 
-/// The seconds until it is so.
+/// The seconds until the condition holds.
 async fn until(is_so: impl AsyncFn() -> anyhow::Result<bool>) -> anyhow::Result<f64> {
     let began = Instant::now();
     while !is_so().await? {

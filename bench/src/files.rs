@@ -1,4 +1,5 @@
-//! Uploads to three nodes beside `dd`, downloads beside nginx, the nodes' memory for a large file, and sends beside uploads.
+//! Measures uploads to three nodes against `dd`, downloads against nginx, memory for a large file, and sends during
+//! uploads.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -132,7 +133,7 @@ fn start_nginx(folder: &Path, port: u16) -> anyhow::Result<Server> {
     )
 }
 
-/// Reads a response of so many MiB to its end.
+/// Reads a response of `size` MiB to its end.
 async fn download(request: RequestBuilder, size: usize) -> anyhow::Result<()> {
     let (mut response, mut bytes) = (request.send().await?.error_for_status()?, 0);
     while let Some(chunk) = response.chunk().await? {
@@ -148,7 +149,7 @@ impl Transfers {
         request.header("content-length", size * MIB).body(Body::wrap_stream(stream::iter(blocks)))
     }
 
-    /// Uploads so many MiB in one request; returns the file's path.
+    /// Uploads `size` MiB in one request; returns the file's path.
     async fn upload(&self, size: usize) -> anyhow::Result<String> {
         let request =
             self.with_body(self.backend.http(Method::POST, "/v1/files?user=uploader"), size);
@@ -198,7 +199,7 @@ impl Transfers {
         ])
     }
 
-    /// Beside up to ten uploads a second, of so many MiB.
+    /// The p99 send latency during up to ten uploads per second, of `uploads` MiB each.
     fn send_p99_ms(&self, cluster: &Cluster, uploads: Option<usize>) -> anyhow::Result<f64> {
         let arguments = ["--rate", "1000", "--seconds", "5"].map(str::to_owned);
         let line = std::thread::scope(|scope| {
@@ -220,7 +221,7 @@ impl Transfers {
         Ok(figure(&line, "/lat/p99_us").context("the benchmark has no p99")? / 1_000.0)
     }
 
-    /// The nodes' highest memory while a file of so many MiB is uploaded and downloaded.
+    /// The nodes' peak memory while a file of `size` MiB is uploaded and downloaded.
     async fn peak_mib(&self, cluster: &Cluster, size: usize) -> anyhow::Result<f64> {
         let (nodes, mut peak) = (Processes::of([cluster.pid()])?, 0.0_f64);
         let transfer = async {

@@ -181,7 +181,7 @@ impl Sample {
     }
 }
 
-/// Runs a request so many times, 64 at a time.
+/// Runs a request repeatedly, 64 at a time.
 pub(crate) async fn many_times(
     count: usize,
     request: impl AsyncFn(usize) -> anyhow::Result<Value>,

@@ -1,4 +1,4 @@
-//! Files of one JSON value a line, and medians of what stands in them.
+//! JSON Lines files, and medians of their values.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -35,7 +35,7 @@ pub(crate) fn figure(line: &Value, path: &str) -> Option<f64> {
     }
 }
 
-/// The median, of two in the middle the mean; `None` of nothing.
+/// The median, averaging the middle two if needed; `None` if empty.
 pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     let middle = values.len() / 2;

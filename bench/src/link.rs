@@ -26,7 +26,7 @@ pub(crate) type Framing = fn(&[u8]) -> Option<usize>;
 pub(crate) struct Link {
     socket: TcpStream,
     input: Vec<u8>,
-    /// What the next [`Self::flush`] writes.
+    /// The bytes for the next [`Self::flush`].
     pub(crate) output: Vec<u8>,
 }
 
@@ -35,7 +35,7 @@ impl Link {
         let socket = TcpStream::connect(("127.0.0.1", port)).await;
         let socket = socket.with_context(|| format!("cannot connect to port {port}"))?;
         socket.set_nodelay(true)?;
-        // A sitting opens more connections than there are ports, so none may stay in TIME_WAIT.
+        // A benchmark opens more connections than there are ports, so none may stay in TIME_WAIT.
         socket.set_zero_linger()?;
         Ok(Self { socket, input: Vec::new(), output: Vec::new() })
     }

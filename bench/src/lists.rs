@@ -22,11 +22,11 @@ use super::roost_device::{Backend, client_id, pipeline};
 
 /// Entries on a page.
 const PAGE: usize = 100;
-/// One user in so many has a name, and a conversation with a key.
+/// One user in this many has a name, and a conversation with a key.
 const NAMED_EVERY: usize = 20;
 /// Requests whose CPU time is measured together.
 const BLOCK: usize = 50;
-/// Who writes the thread.
+/// The thread's author.
 const WRITER: &str = "writer";
 /// How long a node may take to become idle.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 /// How long a server may take to start.
 const START: Duration = Duration::from_secs(120);
-/// Between two checks of a server.
+/// Poll interval.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Clock ticks per second in `/proc`.
 const TICKS: f64 = 100.0;

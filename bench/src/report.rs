@@ -1,4 +1,4 @@
-//! Medians of repeated runs, and how many times the first configuration does what another does.
+//! Medians of repeated runs, and ratios of the first configuration to the others.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -181,7 +181,7 @@ async fn call(client: &mut Client<Roost>, request: &Operation, field: &str) -> a
     exchange(client, request, number).await
 }
 
-/// Makes a request so many times, and only checks that each succeeds.
+/// Repeats a request, checking only that each succeeds.
 pub(crate) async fn ask(
     client: &mut Client<Roost>,
     request: &Operation,
@@ -193,7 +193,7 @@ pub(crate) async fn ask(
     Ok(())
 }
 
-/// Makes requests, as many at a time as a node takes, until so many have succeeded. Skips pushes.
+/// Pipelines requests up to the node's limit, until the given number have succeeded. Skips pushes.
 pub(crate) async fn pipeline(
     Client { link, protocol }: &mut Client<Roost>,
     request: impl Fn() -> Operation,

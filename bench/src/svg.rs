@@ -1,4 +1,4 @@
-//! Drawings of what a sweep found: one file a series, a panel for each figure, x logarithmic.
+//! Plots of a sweep: one file per series and one panel per metric, with a logarithmic x axis.
 
 use std::fs;
 use std::path::Path;
@@ -13,10 +13,10 @@ use super::lines::{figure, median, read};
 /// A panel's width and height, in pixels.
 const PANEL: (u32, u32) = (340, 200);
 
-/// One panel: its title, where its figure stands in a line, and by what it is divided.
+/// A panel's title, the JSON path of its metric, and its divisor.
 struct Panel(&'static str, &'static str, f64);
 
-/// A drawing: the series, what x is, the panels.
+/// A plot's series, x label and panels.
 struct Drawing(&'static str, &'static str, &'static [Panel]);
 
 const RATE: Panel = Panel("sends/s", "/sends_per_s", 1.0);

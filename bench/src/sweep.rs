@@ -36,14 +36,14 @@ pub(crate) struct Sweep {
     roost: Roost,
 }
 
-/// One thing that grows.
+/// One swept parameter.
 struct Series {
     name: &'static str,
-    /// Where it is measured.
+    /// The values of x to measure.
     at: &'static [usize],
     /// The arguments of a run at `x`.
     arguments: fn(usize) -> Vec<String>,
-    /// Where the x of a run stands in its line, if runs follow each other on the same nodes.
+    /// Extracts x from a run's result, if successive runs share the same nodes.
     grows: Option<fn(&Value) -> Option<f64>>,
 }
 

@@ -9,7 +9,7 @@ use super::channels::SMALL;
 use super::lines::median;
 use super::targets::System;
 
-/// What was measured.
+/// A measured workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Row {
     /// Deliveries in groups of this size, or in direct chats.
@@ -74,7 +74,7 @@ pub(crate) struct Figures {
 type Column = fn(&Figures) -> Option<f64>;
 type Key = (Row, System);
 
-/// All runs of a sitting.
+/// All runs of one invocation.
 #[derive(Default)]
 pub(crate) struct Table(BTreeMap<Key, Vec<Figures>>);
 

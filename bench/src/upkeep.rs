@@ -1,7 +1,7 @@
-//! What it costs those who talk when a node is backed up or mended, and how long either takes.
+//! The duration of a node's backup or repair, and its effect on sends.
 //!
-//! Three fresh nodes take all the sends that they can. Once they have enough messages, the work is done to a follower;
-//! and once more when the sends have ended.
+//! Three fresh nodes are saturated with sends. Once they have enough messages, the operation runs on a follower, and
+//! again after the sends have ended.
 
 use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
@@ -75,7 +75,7 @@ impl Upkeep {
     }
 }
 
-/// Until the node has taken a neighbour's state, and lacks nothing that was there a moment ago.
+/// Destroys a node's store, and waits until it has installed a peer's state and caught up.
 fn mend(cluster: &Cluster, node: u16) -> anyhow::Result<()> {
     cluster.lose_store(node)?;
     until(PATIENCE, || {

@@ -43,7 +43,7 @@ for index = 5, #ARGV do
 end
 return #ARGV - 4";
 
-/// What to run.
+/// Workload parameters.
 pub(crate) struct Load {
     /// Conversation sizes; a send picks each with the same probability.
     pub(crate) sizes: Vec<usize>,
