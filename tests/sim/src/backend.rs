@@ -1,4 +1,4 @@
-//! An application's back end: it hands commands to any node, as the HTTP API does.
+//! A simulated backend that submits commands to any node, as the HTTP API does.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,23 +18,23 @@ use crate::world::World;
 
 /// How long a node works on a command.
 const DEADLINE: Duration = Duration::from_secs(4);
-/// How long the back end waits for the outcome: its node may be paused.
+/// The backend's timeout: its node may be paused.
 const PATIENCE: Duration = Duration::from_secs(6);
-/// Between two attempts.
+/// Retry delay.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// The back end, in the history.
+/// The backend's identity in the history.
 pub(crate) const CALLER: Caller = Caller { process: 800, node: 0 };
 
-/// What came of a command.
+/// A command's outcome.
 pub(crate) type Submitted = Result<Committed, SubmitError>;
 
-/// A command on its way to a node, and who waits for its outcome.
+/// A queued command, and the channel for its outcome.
 type Request = (Command, oneshot::Sender<Submitted>);
 /// Other work for a node.
 type Task = Box<dyn FnOnce(Cluster) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
 
-/// The back end. Clones share it.
+/// The backend. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Backend {
     outbox: Arc<Mutex<Vec<Request>>>,
@@ -46,7 +46,7 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// One whose tasks end once `stop` is set.
+    /// Creates a backend whose tasks end once `stop` is set.
     pub(crate) fn new(store: Arc<Store>, stop: Arc<AtomicBool>, history: Record) -> Self {
         Self { outbox: Arc::default(), tasks: Arc::default(), store, stop, history }
     }
@@ -111,7 +111,7 @@ impl Backend {
         self.submit_all(vec![command]).await.pop().expect("one command, one outcome")
     }
 
-    /// Has any node do something; `None` if no result comes in time.
+    /// Runs a task on any node; `None` on timeout.
     pub(crate) async fn at_a_node<T: Send + 'static, F: Future<Output = T> + Send>(
         &self,
         work: impl FnOnce(Cluster) -> F + Send + 'static,
@@ -138,7 +138,7 @@ impl Backend {
 }
 
 impl World {
-    /// Hands what the back end submitted in this turn to a member that runs.
+    /// Hands what the backend submitted in this turn to a member that runs.
     pub(crate) fn deliver_commands(&mut self) {
         let requests = std::mem::take(&mut *self.backend.outbox.lock());
         let tasks = std::mem::take(&mut *self.backend.tasks.lock());
@@ -162,7 +162,7 @@ impl World {
         for (command, sender) in requests {
             let cluster = running.cluster.clone();
             running.runtime.spawn(async move {
-                // The back end may have given up.
+                // The backend may have given up.
                 let _ = sender.send(cluster.submit(command, Instant::now() + DEADLINE).await);
             });
         }

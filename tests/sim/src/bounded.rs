@@ -1,5 +1,4 @@
-//! Queues of which not all is kept: in a third of the runs each holds its newest items only, and whoever comes later than
-//! that must be told.
+//! Bounded queues: in a third of the runs, queues keep only their newest items, and lagging readers must be notified.
 
 use roost_checker::history::Op;
 use roost_storage::command::Command;
@@ -8,7 +7,7 @@ use roost_storage::store::{Store, TrimSearch};
 
 use crate::backend::Backend;
 
-/// Asks for that as soon as it can be.
+/// Sets the queue limit as soon as the cluster supports it.
 pub(crate) async fn want(backend: Backend, items: u64) {
     backend.ready().await;
     let value = Some(Kept { items: Some(items), ms: None }.note());
@@ -16,7 +15,7 @@ pub(crate) async fn want(backend: Backend, items: u64) {
     backend.record(op, Command::Note { about: About::Queues, value }).await;
 }
 
-/// Whether no queue holds more than is kept of it.
+/// Whether every queue is within its limit.
 pub(crate) fn are_trimmed(store: &Store) -> bool {
     let mut search = TrimSearch::default();
     while !search.has_ended() {

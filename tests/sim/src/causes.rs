@@ -15,9 +15,9 @@ use roost_storage::store::{HistoryRange, View};
 
 use crate::space::Disks;
 
-/// What is remembered between entries.
+/// State carried between entries.
 pub(crate) struct Causes {
-    /// Unconditional releases that the back end asked for, which need no other cause.
+    /// Unconditional releases that the backend asked for, which need no other cause.
     requested: BTreeSet<(ConversationId, u64)>,
     /// The latest time of any entry: a lifetime that ended by a wrong clock has ended.
     latest_ms: u64,
@@ -56,14 +56,14 @@ impl Causes {
         Self { requested: BTreeSet::new(), latest_ms: 0, horizon_ms: 0, disks }
     }
 
-    /// Notes a command of the back end.
+    /// Notes a command of the backend.
     pub(crate) fn note_request(&mut self, command: &Command) {
         if let Command::Release { conversation, to } = command.unguarded() {
             self.requested.insert((conversation.clone(), *to));
         }
     }
 
-    /// What must stay of the messages that this batch would release.
+    /// The messages that this batch would release but that must be retained.
     pub(crate) fn before(&mut self, view: &View<'_>, batch: &Batch) -> Result<Vec<Needed>, Fault> {
         self.latest_ms = self.latest_ms.max(batch.at_ms);
         let mut needed = Vec::new();
@@ -83,7 +83,7 @@ impl Causes {
         Ok(needed)
     }
 
-    /// What the entry deleted without a cause, if anything.
+    /// Describes any deletion by the entry that had no cause.
     pub(crate) fn after(
         &mut self,
         view: &View<'_>,
@@ -115,7 +115,7 @@ impl Causes {
         Ok(None)
     }
 
-    /// The oldest message up to `to` that must stay, for each who needs one.
+    /// For each reader, the oldest message up to `to` that must be retained.
     fn needed(&self, view: &View<'_>, id: &ConversationId, to: u64) -> Result<Vec<Needed>, Fault> {
         let Some(record) = view.conversation(id)? else { return Ok(Vec::new()) };
         let shown = self.shown(view, id, to)?;

@@ -46,12 +46,12 @@ pub(crate) struct Known {
     sender: String,
 }
 
-/// What clients share.
+/// State shared by clients.
 #[derive(Clone)]
 pub(crate) struct Clients {
     /// The network.
     pub(crate) net: Net,
-    /// Where they note what they see.
+    /// The history recorder.
     pub(crate) record: Record,
     /// Nodes, numbered from 1.
     pub(crate) nodes: u64,
@@ -63,7 +63,7 @@ pub(crate) struct Clients {
     pub(crate) bystanders: Vec<&'static str>,
     /// Messages that were acknowledged.
     pub(crate) messages: Arc<Mutex<Vec<Known>>>,
-    /// In how many of 100 calls a client does something else than plain chat.
+    /// The percentage of calls other than plain chat.
     pub(crate) variety: u64,
     /// Set when they shall stop.
     pub(crate) stop: Arc<AtomicBool>,
@@ -82,7 +82,7 @@ pub(crate) struct Client {
     applied: u64,
     /// The newest item that it has without a gap.
     seen: u64,
-    /// How long it waits for an answer.
+    /// Response timeout.
     pub(crate) patience: Duration,
     /// Whether it asks for what comes after the tail that it saw, and for nothing else.
     pub(crate) only_new: bool,
@@ -128,7 +128,7 @@ impl Client {
         self.all.stop.load(Ordering::Relaxed)
     }
 
-    /// Lives until clients shall stop.
+    /// Runs until clients are stopped.
     pub(crate) async fn live(mut self) {
         while !self.stopping() {
             let node = self.random.within(1, self.all.nodes);
@@ -344,7 +344,7 @@ impl Client {
         let some = self.random.within(1, members.len() as u64);
         members.truncate(usize::try_from(some).expect("a few users"));
         members.retain(|user| *user != self.user);
-        // A stream of its own: what else a seed decides is older.
+        // A separate random stream keeps existing seeds' other choices unchanged.
         let mut random = self.random.fork(&client_id);
         let bystanders = self.all.bystanders.iter().filter(|_| random.percent(40));
         members.extend(bystanders.map(|name| (*name).to_owned()));

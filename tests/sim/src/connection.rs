@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::net::{CLIENTS, Net, Place, What};
 use crate::record::{Caller, Record};
 
-/// How often somebody who waits for a push looks.
+/// Poll interval while waiting for a push.
 const PUSH_LOOK: Duration = Duration::from_millis(20);
 
 /// Why a call has no answer.
@@ -39,7 +39,7 @@ pub(crate) struct Connection {
     encoding: Encoding,
     frames: mpsc::UnboundedReceiver<Option<Bytes>>,
     next_id: u64,
-    /// How long it waits for an answer.
+    /// Response timeout.
     pub(crate) patience: Duration,
     /// The `connect` call, once it is made.
     pub(crate) call: u64,
@@ -53,7 +53,7 @@ pub(crate) struct Connection {
     pub(crate) applied: u64,
     /// The pieces of streaming messages that were pushed, and that nobody has taken.
     pub(crate) pieces: Vec<Append>,
-    /// The same for pushes of items, unless they are recorded.
+    /// Unconsumed item pushes, unless they are recorded in the history.
     pub(crate) pushes: Vec<ItemsPush>,
     ended: bool,
 }
@@ -172,7 +172,7 @@ impl Connection {
         answers
     }
 
-    /// Takes what comes until then.
+    /// Receives frames until the deadline.
     pub(crate) async fn listen(&mut self, until: Instant) {
         while !self.ended {
             let Ok(frame) = timeout_at(until, self.frames.recv()).await else { return };
@@ -180,7 +180,7 @@ impl Connection {
         }
     }
 
-    /// Takes what comes until something was pushed; whether it was, by then.
+    /// Receives frames until a push arrives; returns whether one did before the deadline.
     pub(crate) async fn pushed(&mut self, until: Instant) -> bool {
         while self.seen <= self.start && !self.ended && Instant::now() < until {
             self.listen(until.min(Instant::now() + PUSH_LOOK)).await;
@@ -200,7 +200,7 @@ impl Connection {
         self.net.set_slow(self.conn, false);
     }
 
-    /// Ends it; `quietly` without a word to the node.
+    /// Closes the connection. With `quietly`, the node is not notified.
     pub(crate) fn leave(self, quietly: bool) {
         if quietly {
             self.net.mute(self.conn);

@@ -10,10 +10,10 @@ use roost_generator::Kind;
 use roost_protocol::current::RequestKind;
 use roost_storage::command::Command;
 
-/// What a run's line starts with.
+/// The prefix of a run's coverage line.
 const HEADING: &str = "carried out under faults:";
 
-/// What one run carried out. Clones share it.
+/// One run's coverage. Clones share it.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Coverage(Arc<Mutex<State>>);
 

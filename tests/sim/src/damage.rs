@@ -9,11 +9,11 @@ use crate::node::{LOG_FOLDER, STATE_FOLDER};
 use crate::plan::Flip;
 use crate::random::Random;
 
-/// How a frame of the log begins.
+/// The magic bytes of a log frame.
 const FRAME_MAGIC: &[u8] = b"\xf7RFM";
-/// Where a segment's first one does.
+/// The offset of a segment's first frame.
 const FIRST_FRAME: usize = 4096;
-/// Bytes before what it holds.
+/// The size of a frame header.
 const FRAME_HEADER_BYTES: usize = 20;
 
 /// Flips a bit of one of the node's files; says what it did. Damage to a log's newest frame cannot

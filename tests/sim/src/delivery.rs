@@ -63,7 +63,7 @@ pub(crate) async fn run(backend: Backend, mut random: Random) {
                 ttl_ms: None,
             }
         };
-        // The log says what became of it.
+        // The outcome is checked from the log.
         let _ = backend.submit(command).await;
     }
 }

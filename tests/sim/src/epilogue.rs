@@ -1,5 +1,5 @@
-//! What a share of the seeds goes on to, on the cluster that the faults have left: a [lasting fault](crate::lasting) or a
-//! [restore](crate::restore). Both are scripts, whose steps take turns until they are done.
+//! An extra phase for some seeds, on the cluster that the faults have left: a [lasting fault](crate::lasting) or a
+//! [restore](crate::restore). Both are scripts whose steps advance the simulation until they finish.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub(crate) enum Epilogue {
 }
 
 impl Epilogue {
-    /// That of a seed; most have none.
+    /// Draws a seed's epilogue; most have none.
     pub(crate) fn draw(seed: u64) -> Option<Self> {
         let mut random = Random::new(seed).fork("epilogue");
         match random.within(0, 99) {

@@ -1,5 +1,4 @@
-//! The feed of all that happens: in half of the runs a back end wants it, and then no message may be missing there,
-//! come twice or out of order.
+//! The event feed, enabled in half of the runs. No message may be missing, duplicated or out of order in it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +12,7 @@ use roost_storage::model::{ConversationId, ItemContent, UserId};
 use roost_storage::store::Store;
 use tokio::time::{Instant, sleep};
 
-/// The rules of the log that know a feed.
+/// The state machine version that introduced the feed.
 const RULES: u32 = 3;
 /// Items that are read at a time.
 const PAGE: usize = 200;
@@ -24,7 +23,7 @@ pub(crate) async fn want(cluster: Cluster, store: Arc<Store>) {
         sleep(Duration::from_millis(200)).await;
         if store.rules() >= RULES {
             let command = Command::Feed { kept: Some(FeedKept::default()) };
-            // Another node may have done it, or nobody can now: the next look says.
+            // Another node may have enabled it, or the cluster is unavailable. The next poll shows which.
             let _ = cluster.submit(command, Instant::now() + Duration::from_secs(2)).await;
         }
     }
@@ -36,7 +35,7 @@ pub(crate) fn len(store: &Store) -> u64 {
     bounds.map_or(0, |bounds| bounds.tail + 1 - bounds.head)
 }
 
-/// What is wrong with a node's feed, if anything is.
+/// Checks a node's feed.
 pub(crate) fn check(store: &Store) -> Result<(), String> {
     let fault = |fault: Fault| fault.to_string();
     let mut newest: BTreeMap<ConversationId, u64> = BTreeMap::new();

@@ -35,7 +35,7 @@ use crate::world::World;
 
 /// How long a node may take for a read barrier.
 const BARRIER: Duration = Duration::from_secs(3);
-/// A bit flips in one of so many turns.
+/// The mean number of turns between bit flips.
 const TURNS_PER_FLIP: u64 = 400;
 
 /// How often the copies of files are counted, in milliseconds.
@@ -51,7 +51,7 @@ fn content(id: FileId, offsets: std::ops::Range<u64>) -> Vec<u8> {
     offsets.map(|offset| xxh3_64_with_seed(&id.0, offset).to_le_bytes()[0]).collect()
 }
 
-/// Adds at most so many bytes to an upload. Returns how many it had before and has now; `None` if it is gone.
+/// Appends up to `most` bytes to an upload. Returns its old and new lengths; `None` if it is gone.
 async fn append(cluster: Cluster, id: FileId, most: u64) -> Result<Option<(u64, u64)>, FileError> {
     cluster.read_barrier(Instant::now() + BARRIER).await?;
     let record = cluster.store().view(|view| view.file(id)).map_err(|_| SubmitError::Stopped)?;
@@ -93,7 +93,7 @@ impl Uploader {
                     self.send(FileRef { id, from: Some(Holder::Message(conversation, seq)) }).await;
                 }
                 (1 | 2, Some(message)) => self.recall(message).await,
-                // What a leader proposes that looked before the file was sent.
+                // Simulates a leader's proposal based on a scan from before the file was sent.
                 (3, Some((.., id))) => {
                     drop(self.backend.submit(Command::DropFiles { files: vec![id] }).await);
                 }
@@ -209,7 +209,7 @@ impl Uploader {
             attempt: Attempt(0),
             revision: Revision::Recall,
         };
-        // The log says what became of it.
+        // The outcome is checked from the log.
         let _ = self.backend.submit(recall).await;
     }
 }

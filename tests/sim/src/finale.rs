@@ -24,29 +24,29 @@ use crate::record::Caller;
 use crate::webhooks::Receiver;
 use crate::world::World;
 
-/// By when after the last fault every node must have carried out a write, in milliseconds.
+/// Deadline after the last fault for every node to complete a write, in milliseconds.
 pub(crate) const SERVE_MS: u64 = 12_000;
-/// By when all nodes must have joined and left that are to, in milliseconds.
+/// Deadline for all planned membership changes, in milliseconds.
 const ROSTER_MS: u64 = 60_000;
-/// By when nodes must know that they were removed, in milliseconds.
+/// Deadline for nodes to learn of their removal, in milliseconds.
 const LEAVE_MS: u64 = 12_000;
-/// By when queues must hold no more than is kept of them, in milliseconds.
+/// Deadline for queues to be trimmed to their limits, in milliseconds.
 const TRIM_MS: u64 = 40_000;
-/// What each queue that is too long adds to that: the leader proposes one trim at a time, and pauses after each.
+/// Extra time per oversized queue: the leader proposes one trim at a time, and pauses after each.
 const TRIM_EACH_MS: u64 = 1_000;
-/// By when webhooks must have taken all, in milliseconds: their pauses grow while the receiver is down.
+/// Deadline for webhooks to catch up, in milliseconds. They back off while the receiver is down.
 const WEBHOOK_MS: u64 = 120_000;
-/// By when all nodes must have exactly the parts of files that the state names, in milliseconds.
+/// Deadline for all nodes to hold exactly the file parts that the state lists, in milliseconds.
 const FILES_MS: u64 = 60_000;
 /// How long the requested erasure passes may take.
 const ERASURE_MS: u64 = 90_000;
-/// By when the leader must have interrupted the messages that nobody streams any more, in milliseconds.
+/// Deadline for the leader to interrupt abandoned streaming messages, in milliseconds.
 const INTERRUPT_MS: u64 = 3 * STREAMING_SILENCE_MS;
-/// By when all nodes must have the same state, in milliseconds.
+/// Deadline for all nodes to converge, in milliseconds.
 const AGREE_MS: u64 = 20_000;
-/// By when what was sent must be pushed.
+/// Deadline for a sent message to be pushed.
 const PUSH: Duration = Duration::from_secs(7);
-/// By when clients must have stopped, and the deletion of a user must have ended, in milliseconds.
+/// Deadline for clients to stop and a user's deletion to finish, in milliseconds.
 const STOP_MS: u64 = 120_000;
 /// Processes that probe and read at the end are numbered from here.
 const PROBES: u64 = 1_000;
@@ -168,7 +168,7 @@ fn settle_files(world: &mut World) {
     }
 }
 
-/// Turns until it is so; a violation if that takes too long.
+/// Advances the simulation until `done` holds. A timeout is a violation.
 fn wait(world: &mut World, limit_ms: u64, what: &str, done: impl FnMut(&World) -> bool) {
     if let Err(why) = world.until(limit_ms, what, done) {
         world.trace.violate("liveness", why.to_string());
@@ -223,7 +223,7 @@ fn live_with_cut_links(world: &mut World, random: &Random) {
     });
 }
 
-/// Has a client write at each of these nodes until that works; who has served its client.
+/// Starts a client that retries a write on each of these nodes; returns the set of nodes that have succeeded.
 fn begin_probes(
     world: &World,
     first_process: u64,
@@ -249,7 +249,7 @@ async fn probe(mut client: Client, who: Caller, served: Arc<Mutex<BTreeSet<Place
         }
         if let Some(mut connection) = client.connect(node).await {
             let sent = client.send(&mut connection, who).await;
-            // What it sent is in its own queue too, and must be pushed, by a hint or by a look.
+            // The message is also in the sender's queue, and must be pushed after a hint or a poll.
             let until = Instant::now() + PUSH;
             let pushed = sent && client.is_settled() && connection.pushed(until).await;
             connection.leave(false);
@@ -302,7 +302,7 @@ async fn read_queue(mut client: Client, node: Place, process: u64) {
     }
 }
 
-/// What a node counts, and a count of everything that it has.
+/// Records a node's counters, and recounts its store.
 fn status(world: &World, id: Place) {
     let Some(running) = world.running(id) else { return };
     let (store, counts) = (&running.store, running.store.counts());

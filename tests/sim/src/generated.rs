@@ -35,16 +35,16 @@ const LEFT_TO_OTHERS: [Kind; 11] = [
 const IN_FLIGHT: u64 = 80;
 /// The largest burst. Larger ones are left to the model test, which pays for one store and not for six.
 const LARGEST_BURST: usize = 120;
-/// The same for messages with the longest body: more than one log entry holds.
+/// The largest burst of maximum-size messages: more than one log entry holds.
 const LONG_MESSAGES: usize = 20;
-/// The same for webhooks. Three such bursts leave places for those of [`webhooks`](crate::webhooks).
+/// The largest burst of webhooks. Three such bursts leave slots for those of [`webhooks`](crate::webhooks).
 const WEBHOOKS: usize = 6;
 /// The share of commands for which every kind is equally likely. A run is too short for the rare ones otherwise.
 const UNWEIGHTED_PERCENT: u64 = 25;
 /// The share of accepted commands that get their [`follow_up`].
 const FOLLOWED_PERCENT: u64 = 70;
 
-/// What a seed decides about them.
+/// The seeded parameters of generated commands.
 #[derive(Debug, Clone)]
 pub(crate) struct Generated {
     /// The pause after some commands, at most.
@@ -152,7 +152,7 @@ impl Generated {
     }
 }
 
-/// What succeeds only after this command, and so would hardly ever in a short run.
+/// A follow-up that succeeds only after this command, and so would be rare in a short run.
 fn follow_up(
     generator: &mut Generator,
     command: &Command,

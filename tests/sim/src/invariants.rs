@@ -15,10 +15,10 @@ use crate::net::Place;
 use crate::node::{Node, Running};
 use crate::trace::Trace;
 
-/// Payload bytes that one look at a log reads.
+/// Payload bytes per log read.
 const READ_BYTES: usize = 4 * 1024 * 1024;
 
-/// What was seen so far.
+/// The observations so far.
 #[derive(Default)]
 pub(crate) struct Invariants {
     /// Applied index → digest.
@@ -27,7 +27,7 @@ pub(crate) struct Invariants {
     leaders: BTreeMap<u64, Place>,
     /// Committed index → term and content.
     committed: BTreeMap<u64, (u64, u64)>,
-    /// How far each node's log was compared, and its leadership checked, in this life.
+    /// How far each node's log and leadership were checked since its last start.
     nodes: BTreeMap<Place, Looked>,
 }
 
@@ -40,7 +40,7 @@ struct Looked {
 }
 
 impl Invariants {
-    /// A node begins a new life.
+    /// Records that a node has started.
     pub(crate) fn started(&mut self, node: Place) {
         self.nodes.remove(&node);
     }
@@ -50,7 +50,7 @@ impl Invariants {
         self.leaders.last_key_value().map(|(term, leader)| (*term, *leader))
     }
 
-    /// Looks at a node after its turn. `dirty_bytes` is the bound on dirty memory, plus the entry that may pass it.
+    /// Checks a node after its turn. `dirty_bytes` is the dirty memory limit, plus the one entry that may exceed it.
     pub(crate) fn look(&mut self, node: &Node, dirty_bytes: usize, trace: &Trace) {
         let Some(running) = &node.running else { return };
         if self.fail_stop(node.id, running, trace) {
@@ -84,7 +84,7 @@ impl Invariants {
         true
     }
 
-    /// Whether the node has applied anything since the last look.
+    /// Whether the node has applied anything since the last check.
     fn digest(&mut self, id: Place, running: &Running, trace: &Trace) -> bool {
         let (Some(position), digest) = running.store.digest() else { return false };
         let looked = self.nodes.entry(id).or_default();
@@ -151,7 +151,7 @@ impl Invariants {
         }
     }
 
-    /// What a node has committed is what everybody has committed.
+    /// Checks that all nodes agree on committed entries.
     fn log_matching(&mut self, id: Place, running: &Running, trace: &Trace) {
         let Some(applied) = running.store.applied_state().applied else { return };
         let applied = applied.index;

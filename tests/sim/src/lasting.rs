@@ -16,15 +16,15 @@ use crate::net::Place;
 use crate::plan::HUNG;
 use crate::world::World;
 
-/// By when after its acknowledgement every device must have a message, in milliseconds.
+/// Deadline for every device to receive an acknowledged message, in milliseconds.
 const DELIVER_MS: u64 = 15_000;
-/// A majority that writes again within so many milliseconds had a normal election at most, which moves none of its clients.
+/// A majority that resumes writes within this time had at most a normal election, which must not move its clients.
 const ELECTION_MS: u64 = 3_000;
-/// Messages are sent for at least so long: past the time at which nodes turn their clients away.
+/// Minimum sending time: long enough for nodes to start rejecting their clients.
 const SEND_FOR_MS: u64 = 7_000;
 /// The pause before a further message is sent, at most.
 const PAUSE_MS: u64 = 3_000;
-/// Whose devices they are.
+/// The devices' user.
 const READER: &str = "idler";
 
 /// A fault that leaves a majority connected.

@@ -1,5 +1,5 @@
-//! A peer's response that comes late or never, though its request was carried out. The weather does that too, but seldom
-//! to the one request whose repetition would show.
+//! Delays or drops a peer's response to an executed request. Random network faults do that too, but rarely hit a request
+//! whose retry would be observable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use crate::net::Place;
 
-/// What happens to the response to a node's next request that has some text.
+/// A fault for the response to a node's next request that contains a given text.
 pub(crate) struct Late {
     /// The node.
     pub(crate) from: Place,

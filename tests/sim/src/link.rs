@@ -18,7 +18,7 @@ use crate::random::Random;
 pub(crate) struct SimLink {
     net: Net,
     own: NodeId,
-    /// What peers send; taken by whoever serves.
+    /// Inbound peer messages, taken by the serving task.
     inbox: Mutex<Option<mpsc::UnboundedReceiver<Envelope>>>,
 }
 

@@ -1,9 +1,8 @@
-//! Links that are cut for good while a majority still hears each other: it must go on, whoever led.
+//! Permanent partial partitions: a fully connected majority must make progress, whichever node led.
 //!
-//! The leader is put outside that majority, and still heard by some of it, or by nobody, as the seed
-//! has it. Where it hears too few to commit anything, another one must take its place, though who hears
-//! it would rather go on to follow it. With three nodes there is no such place: whoever hears
-//! one other is in a majority with it.
+//! The leader is placed outside that majority and, depending on the seed, reaches some or none of it. If it cannot reach
+//! a quorum, it must be replaced, even though the followers that it reaches still support it. This cannot occur with
+//! three nodes, where any connected pair is a majority.
 
 use std::collections::BTreeSet;
 
@@ -11,12 +10,12 @@ use crate::net::Place;
 use crate::random::Random;
 use crate::world::World;
 
-/// Links that are cut, and who is not concerned.
+/// The cut links and the unaffected majority.
 #[derive(Debug)]
 pub(crate) struct Cut {
     /// A majority of the nodes, which all hear each other.
     pub(crate) majority: Vec<Place>,
-    /// What is cut, both ways.
+    /// The cut links, in both directions.
     pub(crate) directions: BTreeSet<(Place, Place)>,
 }
 

@@ -8,7 +8,7 @@
 //! the process's source of randomness is replaced before anything else runs; so a seed needs a
 //! process of its own, and gives the same trace, byte for byte.
 //!
-//! A run: a [`mod@plan`] is drawn, faults come and go ([`world`]) while clients and a back end work
+//! A run: a [`mod@plan`] is drawn, faults come and go ([`world`]) while clients and a backend work
 //! ([`workload`]), [`invariants`] are looked at after each turn and a [`mod@reference`] store follows the
 //! log; then faults end, every node must serve and agree, everything is read ([`finale`]), and the
 //! history that clients recorded ([`record`]) goes through the checker. Some seeds go on to an [`epilogue`].
@@ -141,13 +141,13 @@ fn main() -> ExitCode {
     }
 }
 
-/// A line for people; nobody hears it if stdout is gone.
+/// Prints a line, ignoring a closed stdout.
 fn say(text: &str) {
     use std::io::Write as _;
     let _ = writeln!(std::io::stdout(), "{text}");
 }
 
-/// Whether all is well.
+/// Runs the command; returns whether it passed.
 fn go(arguments: &Arguments) -> anyhow::Result<bool> {
     let seed = arguments.seed.unwrap_or(1);
     if let Some(seeds) = arguments.all_planted {

@@ -1,8 +1,7 @@
-//! The network: between nodes, and between clients and nodes.
+//! The simulated network, between nodes and to clients.
 //!
-//! What nodes send each other may be late, lost, doubled and overtaken. A client's connection is a
-//! stream: its frames keep their order, and it works or is gone. A direction that is cut loses what
-//! is sent into it, or keeps some of it until it is mended, as a sender's retransmissions do.
+//! Peer messages may be delayed, lost, duplicated and reordered. A client connection is an ordered stream that either
+//! works or is closed. A cut direction drops messages, or holds some until it heals, like a sender's retransmissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,12 +23,12 @@ use crate::trace::Trace;
 pub(crate) type Place = u64;
 /// Silence after which a peer connection is given up, in milliseconds (the transport's `IDLE_TIMEOUT`).
 const IDLE_MS: u64 = 5_000;
-/// How often a full socket looks whether its client reads again.
+/// Poll interval while a client's socket is full.
 const SLOW_LOOK: Duration = Duration::from_millis(50);
-/// The clients' place.
+/// The clients' address.
 pub(crate) const CLIENTS: Place = 0;
 
-/// What travels.
+/// A network message's payload.
 #[derive(Debug, Clone)]
 pub(crate) enum What {
     /// A node wants a connection to a peer.
@@ -40,11 +39,11 @@ pub(crate) enum What {
     Reply { call: u64, bytes: Option<Bytes> },
     /// A peer connection ends.
     Close { conn: u64 },
-    /// A client comes.
+    /// A client connects.
     Open { conn: u64, encoding: Encoding },
     /// A client's frame.
     FromClient { conn: u64, bytes: Bytes },
-    /// A client goes.
+    /// A client disconnects.
     Gone { conn: u64 },
     /// A node's frame for a client; `None` at the end.
     ToClient { conn: u64, bytes: Option<Bytes> },
@@ -63,14 +62,14 @@ impl What {
     }
 }
 
-/// What travels, and between whom.
+/// An addressed network message.
 #[derive(Debug, Clone)]
 pub(crate) struct Envelope {
-    /// Who sent it.
+    /// The sender.
     pub(crate) from: Place,
-    /// Who gets it.
+    /// The recipient.
     pub(crate) to: Place,
-    /// What it is.
+    /// The payload.
     pub(crate) what: What,
 }
 
@@ -120,7 +119,7 @@ pub(crate) struct Net {
 }
 
 impl Net {
-    /// A network in such weather.
+    /// Creates a network with the given conditions.
     pub(crate) fn new(random: Random, weather: Weather, trace: Trace) -> Self {
         let state = State {
             now_ms: 0,
@@ -147,12 +146,12 @@ impl Net {
         Self { state: Arc::new(Mutex::new(state)), trace, late: NextLate::default() }
     }
 
-    /// Whether the weather plays no part.
+    /// Disables or enables random network faults.
     pub(crate) fn set_calm(&self, calm: bool) {
         self.state.lock().calm = calm;
     }
 
-    /// Makes every round trip between nodes longer by so many milliseconds.
+    /// Adds `round_trip_ms` to every round trip between nodes.
     pub(crate) fn set_round_trip(&self, round_trip_ms: u64) {
         self.state.lock().round_trip_ms = round_trip_ms;
     }
@@ -169,14 +168,14 @@ impl Net {
         self.state.lock().delivered
     }
 
-    /// A number that nobody else has.
+    /// A unique ID.
     pub(crate) fn number(&self) -> u64 {
         let mut state = self.state.lock();
         state.next += 1;
         state.next
     }
 
-    /// Cuts these directions and mends all others.
+    /// Cuts these directions and heals all others.
     pub(crate) fn cut(&self, directions: BTreeSet<(Place, Place)>) {
         let mut state = self.state.lock();
         state.cut = directions;
@@ -229,7 +228,7 @@ impl Net {
         }
     }
 
-    /// A node is gone with all that it waited for. Who waits for it learns that from the silence.
+    /// Removes a crashed node and its pending calls. Its callers find out by timeout.
     pub(crate) fn forget(&self, place: Place) {
         let mut state = self.state.lock();
         for (call, caller) in state.calls_to(place) {
@@ -243,7 +242,7 @@ impl Net {
         state.peer_connections.retain(|_, (caller, _)| *caller != place);
     }
 
-    /// A node takes its leave of its peers, who hear of it: what waits for it gets no answer.
+    /// Closes a node's peer connections, which fails the pending calls to it.
     pub(crate) fn leave(&self, place: Place) {
         let mut state = self.state.lock();
         state.inboxes.remove(&place);
@@ -275,7 +274,7 @@ impl Net {
         answer
     }
 
-    /// Keeps a peer connection's end in mind, so that the other side can end it.
+    /// Registers a peer connection, so that the other side can close it.
     pub(crate) fn watch(&self, conn: u64, caller: Place, closed: Arc<AtomicBool>) {
         self.state.lock().peer_connections.insert(conn, (caller, closed));
     }
@@ -305,12 +304,12 @@ impl Net {
         (conn, frames)
     }
 
-    /// From now on nothing passes a client's connection, and nobody is told.
+    /// Silently drops all further traffic on a client connection.
     pub(crate) fn mute(&self, conn: u64) {
         self.state.lock().mute.insert(conn);
     }
 
-    /// Brings what has arrived by now.
+    /// Delivers the messages that are due.
     pub(crate) fn deliver(&self, now_ms: u64) {
         let mut state = self.state.lock();
         state.now_ms = now_ms;
@@ -352,13 +351,13 @@ impl Net {
 }
 
 impl State {
-    /// The calls that a node has not answered, and who waits.
+    /// A node's unanswered calls, with their callers.
     fn calls_to(&self, place: Place) -> Vec<(u64, Place)> {
         let calls = self.calls.iter().filter(|(_, call)| call.target == place);
         calls.map(|(number, call)| (*number, call.caller)).collect()
     }
 
-    /// Whether it comes past a hole. What ends a client's wait comes from nowhere, and arrives.
+    /// Whether it follows a gap in its stream. The synthetic close that ends a client's wait always arrives.
     fn is_torn(&self, envelope: &Envelope) -> bool {
         let torn = envelope.what.stream().is_some_and(|stream| self.torn.contains(&stream));
         torn && envelope.from != envelope.to
@@ -389,8 +388,8 @@ impl State {
         self.put(at, envelope);
     }
 
-    /// What does not arrive: some of it does after all, much later. Whoever waits for the rest
-    /// learns from its connection's silence. A client's connection ends as a whole.
+    /// Drops a message, or sometimes delivers it much later. Callers detect a loss by timeout. A client connection is
+    /// closed entirely.
     fn lose(&mut self, envelope: &Envelope) {
         let noticed = self.now_ms + IDLE_MS + self.random.within(0, 500);
         let stream = envelope.what.stream();

@@ -47,11 +47,11 @@ pub(crate) const STATE_FOLDER: &str = "state";
 /// How often nodes look for expired messages: a run lasts no ten minutes.
 const EXPIRE_EVERY: Duration = Duration::from_secs(3);
 
-/// What all nodes are given.
+/// The environment shared by all nodes.
 pub(crate) struct Surroundings {
     /// The key that tokens are signed with.
     pub(crate) keys: TokenKeys,
-    /// Whom webhooks call.
+    /// The webhook receiver.
     pub(crate) receiver: Receiver,
     /// How full their disks are.
     pub(crate) disks: Disks,
@@ -87,29 +87,29 @@ struct Stopping {
 /// milliseconds.
 const STOP_MS: u64 = 2 * GRACE.as_millis() as u64 + 500;
 
-/// How a node's clock is wrong.
+/// A node's clock error.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Clock {
-    /// By so many milliseconds.
+    /// The offset, in milliseconds.
     pub(crate) offset_ms: i64,
-    /// And by so many parts of a million, since the beginning.
+    /// The drift since the start of the run, in parts per million.
     pub(crate) ppm: i64,
 }
 
 impl Clock {
-    /// What it shows.
+    /// The clock's reading.
     pub(crate) fn unix_ms(self, now_ms: u64) -> u64 {
         let drift = i64::try_from(now_ms).expect("a short run") * self.ppm / 1_000_000;
         (EPOCH_MS + now_ms).saturating_add_signed(self.offset_ms + drift)
     }
 }
 
-/// What a node has to do with the cluster.
+/// A node's membership state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Part {
     /// It is not there yet.
     Waits,
-    /// It runs, and is being taken in.
+    /// It is running and joining.
     Joins,
     /// It belongs to the cluster.
     Member,
@@ -123,20 +123,20 @@ pub(crate) enum Part {
 pub(crate) struct Node {
     /// Its number.
     pub(crate) id: Place,
-    /// What it has to do with the cluster.
+    /// Its membership state.
     pub(crate) part: Part,
     /// While it runs.
     pub(crate) running: Option<Running>,
-    /// What it keeps.
+    /// Its disk.
     pub(crate) disk: SimDisk,
     pub(crate) engine: Arc<MemoryEngine>,
-    /// What it kept earlier.
+    /// An earlier copy of its disk.
     pub(crate) copy: Option<DiskCopy>,
     /// Whether it runs on such a copy.
     pub(crate) is_rewound: bool,
     /// Its clock.
     pub(crate) clock: Clock,
-    /// Until when it stands still.
+    /// When its pause ends.
     pub(crate) paused_until: Option<u64>,
     /// Turns that it missed, in milliseconds.
     pub(crate) missed_ms: u64,
@@ -185,7 +185,7 @@ impl Node {
         }
     }
 
-    /// Whether it is a member whose disk is whole.
+    /// Whether it is a member with an intact disk.
     pub(crate) fn is_able(&self) -> bool {
         !self.lost && self.part == Part::Member
     }
@@ -215,10 +215,10 @@ impl Node {
         self.running.is_none() && self.start_at.is_some_and(|at| at <= now_ms) && !self.is_hung()
     }
 
-    /// Starts it.
+    /// Starts the node.
     ///
     /// # Errors
-    /// Why it does not come up: what its operator would read.
+    /// The startup error that an operator would see.
     pub(crate) fn start(
         &mut self,
         plan: &Plan,
@@ -361,7 +361,7 @@ impl Node {
         });
     }
 
-    /// Has it ask for a change of the cluster's nodes, if it runs.
+    /// Requests a membership change through this node, if it is running.
     pub(crate) fn change_nodes(&self, wish: NodeChange, patience_ms: u64) -> Option<Outcome> {
         let running = self.running.as_ref()?;
         let (cluster, outcome) = (running.cluster.clone(), Outcome::default());
@@ -374,14 +374,14 @@ impl Node {
         Some(outcome)
     }
 
-    /// Takes all that it keeps, and gives it an empty disk.
+    /// Replaces its disk with an empty one.
     pub(crate) fn wipe(&mut self, plan: &Plan, net: &Net) {
         self.kill(net, true);
         (self.disk, self.engine) = (SimDisk::new(), engine(plan));
         self.store_id += 1_000;
     }
 
-    /// Tells it to stop.
+    /// Requests a graceful shutdown.
     pub(crate) fn tell_to_stop(&mut self) {
         let Some(running) = self.running.as_mut().filter(|running| running.stopping.is_none())
         else {
@@ -427,7 +427,7 @@ impl Node {
         self.running.is_some() && self.disk.has_stopped()
     }
 
-    /// Lets its disk have trouble after so many more operations, now or once a snapshot arrives.
+    /// Injects a disk fault after `after` more operations, counted from now or from a snapshot's arrival.
     pub(crate) fn trouble(&mut self, trouble: Trouble, since: Since, after: u64) {
         self.excused = true;
         match since {
@@ -436,13 +436,13 @@ impl Node {
         }
     }
 
-    /// Lets its engine fail after so many more operations.
+    /// Makes its engine fail after `after` more operations.
     pub(crate) fn engine_trouble(&mut self, after: u64) {
         self.excused = true;
         self.engine.fail_after(after);
     }
 
-    /// Takes back what its disk was set to do; a full one has room again.
+    /// Clears injected disk faults, including a full disk.
     pub(crate) fn mend_disk(&mut self) {
         self.disk.mend();
         self.engine.mend();

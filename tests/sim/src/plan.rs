@@ -1,8 +1,7 @@
-//! What a seed decides beforehand: the cluster, its weather, and the faults with their times.
+//! The plan derived from a seed: the cluster, network conditions and fault schedule.
 //!
-//! Each kind of fault has a number of occurrences of its own, often none, so that seeds differ in
-//! kind and not only in detail. The faults stand in a list, so that a failing seed can be run again
-//! with some of them left out.
+//! Each kind of fault has its own count, often zero, so that seeds differ in kind and not only in detail. Faults are
+//! listed, so that a failing seed can be rerun with some omitted.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,7 +17,7 @@ use crate::replicas::{REPLICAS, VOTERS};
 use crate::slowness::Slowness;
 use crate::workload::Workload;
 
-/// How wrong a clock may get at once.
+/// The largest clock jump.
 const LONGEST_JUMP_MS: u64 = 2 * 3_600_000;
 /// Calm time at the beginning, in which the cluster forms.
 pub(crate) const CALM_MS: u64 = 2_500;
@@ -26,7 +25,7 @@ pub(crate) const CALM_MS: u64 = 2_500;
 /// The sync time of a disk that completes nothing until its fault ends.
 pub(crate) const HUNG: u64 = u64::MAX;
 
-/// The network's ways.
+/// Network conditions.
 #[derive(Debug, Clone)]
 pub(crate) struct Weather {
     /// How long a message takes, in milliseconds, at least and mostly at most.
@@ -48,7 +47,7 @@ pub(crate) enum Flip {
     State,
 }
 
-/// From when on a node that was away counts the operations of its disk.
+/// When a returning node starts counting disk operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Since {
     /// Its start.
@@ -57,7 +56,7 @@ pub(crate) enum Since {
     Snapshot,
 }
 
-/// What an operator does about the cluster's nodes.
+/// An operator's membership action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     /// A new node joins; it may die in the middle, and is started again.
@@ -85,8 +84,7 @@ pub(crate) enum Kind {
     Crash { nodes: Vec<Place>, power: bool },
     /// A node's disk has trouble at one of its next operations.
     Disk { node: Place, after: u64, trouble: Trouble },
-    /// A node's engine fails at one of its next operations, half done, and at all later ones: what a
-    /// full disk is to an engine.
+    /// A node's engine fails partway through an upcoming operation, and at all later ones, as on a full disk.
     Engine { node: Place, after: u64 },
     /// A node dies, a bit of its files is flipped, and it is started again.
     Flip { node: Place, place: Flip },
@@ -96,7 +94,7 @@ pub(crate) enum Kind {
     /// A node is told to stop: it sends its clients elsewhere, hands over if it leads, and is started
     /// again.
     Restart { node: Place },
-    /// Nodes stand still.
+    /// Nodes are paused.
     Pause { nodes: Vec<Place> },
     /// Directions are cut; with `flap_ms`, on and off.
     Cut { directions: BTreeSet<(Place, Place)>, flap_ms: Option<u64> },
@@ -119,7 +117,7 @@ pub(crate) struct Fault {
     pub(crate) at_ms: u64,
     /// How long it lasts.
     pub(crate) for_ms: u64,
-    /// What it is.
+    /// The kind of fault.
     pub(crate) kind: Kind,
 }
 
@@ -129,7 +127,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// All that a seed decides beforehand.
+/// All parameters derived from a seed.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     /// Nodes at the beginning, numbered from 1.
@@ -148,7 +146,7 @@ pub(crate) struct Plan {
     pub(crate) clients: u64,
     /// A client's pause between two calls, at most.
     pub(crate) pause_ms: u64,
-    /// The network's ways.
+    /// Network conditions.
     pub(crate) weather: Weather,
     /// How long a sync takes at most.
     pub(crate) sync_ms: u64,
@@ -168,15 +166,15 @@ pub(crate) struct Plan {
     pub(crate) whole_checkpoints: bool,
     /// How long a node takes to install a snapshot; meanwhile it answers nothing that is Raft's.
     pub(crate) install_ms: u64,
-    /// Commands that a node takes in at a time.
+    /// Maximum commands in flight per node.
     pub(crate) max_commands: usize,
     /// How long a client may read nothing, in milliseconds.
     pub(crate) write_timeout_ms: u64,
-    /// Whether a back end wants to hear of everything.
+    /// Whether the event feed is enabled.
     pub(crate) has_feed: bool,
     /// How many items are kept of each queue; all without it.
     pub(crate) kept_items: Option<u64>,
-    /// What goes on besides plain chat.
+    /// Workloads other than plain chat.
     pub(crate) work: Workload,
     /// What follows the final checks.
     pub(crate) epilogue: Option<Epilogue>,
@@ -241,7 +239,7 @@ impl Plan {
             faults: Vec::new(),
         };
         plan.draw_faults(&mut random);
-        // Streams of their own: what else a seed decides is older than these.
+        // Separate random streams keep existing seeds' other choices unchanged.
         plan.draw_engine_faults(&mut Random::new(seed).fork("engine"));
         plan.draw_snapshot_faults(&mut Random::new(seed).fork("snapshot"));
         plan.draw_restarts(&mut Random::new(seed).fork("restart"));
@@ -357,7 +355,7 @@ impl Plan {
     /// Nodes that join, leave and are replaced: never fewer than at the beginning for long.
     fn draw_members(&mut self, random: &mut Random) {
         let times = if random.percent(65) { 0 } else { random.within(1, 3) };
-        // A disk that is damaged is as much as may be lost.
+        // A damaged disk already uses up the fault tolerance.
         let damage = self.faults.iter().any(|fault| matches!(fault.kind, Kind::Flip { .. }));
         let mut members: Vec<Place> = (1..=self.nodes).collect();
         let mut at_ms = random.within(CALM_MS, CALM_MS + (self.faults_end_ms - CALM_MS) / 2);
@@ -420,7 +418,7 @@ impl Plan {
                 Kind::Jump { node, by_ms: if random.percent(50) { by_ms } else { -by_ms } }
             }
             "day" => {
-                // What was stored by a clock that was ahead is then a day old by its own time, too.
+                // Data stamped by a fast clock is then also a day old.
                 let more = 2 * LONGEST_JUMP_MS + random.within(0, 3_600_000);
                 let by_ms = DEDUP_WINDOW_MS + more;
                 Kind::Day { by_ms: i64::try_from(by_ms).expect("a day in milliseconds") }

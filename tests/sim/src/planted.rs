@@ -1,4 +1,4 @@
-//! The proof of the proof: each planted bug must be caught.
+//! Tests the simulation itself: each planted bug must be caught.
 //!
 //! [`run_all`] prints what catches each, and fails if one is missed.
 

@@ -24,7 +24,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// One of `low` up to and with `high`.
+    /// A number in `low..=high`.
     pub(crate) fn within(&mut self, low: u64, high: u64) -> u64 {
         low + self.next() % (high.saturating_sub(low) + 1)
     }
@@ -34,13 +34,13 @@ impl Random {
         self.next() % 100 < percent
     }
 
-    /// One of them; there is at least one.
+    /// A random element of a non-empty slice.
     pub(crate) fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
         let at = self.within(0, of.len() as u64 - 1);
         &of[usize::try_from(at).expect("a place in a slice")]
     }
 
-    /// Puts them into any order.
+    /// Shuffles a slice.
     pub(crate) fn shuffle<T>(&mut self, of: &mut [T]) {
         for at in (1..of.len()).rev() {
             let other = usize::try_from(self.within(0, at as u64)).expect("a place in a slice");

@@ -51,7 +51,7 @@ pub(crate) fn check(world: &World) -> Result<(), String> {
 }
 
 impl Stores<'_> {
-    /// What the reference store answers, if every node answers the same.
+    /// The reference store's result, provided that every node agrees with it.
     fn same<T: PartialEq + Debug>(
         &self,
         what: &dyn Debug,

@@ -1,4 +1,4 @@
-//! What clients saw, as a history for the checker.
+//! Records clients' observations as a history for the checker.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::trace::Trace;
 pub(crate) struct Record {
     state: Arc<Mutex<State>>,
     trace: Trace,
-    /// What the run has tried.
+    /// The run's coverage.
     pub(crate) coverage: Coverage,
 }
 
@@ -66,12 +66,12 @@ impl Record {
         self.push(who, call, Stage::Fail, None, None, Some(error.to_owned()));
     }
 
-    /// Nobody knows what became of a call.
+    /// Records an unknown outcome.
     pub(crate) fn unknown(&self, who: Caller, call: u64, error: &str) {
         self.push(who, call, Stage::Unknown, None, None, Some(error.to_owned()));
     }
 
-    /// Something happened that nobody called for.
+    /// Records an unsolicited event.
     pub(crate) fn note(&self, who: Caller, op: Op, answer: Answer) {
         let call = self.number();
         self.push(who, call, Stage::Ok, Some(op), Some(answer), None);

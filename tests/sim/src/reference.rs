@@ -30,7 +30,7 @@ use crate::webhooks::Receiver;
 /// Payload bytes that are read from a log at a time.
 const READ_BYTES: usize = 4 * 1024 * 1024;
 
-/// The store, and what judges its entries.
+/// The reference store and its checks.
 pub(crate) struct Reference {
     /// It has applied all that any node has.
     pub(crate) store: Arc<Store>,

@@ -11,7 +11,7 @@ pub(crate) const VOTERS: u64 = 3;
 pub(crate) const REPLICAS: u64 = 2;
 
 impl Plan {
-    /// What the operator does: two of the first five nodes become replicas early on, and later changes keep the numbers.
+    /// Plans role changes: two of the first five nodes become replicas early, and later changes preserve the counts.
     pub(crate) fn draw_roles(&mut self, random: &mut Random) {
         let mut voters: Vec<Place> = (1..=self.nodes).collect();
         random.shuffle(&mut voters);

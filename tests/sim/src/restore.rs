@@ -37,7 +37,7 @@ const DELETED: &str = "departed";
 /// How long webhooks stay paused at least, in milliseconds: longer than a scan for delivered messages takes.
 const PAUSED_MS: u64 = 8_000;
 
-/// What the outside world knew at one moment.
+/// External state at one moment.
 struct Moment {
     customer: Customer,
     device: IdleDevice,
@@ -46,7 +46,7 @@ struct Moment {
     is_saved: bool,
 }
 
-/// What has happened in the current cluster's history.
+/// The current cluster's history.
 #[derive(Clone, Default)]
 struct Timeline {
     /// The reader's messages.

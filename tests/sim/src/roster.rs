@@ -1,7 +1,7 @@
-//! Nodes that join, leave and are replaced while all goes on: what an operator does, one step after the other.
+//! A simulated operator that adds, removes and replaces nodes under load, one step at a time.
 //!
-//! A node that is away for good is taken out before the next one may go, as its operator would see to it: what is lost on
-//! too many disks at once is nobody's bug.
+//! A permanently lost node is removed before the next may go, since losing too many disks at once is outside the fault
+//! model.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -18,13 +18,13 @@ use crate::world::World;
 
 /// How long an answer may take, in milliseconds.
 const PATIENCE_MS: u64 = 4_000;
-/// The pause before a wish is repeated, in milliseconds.
+/// The delay before retrying a membership change, in milliseconds.
 const PAUSE_MS: u64 = 300;
 
-/// What came of a wish, once it is known.
+/// A membership change's outcome, once known.
 pub(crate) type Outcome = Arc<Mutex<Option<Result<NodeChanged, NodeChangeError>>>>;
 
-/// What a node kept at some time.
+/// A point-in-time copy of a node's disk.
 pub(crate) struct DiskCopy {
     disk: SimDisk,
     engine: Arc<MemoryEngine>,
@@ -32,13 +32,13 @@ pub(crate) struct DiskCopy {
     incarnation: u64,
 }
 
-/// The operator's list.
+/// The operator's pending steps.
 #[derive(Default)]
 pub(crate) struct Roster {
     steps: VecDeque<Step>,
     /// When the first of them began.
     began_ms: Option<u64>,
-    /// The wish that is under way, and until when it is waited for.
+    /// The request in flight, and its deadline.
     asked: Option<(Outcome, u64)>,
     again_ms: u64,
     /// The nodes that were made replicas.
@@ -58,7 +58,7 @@ impl Roster {
 }
 
 impl World {
-    /// Goes on with the list.
+    /// Advances the pending steps.
     pub(crate) fn see_to_roster(&mut self) {
         let Some(step) = self.roster.steps.front().copied() else { return };
         if self.roster.began_ms.is_none() {
@@ -130,7 +130,7 @@ impl World {
         members.any(|member| member.cluster.status().outdated.contains(&id))
     }
 
-    /// Whether the current step lasted so long just now.
+    /// Whether the current step's duration has just reached `after_ms`.
     fn has_lasted(&self, after_ms: u64) -> bool {
         let lasts_ms = self.now_ms - self.roster.began_ms.unwrap_or(self.now_ms);
         (after_ms..after_ms + self.plan.tick_ms).contains(&lasts_ms)

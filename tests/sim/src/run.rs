@@ -22,12 +22,12 @@ use crate::world::World;
 /// Processor time that one turn may take. A task that never waits keeps simulated time from passing, and
 /// nothing in the simulation could tell; a whole run takes less than a second.
 const TURN: Duration = Duration::from_secs(60);
-/// How often that is looked at.
+/// The watchdog's poll interval.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 /// Violations of the checker that are shown.
 const SHOWN: usize = 3;
 
-/// What to run.
+/// A run's settings.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Settings {
     /// The seed.
@@ -36,7 +36,7 @@ pub(crate) struct Settings {
     pub(crate) replicas: bool,
     /// Only these faults, by number; all if none are named.
     pub(crate) keep: Option<Vec<usize>>,
-    /// So many clients instead of the plan's.
+    /// Overrides the plan's number of clients.
     pub(crate) clients: Option<u64>,
     /// Faults end here, in milliseconds, instead of the plan's time.
     pub(crate) until_ms: Option<u64>,
@@ -46,12 +46,12 @@ pub(crate) struct Settings {
     pub(crate) history: Option<PathBuf>,
 }
 
-/// What came of it.
+/// A run's result.
 #[derive(Debug)]
 pub(crate) struct Outcome {
     /// The broken rule, if one is.
     pub(crate) violation: Option<Violation>,
-    /// A number for all that happened.
+    /// The trace hash.
     pub(crate) hash: u64,
     /// Simulated time.
     pub(crate) simulated: Duration,
@@ -109,7 +109,7 @@ pub(crate) fn run(settings: &Settings) -> anyhow::Result<Outcome> {
     let settings = settings.clone();
     let turns = Arc::new(AtomicU64::new(0));
     let taken = turns.clone();
-    // A thread of its own has hash maps of the seed's.
+    // A new thread seeds its hash maps from the simulation's seed.
     let simulation = thread::Builder::new()
         .name("simulation".to_owned())
         .stack_size(64 * 1024 * 1024)
@@ -121,7 +121,7 @@ pub(crate) fn run(settings: &Settings) -> anyhow::Result<Outcome> {
     outcome.unwrap_or_else(|_| Err(anyhow::anyhow!("the simulation panicked")))
 }
 
-/// Waits until a simulation ends, or one of its turns takes too much; that one's number.
+/// Waits for the simulation to end, or returns the number of a turn that exceeds its time limit.
 fn endless_turn<T>(
     simulation: &thread::JoinHandle<T>,
     turns: &AtomicU64,
@@ -195,14 +195,13 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
     })
 }
 
-/// The kernel's clock: the one of the standard library stands still, as everything else that asks
-/// the process for something that no seed decides.
+/// Reads the kernel's clock directly: the standard library's is frozen for determinism.
 pub(crate) fn real_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::Monotonic);
     Duration::try_from(time).unwrap_or_default()
 }
 
-/// What this process had of a processor: it stands still where the process does.
+/// The process's CPU time, which does not advance while it is suspended.
 fn processor_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
     Duration::try_from(time).unwrap_or_default()

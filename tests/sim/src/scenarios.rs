@@ -57,7 +57,7 @@ fn a_removed_node_whose_last_checkpoint_fails_is_restarted_like_any_other() {
     assert!(world.node(3).is_removed() && !world.node(3).is_stopping());
 }
 
-/// So many nodes without clients or faults, before their first turn.
+/// A cluster without clients or faults, before its first turn.
 fn quiet(nodes: u64) -> World {
     let plan = Plan {
         nodes,

@@ -1,4 +1,4 @@
-//! A node's door for clients: connections from the network become the edge's sessions.
+//! A node's client listener, which turns simulated connections into edge sessions.
 
 use std::collections::BTreeMap;
 

@@ -20,7 +20,7 @@ const LEAST_MS: u64 = CALM_MS + 500;
 pub(crate) struct Form {
     /// Only these faults, by number; all if none are named.
     pub(crate) keep: Option<Vec<usize>>,
-    /// So many clients instead of the plan's.
+    /// Overrides the plan's number of clients.
     pub(crate) clients: Option<u64>,
     /// Faults end here, in milliseconds, instead of the plan's time.
     pub(crate) until_ms: Option<u64>,
@@ -52,7 +52,7 @@ impl Form {
         arguments
     }
 
-    /// What to type for it.
+    /// The command line that reproduces it.
     pub(crate) fn command(&self, seed: u64) -> String {
         let program = match &self.planted {
             None => "just sim",

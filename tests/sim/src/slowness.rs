@@ -16,7 +16,7 @@ const SETTLE_MS: u64 = 5_000;
 /// How long a slow cluster must keep its leader after that, once with clients and once idle.
 const HOLD_MS: u64 = 5_000;
 
-/// What lasts from the first turn to the last, whatever the faults do.
+/// Slowness that lasts for the whole run, independent of faults.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Slowness {
     /// Added to every round trip between nodes, in milliseconds.
@@ -30,7 +30,7 @@ pub(crate) struct Slowness {
 }
 
 impl Slowness {
-    /// That of a seed: most have none.
+    /// Draws a seed's slowness; most have none.
     pub(crate) fn draw(seed: u64, nodes: u64) -> Self {
         let mut random = Random::new(seed).fork("slowness");
         let avoids_leading = random.percent(15).then(|| random.within(1, nodes));
@@ -145,7 +145,7 @@ impl World {
         }
     }
 
-    /// Takes turns for so many milliseconds, or until a rule is broken.
+    /// Advances the simulation by `time_ms`, or until a violation.
     pub(crate) fn pass(&mut self, time_ms: u64) {
         let until = self.now_ms + time_ms;
         while self.now_ms < until && self.trace.violation().is_none() {

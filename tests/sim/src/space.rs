@@ -20,7 +20,7 @@ use crate::workload::span;
 /// The size of a disk that no run fills.
 const AMPLE: u64 = 1 << 30;
 
-/// What a seed decides about it.
+/// The seeded parameters of a disk space shortage.
 #[derive(Debug, Clone)]
 pub(crate) struct Shortage {
     cause: Cause,
@@ -34,15 +34,15 @@ pub(crate) struct Shortage {
 
 #[derive(Debug, Clone)]
 enum Cause {
-    /// Every node may use only so many bytes.
+    /// Each node may use at most `limit` bytes.
     Own { limit: u64 },
-    /// For a while, other files leave a node so many per cent of what its store takes: another program's files, or
-    /// temporary ones in its data folder.
+    /// For a while, other files reduce a node's free space to `percent_left` of its store's size. They are another
+    /// program's, or temporary files in its data folder.
     Files { node: Place, during_ms: Range<u64>, percent_left: u64, are_foreign: bool },
 }
 
 impl Shortage {
-    /// That of a run with so many nodes, whose faults end then; most have none.
+    /// Draws a run's shortage; most have none.
     pub(crate) fn draw(random: &mut Random, nodes: u64, end_ms: u64) -> Option<Self> {
         let cause = match random.within(0, 99) {
             0..15 => Cause::Own { limit: random.within(30, 200) * 1024 },
@@ -71,7 +71,7 @@ impl Shortage {
     }
 }
 
-/// Sets what becomes of the oldest messages on a full disk.
+/// Sets the eviction policy.
 pub(crate) async fn set_eviction(backend: Backend, shortage: Shortage) {
     let (enabled, min_age_ms) = (Some(shortage.evicts), Some(shortage.min_age_ms));
     backend.ready().await;
@@ -112,7 +112,7 @@ impl Disks {
         self.0.were_filled.load(Ordering::Relaxed).then_some(shortage.min_age_ms)
     }
 
-    /// How a node measures its own.
+    /// A node's disk usage probe.
     pub(crate) fn measure(&self, node: Place, disk: SimDisk) -> MeasureDisk {
         let shared = self.0.clone();
         Arc::new(move |store: &Store| {

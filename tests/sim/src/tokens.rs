@@ -10,11 +10,11 @@ use crate::random::Random;
 
 /// Tokens' lifetime in seconds, and how long before the beginning they were made, in milliseconds.
 const TOKEN_S: u64 = 10 * 365 * 24 * 3_600;
-/// What precedes the 32 bytes of an Ed25519 key in PKCS#8 (RFC 8410).
+/// The PKCS#8 prefix of a 32-byte Ed25519 key (RFC 8410).
 const PKCS8_ED25519: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 const TOKEN_AGE_MS: u64 = 100 * 24 * 3_600_000;
 
-/// Made of the seed: rcgen's own source of random numbers asks the kernel behind our back.
+/// Derived from the seed, because rcgen gets its randomness directly from the kernel.
 pub(crate) fn token_keys(mut random: Random) -> anyhow::Result<TokenKeys> {
     let mut der = PKCS8_ED25519.to_vec();
     (0..4).for_each(|_| der.extend(random.next().to_be_bytes()));

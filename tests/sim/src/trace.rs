@@ -76,7 +76,7 @@ impl Trace {
         state.recent.push_back(line);
     }
 
-    /// Mixes in what is too much for lines of its own.
+    /// Hashes data that is too large to trace as lines.
     pub(crate) fn mix(&self, bytes: &[u8]) {
         self.state.lock().hash.update(bytes);
     }
@@ -96,7 +96,7 @@ impl Trace {
         self.state.lock().violation.clone()
     }
 
-    /// A number for all that happened.
+    /// The hash of the whole trace.
     pub(crate) fn hash(&self) -> u64 {
         self.state.lock().hash.digest()
     }

@@ -29,7 +29,7 @@ use crate::trace::Trace;
 
 /// The user whose queue a webhook reads, and that webhook's name.
 pub(crate) const BOT: &str = "bot";
-/// Whom the bot's replies go to.
+/// The recipient of the bot's replies.
 const OWNER: &str = "bot-owner";
 /// The name of the feed's webhook.
 pub(crate) const FEED: &str = "feed";
@@ -39,10 +39,10 @@ pub(crate) const URL: &str = "http://receiver.invalid/";
 const FAILED_PERCENT: u64 = 2;
 /// Of the feed's calls with several events, those of a hundred that are too large.
 const TOO_LARGE_PERCENT: u64 = 5;
-/// What precedes an event's sequence in its id: `evt_` and the cluster's life.
+/// The length of an event ID's prefix: `evt_` and the cluster's epoch.
 const EVENT_ID_PREFIX: usize = 20;
 
-/// What a seed decides about webhooks.
+/// The seeded parameters of webhooks.
 #[derive(Debug, Clone)]
 pub(crate) struct Webhooks {
     /// When they are set.
@@ -63,7 +63,7 @@ struct State {
     random: Random,
     down_ms: Range<u64>,
     is_reliable: bool,
-    /// What it took of [`FEED`] and [`BOT`].
+    /// The events accepted for [`FEED`] and [`BOT`].
     hooks: BTreeMap<&'static str, Taken>,
     /// The bot's calls that it replied to, by their last events, and whether any repetition of one must have had events.
     replied: BTreeMap<String, bool>,
@@ -145,7 +145,7 @@ impl Receiver {
         self.state.lock().hooks[FEED].events.values().any(|shown| shown.contains(message))
     }
 
-    /// What a node calls.
+    /// The endpoint that nodes call.
     pub(crate) fn endpoint(&self) -> LocalReceiver {
         let receiver = self.clone();
         Arc::new(move |_, id, body| {
@@ -218,7 +218,7 @@ impl Receiver {
         json!({ "replies": [{ "to": OWNER, "body": last }] }).to_string().into_bytes()
     }
 
-    /// What a cursor has passed since the last entry that the receiver did not take, if anything.
+    /// Describes any undelivered event that a cursor has passed since the last entry.
     pub(crate) fn check_cursors(&self, store: &Store) -> Result<Option<String>, Fault> {
         let mut state = self.state.lock();
         for (id, hook) in store.feed().webhooks {
@@ -248,7 +248,7 @@ impl Receiver {
         Ok(None)
     }
 
-    /// Whether both webhooks have taken all there is.
+    /// Whether both webhooks have caught up.
     pub(crate) fn has_caught_up(store: &Store) -> bool {
         store.feed().webhooks.iter().filter(|(id, _)| [FEED, BOT].contains(&id.as_str())).all(
             |(_, hook)| {

@@ -1,4 +1,4 @@
-//! What goes on in a run besides plain chat: what a seed decides about it, and how it is started.
+//! Workloads other than plain chat: their seeded parameters and startup.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -23,14 +23,14 @@ const UNRECORDED: u64 = 900;
 /// The processes that add and remove one member.
 const TOGGLERS: [u64; 2] = [700, 701];
 
-/// What a seed decides about it.
+/// The seeded workload parameters.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Workload {
-    /// In how many of 100 calls clients do something else than plain chat.
+    /// The percentage of calls other than plain chat.
     pub(crate) variety: u64,
     /// How disks run short of space, if they do.
     pub(crate) shortage: Option<Shortage>,
-    /// Whether a client edits its messages and takes them back.
+    /// Whether a client edits and recalls its messages.
     has_editor: bool,
     /// Whether a client streams messages, and another follows them.
     has_streamer: bool,
@@ -52,7 +52,7 @@ pub(crate) fn span(random: &mut Random, end_ms: u64, longest_ms: u64) -> Range<u
 }
 
 impl Workload {
-    /// That of a run with so many nodes, whose faults end then.
+    /// Draws the workload of a run whose faults end at `end_ms`.
     pub(crate) fn new(seed: u64, nodes: u64, end_ms: u64) -> Self {
         let random = &mut Random::new(seed).fork("workload");
         let shortage = Shortage::draw(random, nodes, end_ms);

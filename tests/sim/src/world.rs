@@ -1,4 +1,4 @@
-//! One run: everything takes its turns, faults come and go, and in the end all must be well.
+//! The simulation loop: gives each component its turn, and starts and ends faults.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -33,40 +33,40 @@ use crate::webhooks::Receiver;
 
 /// How long a stopped node stays down before its operator starts it again, in milliseconds.
 const OPERATOR_MS: u64 = 400;
-/// By when a node must have stopped whose disk failed, in milliseconds.
+/// Deadline for a node to stop after a disk failure, in milliseconds.
 const STOP_MS: u64 = 2_000;
 /// For how long the disk of a node that was away stays full, in milliseconds.
 const FULL_MS: u64 = 4_000;
 
 /// A run.
 pub(crate) struct World {
-    /// What was decided beforehand.
+    /// The seed's plan.
     pub(crate) plan: Plan,
-    /// What happened.
+    /// The event trace.
     pub(crate) trace: Trace,
-    /// What clients saw.
+    /// The clients' history.
     pub(crate) record: Record,
     /// The network.
     pub(crate) net: Net,
     /// The nodes.
     pub(crate) nodes: Vec<Node>,
-    /// What clients share.
+    /// State shared by clients.
     pub(crate) clients: Clients,
-    /// Where clients live.
+    /// The clients' runtime.
     pub(crate) client_runtime: Runtime,
-    /// Their tasks, and the back end's.
+    /// Their tasks, and the backend's.
     pub(crate) lives: Vec<JoinHandle<()>>,
-    /// The back end.
+    /// The backend.
     pub(crate) backend: Backend,
-    /// What the committed entries give.
+    /// The reference store.
     pub(crate) reference: Reference,
-    /// What all nodes are given.
+    /// The environment shared by all nodes.
     pub(crate) surroundings: Surroundings,
     /// The latest time that a clock has shown.
     pub(crate) clocks: Clocks,
     /// Simulated milliseconds since the beginning.
     pub(crate) now_ms: u64,
-    /// Turns begun, for whoever looks from another thread.
+    /// The number of turns begun, read by the watchdog thread.
     pub(crate) turns: Arc<AtomicU64>,
     /// The operator's list.
     pub(crate) roster: Roster,
@@ -156,7 +156,7 @@ impl World {
         self.lives.push(self.client_runtime.spawn(client.live()));
     }
 
-    /// Lives until the faults end, or a rule is broken.
+    /// Runs until the faults end, or until a violation.
     pub(crate) fn run(&mut self) {
         while self.now_ms < self.plan.faults_end_ms && self.trace.violation().is_none() {
             self.net.set_calm(self.now_ms < CALM_MS);
@@ -190,12 +190,12 @@ impl World {
         }
     }
 
-    /// Tells clients to stop, and takes turns until they have.
+    /// Signals clients to stop.
     pub(crate) fn stop_clients(&self) {
         self.clients.stop.store(true, Ordering::Relaxed);
     }
 
-    /// A client of its own for a look from outside.
+    /// Creates an extra client for external checks.
     pub(crate) fn visitor(&self, process: u64, user: usize, random: &Random) -> Client {
         let random = random.fork(&format!("visitor {process}"));
         let device = format!("visitor-{process}");
@@ -209,7 +209,7 @@ impl World {
         self.lives.iter().all(JoinHandle::is_finished)
     }
 
-    /// The nodes whose disks are whole.
+    /// The members with intact disks.
     pub(crate) fn able_nodes(&self) -> Vec<Place> {
         self.nodes.iter().filter(|node| node.is_able()).map(|node| node.id).collect()
     }
@@ -233,13 +233,13 @@ impl World {
         }
     }
 
-    /// Whether this is so of the stores of all nodes that can run.
+    /// Whether the predicate holds for the store of every node that can run.
     pub(crate) fn all_stores(&self, is_so: impl Fn(&Store) -> bool) -> bool {
         let mut running = self.able_nodes().into_iter().filter_map(|id| self.running(id));
         running.all(|running| is_so(&running.store))
     }
 
-    /// Where the nodes stand, for whoever asks why.
+    /// Describes the nodes' status, for diagnostics.
     pub(crate) fn describe_nodes(&self) -> String {
         let describe = |node: &Node| match &node.running {
             Some(running) => {
@@ -311,7 +311,7 @@ impl World {
         }
     }
 
-    /// Ends a full disk's time some day.
+    /// Schedules the end of a full-disk fault.
     fn until_room(&mut self, node: Place, trouble: Trouble) {
         if trouble == Trouble::Full {
             let kind = Kind::Disk { node, after: 0, trouble };
@@ -320,7 +320,7 @@ impl World {
         }
     }
 
-    /// What an operator does: a node that stopped at a fault is started again.
+    /// Restarts a node that stopped on a fault, as an operator would.
     fn operate(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         if node.is_dead() {

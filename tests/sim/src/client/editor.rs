@@ -1,8 +1,7 @@
-//! A client that edits what it sent, reacts to it, takes some of it back, calls others by names of its own, and holds
-//! every node to that.
+//! A client that edits, reacts to and recalls its messages, sets remarks, and verifies the results on every node.
 //!
-//! It talks to itself, so that it knows alone what its conversation must show, and needs no checker. Whatever was
-//! answered must show on any node that has applied as much as the answer said; of what was taken back, no body may.
+//! It writes only to itself, so it knows the expected state without the checker. An acknowledged change must be visible
+//! on any node that has reached the response's applied index, and a recalled body must not be.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,8 +22,7 @@ const MOST: usize = 60;
 pub(crate) struct Editor {
     client: Client,
     conversation: CompactString,
-    /// Bodies by sequence; none for what was taken back. What a repetition after the dedup window stored once more
-    /// is not in here.
+    /// Bodies by sequence; `None` if recalled. Excludes duplicates stored by retries after the dedup window.
     messages: BTreeMap<u64, Option<String>>,
     /// Messages that it reacts to.
     reacted: BTreeSet<u64>,
@@ -34,14 +32,14 @@ pub(crate) struct Editor {
 }
 
 impl Editor {
-    /// An editor that acts through this client, whose user nobody else is.
+    /// Creates an editor. No other client may share its user.
     pub(crate) fn new(client: Client) -> Self {
         let conversation = CompactString::default();
         let (messages, reacted) = Default::default();
         Self { client, conversation, messages, reacted, remark: None, changes: 0 }
     }
 
-    /// Lives until clients shall stop.
+    /// Runs until clients are stopped.
     pub(crate) async fn live(mut self) {
         while !self.client.stopping() {
             let known: Vec<u64> = self.shown().collect();
@@ -58,7 +56,7 @@ impl Editor {
         }
     }
 
-    /// The sequences of the messages that were not taken back.
+    /// The sequences of the messages that were not recalled.
     fn shown(&self) -> impl Iterator<Item = u64> {
         self.messages.iter().filter(|(_, body)| body.is_some()).map(|(seq, _)| *seq)
     }
@@ -104,7 +102,7 @@ impl Editor {
         self.changed(seq, None, settled);
     }
 
-    /// Reacts to a message, or no longer.
+    /// Adds or removes a reaction.
     async fn react(&mut self, known: Vec<u64>) {
         let seq = *self.client.random.pick(&known);
         let on = !self.reacted.contains(&seq);
@@ -132,7 +130,7 @@ impl Editor {
         self.remark = noted.then_some(remark);
     }
 
-    /// Has something noted; `false` if the run ends before that is known.
+    /// Commits a metadata change; `false` if the run ends before the outcome is known.
     async fn note(&mut self, operation: Operation) -> bool {
         match self.settle(operation).await {
             Some((Ok(OkBody::Noted(noted)), _)) => {

@@ -22,13 +22,13 @@ use crate::world::World;
 const PING_EVERY: Duration = Duration::from_secs(10);
 /// How long it waits for a response, on a local network.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// Between two connections, and between two looks at what was pushed.
+/// The reconnect delay, and the poll interval for pushes.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Bodies by conversation and sequence number.
 pub(crate) type Messages = BTreeMap<(String, u64), String>;
 
-/// What a device keeps.
+/// A device's persistent state.
 #[derive(Debug, Default)]
 pub(crate) struct Memory {
     /// The messages that it shows.

@@ -26,10 +26,10 @@ use crate::tokens::token_at;
 pub(crate) const GUEST: &str = "guest";
 /// Its partner.
 pub(crate) const HOST: &str = "host";
-/// Between two looks at how far the deletion is.
+/// Poll interval for the deletion's progress.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// What a seed decides about the deletion.
+/// The deletion's seeded parameters.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leaving {
     /// When it is asked for.
@@ -72,7 +72,7 @@ impl Leaver {
         Self { guest, host, sent: BTreeMap::new(), may_evict }
     }
 
-    /// Goes through the whole story, after the faults have ended too.
+    /// Runs the whole scenario, even past the end of the faults.
     pub(crate) async fn live(mut self, backend: Backend, keys: TokenKeys, leaving: Leaving) {
         let record = self.host.all.record.clone();
         let group = self.create().await;

@@ -99,7 +99,7 @@ impl Client {
         word.repeat(bytes.div_ceil(word.len()))[..bytes].into()
     }
 
-    /// A new name for a request.
+    /// A new client ID.
     pub(super) fn client_id(&mut self) -> CompactString {
         self.letters += 1;
         format!("{}-{}", self.process, self.letters).into()
@@ -130,7 +130,7 @@ impl Client {
         self.all.record.begin(who, Op::of(&self.user, &self.device, operation))
     }
 
-    /// Notes what became of a letter; whether the connection is still good.
+    /// Records a send's outcome; returns whether the connection is still usable.
     pub(super) fn sent(
         &mut self,
         who: Caller,

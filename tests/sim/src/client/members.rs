@@ -59,7 +59,7 @@ impl Client {
         }
     }
 
-    /// What clients believe of a group; another change may have come between.
+    /// Updates the clients' view of a group, which a concurrent change may make stale.
     fn note_members(&self, conversation: &str, users: &[String], joins: bool) {
         let mut groups = self.all.groups.lock();
         let Some((_, members)) = groups.iter_mut().find(|(id, _)| id == conversation) else {

@@ -13,7 +13,7 @@ use crate::record::Caller;
 /// How long a connection may take once the faults have ended: a node that is silent then is gone for good.
 const CONNECT_AFTER_FAULTS: Duration = Duration::from_secs(1);
 
-/// What an operation came to, and whether an attempt before had an unknown outcome.
+/// An operation's result, and whether an earlier attempt had an unknown outcome.
 pub(super) type Settled = (Result<OkBody, ErrorCode>, bool);
 
 /// How long an operation is repeated.
@@ -26,7 +26,7 @@ pub(super) enum Until {
 }
 
 impl Client {
-    /// Repeats an operation, anywhere, until somebody says what came of it or refuses the token; none if the run ends.
+    /// Retries on any node until the outcome is known or the token is rejected; `None` if the run ends.
     pub(super) async fn settle(&mut self, operation: Operation, until: Until) -> Option<Settled> {
         let mut unknown = false;
         while until == Until::Answered || !self.stopping() {
@@ -58,7 +58,7 @@ impl Client {
         self.connect_with_window(0).await
     }
 
-    /// A connection to any node, which may push so many items.
+    /// Connects to any node with the given push window.
     pub(super) async fn connect_with_window(
         &mut self,
         window: u32,

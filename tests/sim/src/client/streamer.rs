@@ -46,7 +46,7 @@ pub(crate) struct Streamer {
 }
 
 impl Streamer {
-    /// Creates the group, and has both clients live until they shall stop.
+    /// Creates the group, and runs both clients until they are stopped.
     pub(crate) async fn live(sender: Client, listener: Client, backend: Backend) {
         let terms = Terms { is_open: Some(true), ..Terms::default() };
         let creation = Creation {
@@ -102,7 +102,7 @@ impl Streamer {
         }
     }
 
-    /// The end of a character, up to about so many bytes after `from`.
+    /// A character boundary up to about `most` bytes after `from`.
     fn boundary(&mut self, text: &str, from: usize, most: u64) -> usize {
         let end = from + usize::try_from(self.client.random.within(0, most)).expect("a short text");
         (end..text.len()).find(|end| text.is_char_boundary(*end)).unwrap_or(text.len())

@@ -22,7 +22,7 @@ use crate::plan::Plan;
 use crate::workload::Workload;
 use crate::world::World;
 
-/// What was saved.
+/// A backup's contents.
 pub(super) struct Backup {
     node: Place,
     state: Vec<u8>,
@@ -151,7 +151,7 @@ impl Backup {
         import(&new.reference.store, &new.reference.disk, &export(&store)?)?;
         new.reference.succeed(&mut world.reference);
         drop((log, store));
-        // What the restore did not sync is lost.
+        // Anything that the restore did not sync is lost.
         new.kill(1, true, 0);
         for id in 1..=world.nodes.len() as u64 {
             world.kill(id, false, u64::MAX);

@@ -27,7 +27,7 @@ fn message(number: u64) -> anyhow::Result<ImportedMessage> {
     Ok(ImportedMessage::new(user(MEMBER), ClientId::new(number.to_string())?, number, body.into()))
 }
 
-/// Takes a step after so many messages. The caller checks its effect, since a step whose answer was lost is rejected when repeated.
+/// Submits a step after `after` messages. The caller checks its effect, since a retry after a lost response is rejected.
 fn step(world: &mut World, after: u64, step: Step) {
     let at = Position::new(after, after.into());
     drop(world.commit(Command::Import(Import::Continue { source: source(), at, step }.into())));

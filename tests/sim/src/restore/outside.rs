@@ -1,4 +1,4 @@
-//! What a backend keeps in its own database, which a restore does not take back: IDs, and its place in the feed.
+//! A backend's own state, which a restore does not roll back: IDs and its feed position.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use roost::edge::LocalEdge;
