@@ -124,7 +124,7 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// One of the members' conversations, as a back end sees it on this node.
+/// One of the members' conversations, as a backend sees it on this node.
 async fn read_history(shared: &Shared, node: u64, id: &str) -> anyhow::Result<()> {
     let mut after = 0;
     loop {

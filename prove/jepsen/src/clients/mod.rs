@@ -1,4 +1,4 @@
-//! The clients: writers that send and read, listeners that are pushed to and acknowledge, a back end that
+//! The clients: writers that send and read, listeners that are pushed to and acknowledge, a backend that
 //! follows the feed, probes that find out when a node can write again. The writers' groups never change and keep all
 //! messages. Beside them, members issue every operation, an operator limits and deletes what is theirs, and an uploader
 //! stores files. A streamer sends streamed replies, togglers provoke repeated effects, and idle listeners wait out lasting faults.
