@@ -32,17 +32,17 @@ impl Node {
         Self::start_with(folder, &[])
     }
 
-    /// The same with further settings.
+    /// Starts a node with extra settings.
     pub(crate) fn start_with(folder: TempDir, settings: &[&str]) -> Self {
         Self::start_by(roost(folder.path()), folder, settings)
     }
 
-    /// The same by a command that may have variables.
+    /// Starts a node from a command, which may set environment variables.
     pub(crate) fn start_by(command: Command, folder: TempDir, settings: &[&str]) -> Self {
         Self::start_logging(command, folder, "error", settings)
     }
 
-    /// The same with another log filter.
+    /// Starts a node with a custom log filter.
     pub(crate) fn start_logging(
         command: Command,
         folder: TempDir,

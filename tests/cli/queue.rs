@@ -1,4 +1,4 @@
-//! What is kept of queues, by hand.
+//! Queue limits on the command line.
 
 use crate::node::Node;
 

@@ -1,5 +1,4 @@
-//! What a node refuses or ends to keep within its bounds: too much work, too many clients, clients
-//! that do not read, are silent, or whose token ends.
+//! Resource limits: overload, too many clients, slow or silent clients, and expired tokens.
 
 use std::time::Duration;
 

@@ -29,7 +29,7 @@ impl Cluster {
         Self::start_with(count, |_| {}).await
     }
 
-    /// The same, with edges of other bounds and times.
+    /// Starts a cluster with custom edge limits and timeouts.
     pub(crate) async fn start_with(count: u64, change: fn(&mut EdgeOptions)) -> Self {
         take_turn(Load::Light);
         let folder = tempfile::tempdir().unwrap();

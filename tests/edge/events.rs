@@ -1,4 +1,4 @@
-//! What back ends hear: the feed of all that happens, and webhooks that are called with it.
+//! The event feed and webhooks.
 
 use std::sync::Arc;
 use std::time::Duration;

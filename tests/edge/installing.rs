@@ -1,4 +1,4 @@
-//! What clients are told while their node takes in a snapshot.
+//! Responses to clients while their node installs a snapshot.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! What people do with messages besides writing them: answers, mentions, reactions.
+//! Replies, mentions and reactions.
 
 use serde_json::{Value, json};
 

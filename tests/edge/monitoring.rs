@@ -1,4 +1,4 @@
-//! What `monitoring/` asks of nodes, they tell.
+//! Nodes expose everything that `monitoring/` queries.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What a browser gets from a node, and whom a link signs in.
+//! Web pages and sign-in links.
 
 use crate::cluster::Cluster;
 use crate::support::{DEADLINE, TestNode, bodies, code};

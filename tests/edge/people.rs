@@ -1,4 +1,4 @@
-//! What people and conversations show of themselves, and who has which rights.
+//! Profiles, conversation details and roles.
 
 use serde_json::{Value, json};
 

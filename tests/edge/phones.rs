@@ -1,4 +1,4 @@
-//! What the server offers to synchronizing clients: logout keys, `max_backlog` and the times in summaries.
+//! Support for synchronizing clients: logout keys, `max_backlog` and the times in summaries.
 
 use serde_json::{Value, json};
 

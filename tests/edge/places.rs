@@ -1,5 +1,4 @@
-//! Who gets a place when there are few: shares of client addresses, and how a client is told that
-//! there is none.
+//! Connection admission near capacity: per-address shares, and how clients are rejected.
 
 use std::net::{Ipv4Addr, SocketAddr};
 

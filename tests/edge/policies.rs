@@ -1,4 +1,4 @@
-//! What the cluster leaves to its users, and how often.
+//! User policies and rate limits.
 
 use std::time::Duration;
 

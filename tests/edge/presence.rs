@@ -1,4 +1,4 @@
-//! Who is online and who is typing, as clients see it: at one node, and across several.
+//! Presence and typing indicators, on one node and across several.
 
 use serde_json::{Value, json};
 use tokio::time::Instant;

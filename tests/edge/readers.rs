@@ -1,4 +1,4 @@
-//! Who has read a message, over the client protocol and over HTTP.
+//! Read receipts, over the client protocol and over HTTP.
 
 use roost_protocol::limits::{DEFAULT_PAGE, MAX_ID_BYTES, MAX_PAGE};
 use serde_json::{Value, json};

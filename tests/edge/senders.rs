@@ -1,4 +1,4 @@
-//! What the built-in push senders share, through the one for APNs: retries, dead tokens and a change of leader.
+//! Behaviour common to the built-in push senders, tested with APNs: retries, invalid tokens and leader changes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

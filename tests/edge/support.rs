@@ -49,7 +49,7 @@ impl TestNode {
         Self::start_with(|_| {}).await
     }
 
-    /// The same, with an edge of other bounds and times.
+    /// Starts a node with custom edge limits and timeouts.
     pub(crate) async fn start_with(change: impl FnOnce(&mut EdgeOptions)) -> Self {
         take_turn(Load::Light);
         let data = tempfile::tempdir().unwrap();
@@ -155,7 +155,7 @@ impl TestNode {
         (self.data, self.keys)
     }
 
-    /// The same, and waits until its engine has closed and changes no file any more.
+    /// Stops the node, and waits until its engine has closed and no longer changes files.
     pub(crate) async fn close(self) -> (TempDir, NodeKeys) {
         self.node.shutdown_for_restart().await;
         (self.data, self.keys)
@@ -193,7 +193,7 @@ impl TestNode {
         })
     }
 
-    /// A user's token for so many seconds.
+    /// A user's token that is valid for `ttl_s` seconds.
     pub(crate) fn short_token(&self, user: &str, ttl_s: u64) -> String {
         self.sign(&Grant {
             user: UserId::new(user).unwrap(),
@@ -280,7 +280,7 @@ impl TestNode {
         timeout(DEADLINE, self.connecting(&Self::endpoint(&self.keys))).await.unwrap().unwrap()
     }
 
-    /// The same from an endpoint that others share, not waited for.
+    /// Starts connecting from a shared endpoint, without waiting.
     pub(crate) fn connecting(&self, endpoint: &quinn::Endpoint) -> quinn::Connecting {
         endpoint.connect(self.address(), roost::keys::CLUSTER_NAME).unwrap()
     }

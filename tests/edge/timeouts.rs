@@ -1,5 +1,4 @@
-//! What clients hold, and for how long: whoever keeps a node waiting loses the connection, and
-//! keeps nobody else out.
+//! Client timeouts: a stalled client loses its connection, and does not block others.
 
 use std::time::Duration;
 

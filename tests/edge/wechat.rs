@@ -73,7 +73,7 @@ async fn call_once(node: &TestNode, created_s: u64, fields: &str) -> reqwest::St
     client.build().unwrap().post(url).body(body).send().await.unwrap().status()
 }
 
-/// The same, again until it is committed.
+/// Retries a callback until it is committed.
 async fn call(node: &TestNode, created_s: u64, fields: &str) {
     eventually("the callback is committed", async || {
         let status = call_once(node, created_s, fields).await;

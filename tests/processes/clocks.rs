@@ -9,7 +9,7 @@ use crate::harness::{Cluster, connected, eventually};
 
 const WRONG: usize = 2;
 
-/// Starts that follower again, with its wall clock ahead by so many seconds.
+/// Restarts the follower with its wall clock `ahead_s` seconds ahead.
 fn skew(cluster: &mut Cluster, ahead_s: i64) {
     let script = cluster.folder().join(format!("roost{ahead_s}"));
     let text = format!(

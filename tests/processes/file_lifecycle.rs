@@ -1,4 +1,4 @@
-//! What backups and a scarce disk do to files, on real nodes.
+//! The effects of backups and low disk space on files, on real nodes.
 
 use std::fs;
 use std::path::Path;

@@ -55,7 +55,7 @@ impl Cluster {
         Self::start_program(None, count, settings)
     }
 
-    /// The same with another build.
+    /// Starts a cluster, optionally with another build.
     pub(crate) fn start_program(program: Option<&Path>, count: usize, settings: &[&str]) -> Self {
         Self::stopped(count, settings).launch(program)
     }
@@ -198,7 +198,7 @@ impl Cluster {
         })
     }
 
-    /// The same for a request that must succeed; gives the answer.
+    /// Makes an admin request that must succeed, and returns the response.
     pub(crate) fn administer(&self, node: usize, method: &str, path: &str, body: &Value) -> Value {
         let (status, answer) = self.ask(node, method, path, body).expect("the node answers");
         assert!(status < 300, "{method} {path}: {status} {answer}");
@@ -349,7 +349,7 @@ impl Sender {
         cluster.run(self.send_now(to, body));
     }
 
-    /// The same for those who are in a runtime already.
+    /// Sends a message from within an async runtime.
     pub(crate) async fn send_now(&mut self, to: &str, body: &str) {
         self.sent += 1;
         let request = Operation::Send(SendMessage {

@@ -149,7 +149,7 @@ impl Machines {
         }
     }
 
-    /// The same, without the authority's key.
+    /// Copies the keys, except the CA's private key.
     fn copy_keys_without_authority(&self, from: &Path, machine: usize) {
         self.copy_keys(from, machine);
         fs::remove_file(self.path(machine, "keys/ca.key")).unwrap();

@@ -15,7 +15,7 @@ const RELEASE: &str = "ffa86b3";
 pub(crate) const ENGINES: [&str; 2] = ["fjall", "sled"];
 /// Whom ann wrote to in the first backup, and how many messages.
 const CHECKPOINTED: [(&str, u64); 2] = [("bob", 60), ("cat", 480)];
-/// The same with what came after it.
+/// [`CHECKPOINTED`], plus the data written after the checkpoint.
 const ALL: [(&str, u64); 3] = [CHECKPOINTED[0], CHECKPOINTED[1], ("dan", 600)];
 
 pub(crate) fn unpack(release: &str, engine: &str) -> TempDir {

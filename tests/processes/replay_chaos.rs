@@ -16,8 +16,8 @@ use crate::trace::{self, Shape};
 
 /// The time between two kills.
 const KILL_EVERY: Duration = Duration::from_secs(2);
-/// So many kills may hit nodes that are still starting. Later ones wait until all are ready: on a slow machine, a start
-/// with a long log takes more than [`KILL_EVERY`], and the replay would never get on.
+/// This many kills may hit nodes that are still starting. Later ones wait until all are ready: on a slow machine, a
+/// start with a long log takes more than [`KILL_EVERY`], and the replay would never progress.
 const HASTY_KILLS: usize = 10;
 /// The least time that the made-up trace takes, so that a fast machine has time for the kills too.
 const AT_LEAST: Duration = Duration::from_secs(14);

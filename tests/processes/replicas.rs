@@ -25,7 +25,7 @@ fn join(cluster: &mut Cluster, invite: &str, flags: &[&str]) -> usize {
     join_program(cluster, None, invite, flags)
 }
 
-/// The same with another build.
+/// Joins a node that runs another build.
 pub(crate) fn join_program(
     cluster: &mut Cluster,
     program: Option<&Path>,

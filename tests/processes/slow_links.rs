@@ -48,7 +48,7 @@ fn transfer(cluster: &Cluster, what: &str, mut is_done: impl FnMut() -> bool) {
     assert!(stored >= 3, "only {stored} messages during {what}");
 }
 
-/// With a store of at least so many MiB.
+/// Runs with a store of at least `mebibytes` MiB.
 fn catch_up_join_and_back_up(mebibytes: usize) {
     let link = NarrowLink::default();
     let settings = ["--peer-latency=100ms", "--log-keep-entries=5", "--dirty-bytes=16MiB"];

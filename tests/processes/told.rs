@@ -1,4 +1,4 @@
-//! What a node says to who runs it: in its log, once each, and of settings that do nothing.
+//! Operator diagnostics: log messages that appear once each, and warnings about ineffective settings.
 
 use std::fs;
 

@@ -109,7 +109,7 @@ impl Cluster {
         Sent { conversation: "c".into(), seq, at_ms: seq, duplicate, applied: 10 + seq }
     }
 
-    /// Goes back to a backup that had so many messages, all of them acknowledged.
+    /// Restores a backup with `messages` messages, all acknowledged.
     pub(crate) fn restore(&self, messages: usize) {
         let mut state = self.state.lock();
         state.messages.truncate(messages);

@@ -122,7 +122,7 @@ impl Town {
         self.start_on(id, place, None).await
     }
 
-    /// The same on this link, if there is one, in the place of TCP.
+    /// Starts a node on the given link, or on TCP if there is none.
     pub(crate) async fn start_on(
         &self,
         id: NodeId,

@@ -1,4 +1,4 @@
-//! What a client written from the protocol's page sends and reads, as literals.
+//! The literal requests and responses of a client written from the protocol documentation.
 
 use roost_protocol::limits::{
     Limits, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_ID_BYTES, MAX_NAME_BYTES,

@@ -1,4 +1,4 @@
-//! What holds for any envelope and any bytes.
+//! Property tests over arbitrary envelopes and bytes.
 
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;

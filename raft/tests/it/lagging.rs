@@ -30,7 +30,7 @@ struct Net {
     replicas: Mutex<BTreeMap<NodeId, Replica>>,
     /// Closed, node 3 can't be reached; else it is open for good.
     reachable: Semaphore,
-    /// So many of its answers to a request to install a snapshot get lost.
+    /// The number of snapshot installation responses to drop.
     lose_installed: AtomicU32,
     /// Such a request waits here.
     install: Semaphore,

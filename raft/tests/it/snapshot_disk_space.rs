@@ -184,7 +184,7 @@ impl Cluster {
         self.net.replicas.lock()[&id].clone()
     }
 
-    /// Has so many entries accepted, by whoever leads.
+    /// Writes `entries` entries through the current leader.
     async fn write(&self, entries: u64) {
         let deadline = Instant::now() + DEADLINE;
         let mut written = 0;

@@ -126,7 +126,7 @@ impl Node {
         self.say_for(None, from, to, bodies);
     }
 
-    /// The same with a lifetime.
+    /// Sends a message with a lifetime.
     pub(crate) fn say_for(
         &mut self,
         ttl_ms: Option<u64>,

@@ -1,5 +1,4 @@
-//! What a caller of the log may rely on: order, group commit, readability, bounds, and what is
-//! refused.
+//! The log's contract: ordering, group commit, readability, limits and rejections.
 
 use std::path::Path;
 use std::sync::Arc;

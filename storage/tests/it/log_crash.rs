@@ -169,7 +169,7 @@ fn every_failed_operation_stops_the_log_and_loses_nothing() {
     at_each_operation(0, "failed", SimDisk::fail_at);
 }
 
-/// Makes trouble at each operation of each script, and at so many after it.
+/// Injects a fault at each operation of each script, and at `further` operations after it.
 fn at_each_operation(further: u64, what: &str, make: fn(&SimDisk, u64)) {
     for case in &cases() {
         let (states, reached) = states(case);

@@ -1,4 +1,4 @@
-//! What the golden vectors are made of.
+//! Sample values for the golden vectors.
 
 use bytes::Bytes;
 use roost_storage::command::Target;

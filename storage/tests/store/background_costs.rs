@@ -120,7 +120,7 @@ fn member(n: usize) -> String {
     format!("m{n:06}")
 }
 
-/// Gives the group so many more members, and a stream.
+/// Adds `count` members and a stream to the group.
 fn crowd(node: &mut Node, count: usize) {
     for members in (0..count).map(|n| user(&member(n))).collect::<Vec<_>>().chunks(1_000) {
         let (conversation, members) = (conversation(GROUP), members.to_vec());

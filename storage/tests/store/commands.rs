@@ -1,4 +1,4 @@
-//! What each command does, and what it refuses.
+//! Each command's effects and rejections.
 
 use crate::support::*;
 use roost_storage::command::{Actor, Attempt, Command, Effect, Rejection, Reply, Target};

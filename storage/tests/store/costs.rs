@@ -16,7 +16,7 @@ fn reads<T>(node: &Node, ask: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> (u6
     (node.store.records_read() - before, answer)
 }
 
-/// Measures in each tier at both sizes; the larger one may cost so many times as much.
+/// Measures both sizes in each tier, and limits the ratio of their costs.
 fn compare(
     size: usize,
     times: u64,
@@ -37,7 +37,7 @@ fn compare(
     assert!(few.iter().zip(many).all(|(few, many)| many <= few * times), "{costs:?}");
 }
 
-/// A shop with so many conversations, each with a message that it has not read.
+/// A shop with `size` conversations, each with an unread message.
 fn shop(node: &mut Node, size: usize) {
     for n in 0..size {
         node.run_at(1_000 + n as u64, send_to(&format!("u{n}"), "shop", "0", "x")).unwrap();

@@ -19,7 +19,7 @@ fn member(n: usize) -> String {
     format!("m{n:06}")
 }
 
-/// Adds members up to so many, all that one command takes at a time.
+/// Adds members up to `to`, in batches of the maximum size.
 fn grow(node: &mut Node, from: usize, to: usize) {
     for first in (from..to).step_by(MAX_MEMBERS_PER_COMMAND) {
         let names: Vec<String> =
@@ -30,7 +30,7 @@ fn grow(node: &mut Node, from: usize, to: usize) {
     }
 }
 
-/// A group of Alice, Bob and so many others.
+/// A group of Alice, Bob and `members` others.
 fn crowded(members: usize) -> Node {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::METADATA }).unwrap();

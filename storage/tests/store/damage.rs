@@ -93,7 +93,7 @@ impl Written {
     }
 }
 
-/// Flips so many bits of each file at most, evenly spread.
+/// Flips up to `bits` evenly spread bits in each file.
 fn flip_in_each_file(kind: EngineKind, bits: usize) {
     let written = Written::on(kind);
     let misread = written.files.iter().flat_map(|(file, bytes)| {

@@ -15,7 +15,7 @@ fn source() -> Source {
     Source::Group("k".into())
 }
 
-/// Imports a group of Ann with so many messages, from which the muted Eve has left.
+/// Imports Ann's group with `count` messages, which the muted Eve has left.
 fn import(node: &mut Node, count: u64) -> String {
     let Ok(Reply::Created { conversation, .. }) = run(node, Import::Adopt(source())) else {
         panic!("not created")

@@ -44,7 +44,7 @@ impl PausingEngine {
         Self { pause: pause.clone(), ..Self::default() }
     }
 
-    /// Like [`Pause::arm`], for the lookup of a single key that follows so many others.
+    /// Like [`Pause::arm`], for the single-key lookup that follows `count` others.
     pub(crate) fn pause_after_gets(&self, count: usize) -> (Receiver<()>, Sender<()>) {
         self.paused_get.store(self.gets() + count, Ordering::Relaxed);
         self.get_pause.arm()

@@ -1,4 +1,4 @@
-//! Who has read a message, in conversations that are larger than those of the model test: answers and costs.
+//! Read receipts in conversations larger than the model test's: results and costs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What a restored history begins with.
+//! The initial state after a restore.
 
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;

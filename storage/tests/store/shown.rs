@@ -1,5 +1,4 @@
-//! What members are shown, and counted, of messages that were taken back, ended or changed; and who no longer
-//! is a member.
+//! Visibility and counts of recalled, expired and edited messages, for current and former members.
 
 use crate::support::*;
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Reply};

@@ -32,7 +32,7 @@ fn long_data() -> BTreeMap<CompactString, CompactString> {
     [("k".into(), "x".repeat(MAX_DATA_BYTES - 1).into())].into()
 }
 
-/// The same in as many names as it takes, which is longer when encoded.
+/// Data spread over many keys, which is longer when encoded.
 fn many_names() -> BTreeMap<CompactString, CompactString> {
     let name = |n: usize| [n / 64, n % 64].map(|digit| char::from(b'0' + digit as u8));
     (0..MAX_DATA_BYTES / 2).map(|n| (name(n).into_iter().collect(), "".into())).collect()

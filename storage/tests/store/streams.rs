@@ -34,7 +34,7 @@ fn grow(node: &mut Node, id: &str, numbers: std::ops::Range<usize>) {
     }
 }
 
-/// A group of Alice and so many others.
+/// A group of Alice and `others` other members.
 fn crowded(node: &mut Node, others: usize) -> String {
     let id = node.group("alice", &[]);
     grow(node, &id, 0..others);
@@ -185,7 +185,7 @@ fn a_group_is_full_with_two_hundred_thousand() {
     assert_eq!(node.run(leave("alice", &id)), Ok(Reply::Members { count: MAX_MEMBERS as u32 - 1 }));
 }
 
-/// So many groups with streams, in all of which are Alice and the first member.
+/// Creates `count` groups with streams, each including Alice and the first member.
 fn with_streams(node: &mut Node, count: usize) -> Vec<String> {
     let ids: Vec<String> = (0..count).map(|_| crowded(node, SMALL.stream_members)).collect();
     settle(node);

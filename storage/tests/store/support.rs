@@ -1,4 +1,4 @@
-//! What the store's tests share: short names for commands, and a node with its log.
+//! Store test helpers: command constructors, and a node with its log.
 
 use std::path::Path;
 use std::sync::Arc;

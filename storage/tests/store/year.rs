@@ -44,7 +44,7 @@ impl Site {
         self.index += 1;
     }
 
-    /// One round of eviction that is to free so many bytes.
+    /// One round of eviction that aims to free `bytes` bytes.
     fn evict(&mut self, at_ms: u64, bytes: u64) {
         let planned = plan(&self.store, bytes, at_ms).unwrap();
         self.apply(at_ms, vec![begin(&self.store, planned.before_ms)]);

@@ -29,8 +29,8 @@ const MOST_ROUNDS: usize = 8;
 /// Records by which a cost may differ without growing: a binary search takes a few more steps, and a run of ended messages
 /// has a few more blocks. Reading one record for each element of any dimension adds at least 630.
 const TOLERANCE: i64 = 40;
-/// The same for work in the background, which one measurement includes and another misses. Typing and pieces of text reach
-/// the usual group, a hundred records, in a task of their own. A notification runs beside the timers that check badges.
+/// The tolerance with background work, which one measurement may include and another miss. Typing and text pieces reach
+/// the usual group, a hundred records, in a separate task. A notification runs alongside the timers that check badges.
 const TOLERANCE_IN_BACKGROUND: i64 = TOLERANCE + 100;
 
 /// All cases. Those that may grow come last, so that they load nothing for the others after a checkpoint.

@@ -1,6 +1,6 @@
-//! What the cost of each operation, and of each policy check, may grow with.
+//! The permitted cost growth of each operation and policy check.
 //!
-//! An operation that tells all members declares `Members`.
+//! An operation that notifies all members declares `Members`.
 
 use roost_protocol::current::RequestKind as Kind;
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! What the cost of each HTTP route may grow with, or why it is not measured.
+//! The permitted cost growth of each HTTP route, or why it is not measured.
 
 use roost_protocol::current::RequestKind as Kind;
 use roost_storage::command::Command;

@@ -1,4 +1,4 @@
-//! What a search is refused for, and where a page ends early.
+//! Search rejections and page limits.
 
 use futures_util::future::join_all;
 use roost_protocol::limits::MAX_BODY_BYTES;

@@ -50,7 +50,7 @@ async fn search(node: &TestNode, request: Value) -> (u16, Value) {
     node.http("POST", "/v1/search", Some(&node.back_end()), Some(request)).await
 }
 
-/// The same, once it is complete. A loaded machine may take longer to index than a search waits.
+/// Returns a page once it is complete. A loaded machine may take longer to index than a search waits.
 async fn page(node: &TestNode, request: Value) -> Value {
     let mut page = Value::Null;
     eventually("a complete page", async || {

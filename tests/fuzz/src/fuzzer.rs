@@ -12,7 +12,7 @@ use rand::{Rng as _, SeedableRng as _};
 use crate::Target;
 use crate::mutate::mutate;
 
-/// Most inputs that a corpus grows to.
+/// Maximum number of inputs in a corpus.
 const MOST_KEPT: usize = 4_096;
 /// How many runs a shrink may take.
 const SHRINK_RUNS: usize = 5_000;

@@ -19,7 +19,8 @@ use crate::known::Chat;
 const NAMES: [&str; 7] = ["An", "Ann", "ann", "ANNA", "Änne", "änne", "Bob \"B\""];
 
 impl Generator {
-    /// `true` in so many of 100 cases under the tenth rules, and seldom before: older rules refuse the whole command.
+    /// `true` in `percent` of cases from state machine version 10, and rarely before: older versions reject the whole
+    /// command.
     fn extends(&mut self, percent: u32) -> bool {
         self.rng.chance(percent) && (self.known.rules >= 10 || self.errs(5))
     }

@@ -1,4 +1,4 @@
-//! What the generator has learned of the store. It only guides the draws: being wrong costs a rejection, no more.
+//! The generator's approximate view of the store. It only guides generation: an error just causes a rejection.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

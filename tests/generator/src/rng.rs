@@ -23,12 +23,12 @@ impl Rng {
         self.number() % end.max(1)
     }
 
-    /// The same, as an index.
+    /// A random index below `end`.
     pub fn index(&mut self, end: usize) -> usize {
         self.below(end as u64) as usize
     }
 
-    /// `true` in so many of 100 cases.
+    /// `true` in `percent` of 100 cases.
     pub fn chance(&mut self, percent: u32) -> bool {
         self.below(100) < u64::from(percent)
     }

@@ -32,7 +32,7 @@ pub(crate) fn id<T: FromStr<Err: Debug>>(text: &str) -> T {
     text.parse().expect("generated ids have a valid length")
 }
 
-/// The text, filled up to so many bytes.
+/// The text, padded to `bytes` bytes.
 pub(crate) fn padded(text: &str, bytes: usize) -> String {
     text.to_owned() + &"_".repeat(bytes.saturating_sub(text.len()))
 }
@@ -50,7 +50,7 @@ pub(crate) fn cast(Options { prefix, users, .. }: &Options) -> Vec<UserId> {
 }
 
 impl Generator {
-    /// `true` in so many of 100 cases, if invalid commands are wanted.
+    /// `true` in `percent` of 100 cases, if invalid commands are enabled.
     pub(crate) fn errs(&mut self, percent: u32) -> bool {
         self.options.invalid && self.rng.chance(percent)
     }
@@ -77,7 +77,7 @@ impl Generator {
         }
     }
 
-    /// Text of so many bytes. It differs from draw to draw throughout, so that misplaced bytes show.
+    /// Text of `bytes` bytes. It varies throughout between draws, so that misplaced bytes are detected.
     pub(crate) fn letters(&mut self, bytes: usize) -> String {
         let mut text = format!("{:011x}", self.rng.number() >> 20).repeat(bytes.div_ceil(11));
         text.truncate(bytes);
@@ -156,7 +156,7 @@ impl Generator {
         }
     }
 
-    /// Application data of so many bytes: in one entry, a few, or as many as fit, which take the most room when encoded.
+    /// Application data of `bytes` bytes: in one entry, a few, or as many as fit, which has the largest encoding.
     pub(crate) fn data_of(&mut self, bytes: usize) -> BTreeMap<CompactString, CompactString> {
         let each = self.rng.weighted(&[(6, bytes.max(1)), (3, 100), (1, 2)]);
         let letter = |n: usize| char::from(b'0' + (n % 64) as u8);
@@ -174,7 +174,7 @@ impl Generator {
         self.data_of(bytes)
     }
 
-    /// So many mentions; of many, all but the first few have the longest ids.
+    /// Generates `count` mentions. In a long list, all but the first few have maximum-length IDs.
     pub(crate) fn mentions_of(&mut self, count: usize) -> Vec<UserId> {
         let mention = |n| match n {
             0..3 => self.user(),

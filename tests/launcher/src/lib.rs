@@ -1,4 +1,4 @@
-//! What tests and benchmarks with real nodes share: processes and signals, ports, deadlines, and slow links.
+//! Helpers for tests and benchmarks with real nodes: processes and signals, ports, deadlines, and slow links.
 //!
 //! The fault runner in `prove/` ships in the program, and starts its nodes in network namespaces by itself.
 

@@ -99,7 +99,7 @@ impl NarrowLink {
         tokio::join!(send, deliver);
     }
 
-    /// Queues so many bytes, and says when they arrive.
+    /// Queues `bytes` bytes, and returns their arrival time.
     fn arrival(&self, direction: usize, bytes: usize) -> Instant {
         let (delays, rate) = *self.quality.lock();
         let mut free_at = self.free_at[direction].lock();

@@ -56,7 +56,7 @@ impl Gate {
 pub(crate) struct GatedDisk {
     pub(crate) disk: SimDisk,
     pub(crate) gate: Arc<Gate>,
-    /// The same for reads.
+    /// The gate for reads.
     pub(crate) reads: Arc<Gate>,
 }
 

@@ -1,4 +1,4 @@
-//! What the log's tests share: a naive model of the log, and calls that wait for their outcome.
+//! Log test helpers: a naive model of the log, and blocking calls.
 #![allow(dead_code)] // Each test file uses a part of it.
 
 pub(crate) mod gate;

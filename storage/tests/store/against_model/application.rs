@@ -123,7 +123,7 @@ fn reports(store: &Store, model: &Model) {
     }
 }
 
-/// All pages of a list of about so many.
+/// Reads all pages of a list of about `count` entries.
 fn listed<T>(count: usize, page: impl Fn(&[u8], usize) -> Listing<T>) -> Vec<T> {
     let (mut all, mut after, limit) = (Vec::new(), Some(Vec::new()), page_size(1, count));
     while let Some(last) = after {

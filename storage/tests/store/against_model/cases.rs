@@ -30,7 +30,7 @@ fn number(variable: &str) -> Option<usize> {
     Some(text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
 }
 
-/// Makes so many runs, each on the media for its number and with steps that `draw` takes.
+/// Runs the cases, each on the media for its number and with steps from `draw`.
 pub(super) fn cases(
     count: usize,
     media: impl Fn(usize) -> &'static [Medium],

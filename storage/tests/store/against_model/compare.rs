@@ -234,7 +234,7 @@ fn items(store: &Store, who: &UserId, after: u64, now_ms: u64) -> Vec<Item> {
     }
 }
 
-/// Compares the webhooks, and the feed after so many events. The order among those of one command is the store's affair.
+/// Compares the webhooks, and the feed after `after` events. The order of one command's events is unspecified.
 pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     let status = store.feed();
     let hooks =
@@ -351,7 +351,7 @@ fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
     activity(store, model, who, &ids, now_ms);
 }
 
-/// The same conversations by newest activity, and whom they are with.
+/// Compares the conversations in order of latest activity, and their other parties.
 fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], now_ms: u64) {
     let size = page_size(2, due.len());
     let mut listed: Vec<Activity> = Vec::new();

@@ -140,8 +140,8 @@ impl Jobs {
         self.found.get(&job).is_some_and(|found| !found.is_empty())
     }
 
-    /// Takes up to so many of the commands that a job has found. Those of older rules do not check their reason when they
-    /// are applied, so the leader checks it now.
+    /// Takes up to `count` of a job's commands. Those of older state machine versions do not check their precondition
+    /// when applied, so the leader checks it now.
     pub(super) fn found(&mut self, job: Job, count: usize, store: &Store) -> Vec<Command> {
         let (found, now_ms) = (self.found.entry(job).or_default(), store.times().settled_ms);
         let taken = found.drain(..count.min(found.len()));

@@ -60,7 +60,7 @@ impl<'a> Plan<'a> {
         self.apply(1, vec![Command::Rules { version: NEWEST_RULES }]);
     }
 
-    /// So many entries of any commands.
+    /// Adds `entries` entries of arbitrary commands.
     pub(super) fn writes(&mut self, entries: usize) {
         for _ in 0..entries {
             let usual = self.rng.below(200) as i64;
@@ -82,7 +82,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// So many steps of any sort.
+    /// Adds `steps` steps of any kind.
     pub(super) fn mix(&mut self, steps: usize) {
         for _ in 0..steps {
             let (job, is_empty) = (self.rng.pick(&Job::ALL), self.rng.chance(50));
@@ -219,7 +219,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// So many entries of commands of these kinds.
+    /// Adds `entries` entries with commands of these kinds.
     pub(super) fn writes_of(&mut self, kinds: &[Kind], entries: usize) {
         for _ in 0..entries {
             let now_ms = self.rig.model.now_ms;

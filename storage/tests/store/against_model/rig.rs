@@ -76,7 +76,7 @@ pub(super) enum Step {
     Restore,
     /// One step of a job's search. What it finds waits.
     Search(Job),
-    /// Applies so many of the commands that a job has found.
+    /// Applies this many of the commands that a job has found.
     Propose(Job, usize),
     Check,
 }

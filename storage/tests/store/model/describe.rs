@@ -1,4 +1,4 @@
-//! What the model's conversations show of themselves, and who gives whom rights.
+//! The model's conversation details and role changes.
 
 use std::collections::BTreeMap;
 

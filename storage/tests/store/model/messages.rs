@@ -1,4 +1,4 @@
-//! What members send, and react with.
+//! The model's messages and reactions.
 
 use std::collections::BTreeSet;
 

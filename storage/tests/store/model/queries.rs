@@ -1,4 +1,4 @@
-//! What the model answers when it is asked.
+//! The model's queries.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What the model remembers of requests, so that a repetition changes nothing.
+//! The model's request deduplication.
 
 use std::collections::{BTreeMap, BTreeSet};
 

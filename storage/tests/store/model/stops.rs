@@ -1,4 +1,4 @@
-//! Who may stop another member's message in the model.
+//! The model's permissions for stopping another member's message.
 
 use roost_storage::messages::REPLY_LOOKBACK;
 use roost_storage::model::{ConversationId, ConversationKind, Message, Tone, UserId};

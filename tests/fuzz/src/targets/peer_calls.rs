@@ -1,4 +1,4 @@
-//! What nodes say to each other: the calls and answers of `cluster`, and Raft's messages in them.
+//! The peer protocol: the requests and responses of `cluster`, and the Raft messages in them.
 
 use bytes::Bytes;
 use roost_cluster::fuzzing;
