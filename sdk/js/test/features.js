@@ -274,14 +274,19 @@ const FEATURES = {
     await ann.press('Record a voice message')
     await ann.sees(/Recording (?!0:00)/)
     await ann.audit('recording')
+    // It starts playing while it is still in the outbox.
+    let release = () => {}
+    const held = new Promise((resolve) => (release = () => resolve(undefined)))
+    await ann.page.route(/\/v1\/(uploads|files)/, (route) => held.then(() => route.fallback()))
     await ann.press('Send')
+    const audio = ann.log.locator('audio[src]')
+    await audio.evaluate((/** @type {HTMLAudioElement} */ node) => Object.assign(node, { loop: true }).play())
+    release()
     const { files = [] } = await ann.delivered(({ sender }) => sender === ann.user)
     assert.deepEqual(
       files.map((file) => [file.content_type.split('/')[0], Number(file.duration_ms) > 0]),
       [['audio', true]],
     )
-    const audio = ann.log.locator('audio[src]')
-    await audio.evaluate((/** @type {HTMLAudioElement} */ node) => Object.assign(node, { loop: true }).play())
     await ann.getsMany(80)
     await ann.write('I am listening')
     await ann.hasInView(ann.message(/listening.*stored/))

@@ -60,6 +60,8 @@ export class Attached {
     /** @type {import('./viewer.js').Picture[]} */
     const pictures = []
     const others = []
+    // A recording plays on when its message leaves the outbox.
+    const players = [...(this.#element?.querySelectorAll('audio') ?? [])]
     for (const file of files) {
       const kind = kindOf(file)
       const { files: source, uploads } = context.client
@@ -83,7 +85,8 @@ export class Attached {
         })
       else {
         const [media, line] = [
-          kind !== 'file' && player(context, kind, file, watch),
+          kind !== 'file' &&
+            player(context, kind, file, watch, kind === 'audio' ? players.shift() : undefined),
           link(context, file, watch),
         ]
         if (media && isVoice(context.say, file)) {

@@ -12,16 +12,20 @@ const PAUSE = 1_000
 /**
  * @param {import('./context.js').Context} context @param {'audio' | 'video'} kind
  * @param {import('../types.js').Attachment} file @param {import('./attached.js').Watch} watch
+ * @param {HTMLMediaElement} [playing] the file's previous player, which is kept if it plays
  */
-export function player({ say }, kind, file, watch) {
-  const node = el(kind, {
-    controls: true,
-    preload: 'metadata',
-    playsInline: true,
-    ariaLabel: fileName(say, file),
-  })
+export function player({ say }, kind, file, watch, playing) {
+  const node =
+    playing && !playing.paused
+      ? playing
+      : el(kind, {
+          controls: true,
+          preload: 'metadata',
+          playsInline: true,
+          ariaLabel: fileName(say, file),
+        })
   if (kind === 'video') reserve(node, file)
-  let [newest, failures, position, isPlaying] = ['', 0, 0, false]
+  let [newest, failures, position, isPlaying] = [node.src, 0, 0, !node.paused]
 
   const load = () => {
     // Until it has loaded again, it would say that it is at the start.
