@@ -3,7 +3,7 @@
 /**
  * A request was refused, or can no longer be answered. `code` is the protocol's (`not_a_member`,
  * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`, `storage`, `outbox_full`, `unreadable`,
- * `unsupported`, `denied`, `timeout`.
+ * `unsupported`, `denied`, `timeout`, `unknown_device`.
  */
 export class RoostError extends Error {
   /**
@@ -31,6 +31,11 @@ export const lost = (why) => new RoostError('lost', why, { retry: true })
 export const closed = () => new RoostError('closed', 'this client was closed')
 
 export const LOGGED_OUT = new RoostError('logged_out', 'the user has logged out')
+
+export const UNKNOWN_DEVICE = new RoostError(
+  'unknown_device',
+  'the device was removed: a deleted user with the same name may have written this',
+)
 
 export const RESTORED = new RoostError(
   'restored',

@@ -34,7 +34,7 @@ export const isUnsafe = ({ reply_to, thread, conversation, fields }, reused) =>
   Boolean(fields?.seq || reply_to || thread || reused?.includes(conversation))
 
 /** How such a message is refused. @type {Answer} */
-export const AFTER_RESTORE = { error: RESTORED.code, error_message: RESTORED.message }
+const AFTER_RESTORE = { error: RESTORED.code, error_message: RESTORED.message }
 
 export class Outbox {
   /** @type {Set<Outgoing>} */
@@ -123,7 +123,8 @@ export class Outbox {
     let outcome = isStale ? AFTER_RESTORE : await ask(connection, entry)
     for (let tries = 0; outcome instanceof Error && outcome.code !== 'lost'; tries++) {
       await sleep(pause(tries, outcome.retry_after_ms))
-      outcome = await ask(connection, entry)
+      // The answer to a discarded entry is ignored below.
+      outcome = this.state.outbox.has(entry.place) ? await ask(connection, entry) : {}
     }
     const lost = outcome instanceof Error
     if (!lost) {

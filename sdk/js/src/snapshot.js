@@ -1,10 +1,11 @@
 // Replaces the stored conversations by the server's: on a new device, far behind, and where the queue has a gap.
 // Messages are read again when they are on screen.
 
+import { RESTORED, UNKNOWN_DEVICE } from './errors.js'
 import { keptTo, readUpTo } from './items.js'
 import * as lookups from './lookups.js'
 import { usersOf } from './names.js'
-import { AFTER_RESTORE, isUnsafe } from './outbox.js'
+import { isUnsafe } from './outbox.js'
 import { differ, ranked } from './review.js'
 
 /**
@@ -17,18 +18,20 @@ import { differ, ranked } from './review.js'
 /**
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
  * @param {() => void} shown called if a part of the list is on screen while the rest is read
- * @returns {Promise<Set<string>>} the IDs that a restore gave to other groups
+ * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the IDs that a restore gave to other groups, and why waiting
+ *   calls that name a message must fail
  */
 export async function takeSnapshot({ state, parts, outbox, names }, connection, start, shown) {
   const { head, tail = 0, cursor, mark, applied, restored, resumed, logout_key } = start
   const stored = resumed ? state.position?.after : undefined
   const from = stored ?? (cursor && cursor >= head - 1 ? cursor : tail)
   const skips = tail - from > parts.maxBacklog
+  const isForgotten = state.position && !resumed && !restored && !cursor
   let isFirst = true
   const listed = await lookups.all(connection, state.user, async (rows, more) => {
     if (isFirst) names.learn(await lookups.profiles(connection, [...new Set(rows.flatMap(usersOf))]))
     isFirst = false
-    if (restored || !(more || skips || rows.some((row) => keptTo(row) && row.from > 1))) return
+    if (restored || isForgotten || !(more || skips || rows.some((row) => keptTo(row) && row.from > 1))) return
     await parts.commit(() => preview(state, rows))
     shown()
   })
@@ -37,6 +40,10 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
     return known && (known.kind !== kind || (!known.version && !version && known.name !== name))
   }
   const others = new Set(restored ? listed.filter(isOther).map(({ id }) => id) : [])
+  // A deletion removes the user's devices, queue and direct conversations.
+  const mayBeAnotherUser =
+    isForgotten && !listed.some(({ id, kind }) => kind === 'direct' && state.conversations.has(id))
+  const refusal = restored ? RESTORED : mayBeAnotherUser ? UNKNOWN_DEVICE : undefined
   const now = Date.now() + parts.tokens.ahead_ms
   const load = (/** @type {Conversation} */ row) =>
     lookups.beginning(
@@ -54,12 +61,13 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   const settled = await outbox.stored(connection, listed, window ? now - window / 2 : Infinity)
   await parts.commit(() => {
     const refused = [...state.outbox.values()]
-      .filter((entry) => restored && isUnsafe(entry, [...others]) && !settled.includes(entry.place))
-      .map((entry) => ({ ...entry, ...AFTER_RESTORE }))
+      .filter((entry) => (restored ? isUnsafe(entry, [...others]) : mayBeAnotherUser && !entry.error))
+      .filter((entry) => !settled.includes(entry.place))
+      .map((entry) => ({ ...entry, error: refusal?.code, error_message: refusal?.message }))
     for (const [at, row] of listed.entries()) {
       // A row without a message takes the time of the one above it.
       row.active_ms ||= listed[at - 1]?.active_ms ?? Date.now()
-      if (!restored) keepRead(row, state.conversations.get(row.id))
+      if (!refusal) keepRead(row, state.conversations.get(row.id))
     }
     const after = skips ? tail : from
     const replay = Math.min(from, restored ? from : (state.position?.replay ?? from))
@@ -83,7 +91,7 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       settled,
     }
   })
-  return others
+  return { reused: others, refusal }
 }
 
 /** Carries over a read position that the server has not confirmed. @param {Conversation} row @param {Conversation} [known] */

@@ -674,11 +674,13 @@ export class Sync {
   /** @param {Connection} connection @param {import('./snapshot.js').Start} start */
   async #begin(connection, start) {
     if (start.restored) this.#noticed = 0
-    const reused = await takeSnapshot(this, connection, start, () => this.#calls.use(connection, 'history'))
+    const { reused, refusal } = await takeSnapshot(this, connection, start, () =>
+      this.#calls.use(connection, 'history'),
+    )
     this.#isDamaged = false
     this.#absent.clear()
     // Not earlier: until now the screen showed the messages from before.
-    if (start.restored) this.#calls.dropPlaced(RESTORED, reused)
+    if (refusal) this.#calls.dropPlaced(refusal, reused)
   }
 
   /** The newest message of a conversation, after that was taken back. @param {string} id */

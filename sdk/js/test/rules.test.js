@@ -283,3 +283,32 @@ test('reconnect ends the wait for a token that never comes', async (test) => {
   roost.reconnect()
   await online(roost)
 })
+
+test("a deleted user's outbox and read positions are not sent as the name's next owner", async (test) => {
+  const { ann, bob, phone, conversation, byBob, fill } = await begin(test, { maxBacklog: 2 })
+  await fill()
+  await phone.roost.sync()
+  phone.use('down')
+  phone.roost.read({ conversation, seq: 1 }).catch(() => {})
+  phone.roost.send({ to: bob, body: 'unsent' }).catch(() => {})
+  phone.roost.leave(conversation).catch(() => {})
+  await until('they are stored', () => phone.roost.outbox.value.length === 2)
+  await cluster.call('DELETE', `/v1/users/${ann}`)
+  await until('the deletion', async () => (await cluster.call('GET', `/v1/users/${ann}/deletion`)).done)
+  await cluster.call('PUT', `/v1/users/${ann}`)
+  await byBob('add_members', { members: [ann] })
+  await cluster.act(bob, 'send', { to: ann, body: 'welcome' })
+  /** @type {object[]} */
+  const writes = []
+  phone.onrequest = (request) => (request.send || request.leave || request.read) && writes.push(request)
+  phone.options.token = cluster.token(ann, '2h')
+  await phone.reload()
+  await phone.online()
+  await phone.roost.sync()
+  assert.deepEqual(writes, [])
+  assert.deepEqual(
+    phone.roost.outbox.value.map(({ error }) => error),
+    Array(2).fill('unknown_device'),
+  )
+  assert.equal((await phone.roost.send({ to: bob, body: 'thanks' })).seq, 2)
+})

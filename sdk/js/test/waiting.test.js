@@ -198,3 +198,23 @@ test('the conversation with a deleted user is not the one with whoever has the n
   assert.deepEqual(bodies(roost), [])
   await roost.close()
 })
+
+test('a message that is discarded between two attempts is not sent', async (test) => {
+  const node = new ScriptedNode({
+    ...withBob([message(1, 'hello')]),
+    send: () => ({ code: 'rate_limited', message: 'later', retry: true }),
+  })
+  const roost = node.client()
+  test.after(() => roost.close())
+  const regretted = roost.send({ conversation, body: 'regretted' }).catch((error) => error.code)
+  await until('the first attempt', () => node.count('send'))
+  await roost.discard(roost.outbox.value[0])
+  assert.equal(await regretted, 'discarded')
+  node.asked.length = 0
+  node.answers.send = () => ({ conversation, seq: 10, at_ms: Date.now() })
+  await roost.send({ conversation, body: 'next' })
+  assert.deepEqual(
+    node.asked.flatMap(({ fields }) => fields.body ?? []),
+    ['next'],
+  )
+})

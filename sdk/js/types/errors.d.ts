@@ -1,7 +1,7 @@
 /**
  * A request was refused, or can no longer be answered. `code` is the protocol's (`not_a_member`,
  * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`, `storage`, `outbox_full`, `unreadable`,
- * `unsupported`, `denied`, `timeout`.
+ * `unsupported`, `denied`, `timeout`, `unknown_device`.
  */
 export declare class RoostError extends Error {
     code: string;
@@ -30,4 +30,5 @@ export declare const lost: (why: string) => RoostError;
 /** The client was closed. */
 export declare const closed: () => RoostError;
 export declare const LOGGED_OUT: RoostError;
+export declare const UNKNOWN_DEVICE: RoostError;
 export declare const RESTORED: RoostError;

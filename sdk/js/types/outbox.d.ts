@@ -9,8 +9,6 @@ export type Answer = Partial<Outgoing> & {
 };
 /** Whether a restore may have changed what a message refers to. @param {Outgoing} entry @param {string[]} [reused] conversation IDs */
 export declare const isUnsafe: ({ reply_to, thread, conversation, fields }: Outgoing, reused?: string[]) => boolean;
-/** How such a message is refused. @type {Answer} */
-export declare const AFTER_RESTORE: Answer;
 export declare class Outbox {
     #private;
     parts: Pick<{

@@ -22,6 +22,10 @@ export type Start = {
 /**
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
  * @param {() => void} shown called if a part of the list is on screen while the rest is read
- * @returns {Promise<Set<string>>} the IDs that a restore gave to other groups
+ * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the IDs that a restore gave to other groups, and why waiting
+ *   calls that name a message must fail
  */
-export declare function takeSnapshot({ state, parts, outbox, names }: import('./sync.js').Sync, connection: Connection, start: Start, shown: () => void): Promise<Set<string>>;
+export declare function takeSnapshot({ state, parts, outbox, names }: import('./sync.js').Sync, connection: Connection, start: Start, shown: () => void): Promise<{
+    reused: Set<string>;
+    refusal?: Error;
+}>;
