@@ -119,7 +119,7 @@ Future<void> operations() async {
     localFiles: [LocalFile(File('copy'), width: 7, height: 5)],
   )).sent;
   final file = (await dob.conversations.firstWhere((list) => list.single.tail == sent.seq)).single.last!.files.single;
-same(dob.conversations.value.single.activeAtMs, sent.atMs);
+  same(dob.conversations.value.single.activeAtMs, sent.atMs);
   same(file.width, 7);
   await (await dob.send(to: 'dob', forwarded: [(id: file.id, conversation: id, seq: sent.seq)])).sent;
   await dob.reportMessage(id, seq, reason: 'spam', sender: 'dee', text: 'ab');
