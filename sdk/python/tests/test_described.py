@@ -27,6 +27,9 @@ UNUSED = {
     "*": {"applied", "local"},
     # `Backend.members` pages through all members.
     "Conversation": {"more"},
+    # For clients with a local store.
+    "conversation": {"times"},
+    "conversations": {"times"},
     "Created": {"duplicate"},
     "Device": {"push"},
     # `Stream` and `Live` send these, and are tested on real nodes.
