@@ -113,7 +113,7 @@ impl Reads {
                 _ => Default::default(),
             };
             let summary = summary
-                .map(|summary| own_summary(view, &user, summary, now_ms, times))
+                .map(|summary| own_summary(view, &user, summary, now_ms, times, None))
                 .transpose()?;
             Ok(Ok(summary.map(|summary| (summary, banned))))
         });
@@ -192,10 +192,11 @@ fn conversations_piece(
         };
         let empty = page.is_empty();
         for (cursor, summary) in page {
-            let mut summary = own_summary(view, user, summary, now_ms, times)?;
-            if times && let Cursor::ByActivity(Some(position)) = &cursor {
-                summary.active_at_ms = Some(position.at_ms.0);
-            }
+            let position = match &cursor {
+                Cursor::ByActivity(position) => position.as_ref(),
+                Cursor::ById(_) => None,
+            };
+            let summary = own_summary(view, user, summary, now_ms, times, position)?;
             if !space.take(summary.encoded_bound(), found.is_empty()) {
                 return Ok((found, after.next()));
             }
@@ -215,6 +216,7 @@ fn own_summary(
     mut summary: ConversationSummary,
     now_ms: u64,
     times: bool,
+    position: Option<&Activity>,
 ) -> Result<roost_protocol::current::ConversationSummary, Fault> {
     if let Some(last) = &mut summary.last {
         view.count_replies(&summary.id, last, now_ms)?;
@@ -224,12 +226,14 @@ fn own_summary(
     let join = terms_out(summary.record.terms)
         .join
         .filter(|_| summary.record.kind != model::ConversationKind::Direct);
-    let times = match times {
-        true => (view.active_at_ms(user, &summary.id)?, view.stale_at_ms(user, &summary, now_ms)?),
-        false => (None, None),
+    let stale_at_ms = if times { view.stale_at_ms(user, &summary, now_ms)? } else { None };
+    let active_at_ms = match position {
+        _ if !times => None,
+        Some(position) => Some(position.at_ms.0),
+        None => view.active_at_ms(user, &summary.id)?,
     };
     let mut summary = summary_out(summary);
-    (summary.active_at_ms, summary.stale_at_ms) = times;
+    (summary.active_at_ms, summary.stale_at_ms) = (active_at_ms, stale_at_ms);
     (summary.mentions_only, summary.terms.join) = (mentions_only, join);
     if let Some((last, own)) = summary.last.as_mut().zip(own) {
         mark_own(last, &own);
