@@ -1,8 +1,8 @@
-# What everyone runs by hand. `just quick` and `just verify` only check; `just fix` repairs what a tool can repair.
+# Development tasks. `just quick` and `just verify` only check; `just fix` applies automatic fixes.
 # A change lands when `.ci/run` passes.
 #
-# Recipes that follow the tests build with `--workspace`, as the tests do: one package by itself gives its
-# dependencies other features, and all of them are compiled again.
+# Recipes that run after the tests also build with `--workspace`. Building one package alone selects different
+# features for its dependencies, which recompiles them.
 
 export RUSTDOCFLAGS := "-D warnings"
 
@@ -52,12 +52,11 @@ shell:
 test:
     cargo test --workspace --locked
 
-# The documentation, private items too, since its readers work on them; broken links are errors.
+# Build rustdoc, including private items for contributors. Broken links are errors.
 doc:
     cargo doc --workspace --no-deps --document-private-items --locked
 
-# Licences, sources and bans of the dependencies (`deny.toml`). It looks at those for other systems too,
-# which no build here has brought.
+# Check the dependencies' licences, sources and bans (`deny.toml`), after fetching those of other platforms too.
 deny:
     cargo fetch --locked
     cargo deny --locked --offline check bans licenses sources
@@ -74,12 +73,12 @@ semver *CRATES:
 advisories:
     cargo deny --locked check advisories
 
-# Mend formatting, and the lints that can be mended by machine.
+# Apply rustfmt and Clippy's automatic fixes.
 fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all
 
-# The tests that play parts of the real chat traces, plain and at full size; DATA is the folder that has them.
+# Replay parts of the real chat traces, plain and at full size; DATA is the folder that has them.
 trace DATA="../shared/data" TESTS="replay_chaos full_size::the_start":
     ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored {{ TESTS }}
 
@@ -87,29 +86,29 @@ trace DATA="../shared/data" TESTS="replay_chaos full_size::the_start":
 whole-traces DATA="../shared/data":
     ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture full_size::both_whole
 
-# Search on three nodes beside a scan of history, through changes and faults. ARGS may name traces; `--help` lists the options.
+# Compare search on three nodes with a scan of history, through changes and faults. ARGS may name traces; `--help` lists the options.
 search-check *ARGS:
     cargo build --release --locked
     python3 -B tests/search_check.py target/release/roost {{ ARGS }}
 
-# Both traces from MariaDB and Redis into three nodes, with ten kills. DATA has the traces; `--help` lists the options and packages.
+# Import both traces from MariaDB and Redis into three nodes, with ten kills. DATA has the traces; `--help` lists the options and packages.
 import-check DATA *ARGS:
     cargo build --release --locked
     python3 -B tests/import_check.py target/release/roost {{ DATA }} {{ ARGS }}
 
-# A web page's way through the real nginx, with the lines of `docs/operations/proxy.md`. Needs Debian's package.
+# Test browser requests through nginx, with the configuration in `docs/operations/proxy.md`. Needs Debian's package.
 proxy:
     cargo test --workspace --locked --test processes -- --ignored nginx
 
-# A cluster that gets its own certificate, from a real authority for tests. Needs Debian's `pebble`.
+# Test ACME certificate issuance against a test CA. Needs Debian's `pebble`.
 acme:
     cargo test --workspace --locked --test processes -- --ignored acme
 
-# Backups in a bucket, through a bad network. Needs `weed`, of conda-forge's `seaweedfs`.
+# Backups in a bucket, over an unreliable network. Needs `weed`, of conda-forge's `seaweedfs`.
 buckets:
     cargo test --workspace --locked --test cli -- --ignored bucket
 
-# Transfers of the state, backups and buckets under faults; ARGS are pytest's. Needs root and pytest.
+# Snapshot transfers, backups and buckets under faults; ARGS are pytest's. Needs root and pytest.
 recovery BINARY="target/debug/roost" *ARGS:
     ROOST_BINARY={{ BINARY }} PYTHONPATH=tests python3 -B -m pytest -p nightly_marker -p no:cacheprovider -rs tests/recovery {{ ARGS }}
 
@@ -130,12 +129,12 @@ as-root:
 clocks:
     cargo test --workspace --locked --test processes -- --ignored clocks
 
-# The alert rules, and that each fires where it should. Needs Debian's `prometheus`, for its `promtool`.
+# Validate and unit-test the alert rules. Needs Debian's `prometheus`, for its `promtool`.
 alerts:
     promtool check rules monitoring/alerts.yml
     promtool test rules monitoring/alerts.test.yml
 
-# A node whose disk others fill, on a small disk of its own. Needs root, to mount that.
+# Test a node whose disk is filled by other programs. Needs root, to mount a small file system.
 full-disk:
     cargo test --workspace --locked --test cli -- --ignored fill_the_disk
 
@@ -154,7 +153,7 @@ pages:
     cargo build --release --locked
     cd web && npm ci --no-audit --no-fund && ROOST_BINARY=../target/release/roost npm test
 
-# The JavaScript and Python SDKs, and the scripts that all clients play on nodes that are killed.
+# The JavaScript and Python SDKs, and the shared client scenarios, during which nodes are killed.
 sdks *ARGS:
     cargo build --release --locked
     cargo build --workspace --locked --example adapter
@@ -165,16 +164,16 @@ vendors *ARGS:
     cargo build --release --locked
     ROOST_TEST_ALL=1 ROOST_BINARY=target/release/roost python3 -B -m pytest tests/vendors {{ ARGS }}
 
-# Their benchmarks (`docs/performance.md`); `--help` lists the parts. Also needs Node with npm.
+# Benchmark the push senders and the WeChat bridge (`docs/performance.md`); `--help` lists the parts. Also needs Node with npm.
 vendors-bench *ARGS:
     cargo build --release --locked
     ROOST_BINARY=target/release/roost PYTHONPATH=tests:sdk/python/src python3 -B tests/vendors/bench.py {{ ARGS }}
 
-# The clients and SDKs of each release against today's nodes, and its nodes beside today's. As root.
+# Test each release's clients, SDKs and rolling upgrade against the current build. Needs root and the git history.
 released *RELEASES:
     tests/released/check {{ RELEASES }}
 
-# The container image and the three-node compose file, really built and run. As root.
+# Build and run the container image and the three-node Compose file. As root.
 docker:
     docker/check
 
@@ -192,15 +191,14 @@ arm64 BINARY="target/debug/roost":
     arm=$(ROOST_PROFILE=release ROOST_TARGET=aarch64-unknown-linux-gnu docker/static-binary) && \
         PYTHONPATH=tests python3 -B tests/platforms/arm64.py "$arm" {{ BINARY }}
 
-# No crate that needs Linux is among the program's dependencies on macOS.
+# Check that the macOS build depends on no Linux-only crate.
 macos:
     for target in aarch64-apple-darwin x86_64-apple-darwin; do \
         crates=$(cargo tree --locked --package roost --target $target --edges normal,build --prefix none) || exit; \
         ! echo "$crates" | grep -E '^(fuser|tun-rs|linux-raw-sys|procfs|inotify|libsystemd|netlink-[a-z-]+) ' || exit; \
     done
 
-# Real nodes in network namespaces through kills, pauses, partitions and more, and the verdict on
-# what clients saw (`docs/internals/fault-tests.md`). As root: `just jepsen --all --time 10m`.
+# Inject faults into real nodes, and check the clients' history (`docs/internals/fault-tests.md`). As root: `just jepsen --all --time 10m`.
 jepsen *ARGS:
     cargo run --release --locked -p roost-jepsen -- run {{ ARGS }}
 
@@ -209,20 +207,19 @@ soak *ARGS:
     cargo build --release --locked -p roost -p roost-checker
     python3 -B tests/soak.py target/release/roost target/release/roost-checker {{ ARGS }}
 
-# An engine alone on disks that lose their power: does it keep what it said to be durable? As root:
-# `just engines --engine sled --disks 40`.
+# Check that a storage engine keeps synced data through power loss. As root: `just engines --engine sled --disks 40`.
 engines *ARGS:
     cargo run --profile checked --locked -p roost-jepsen -- engines {{ ARGS }}
 
-# A store alone on such disks: does it stand where one that never failed stands? As root.
+# Check that a store recovers from power loss to the same state as a fault-free one. As root.
 stores *ARGS:
     cargo run --profile checked --locked -p roost-jepsen -- stores {{ ARGS }}
 
-# Every decoder, fed with what nobody would send; TIME for each.
+# Fuzz each decoder for TIME.
 fuzz TIME="60s" *TARGETS:
     cargo run --locked -p roost-fuzz -- --time {{ TIME }} {{ TARGETS }}
 
-# The benchmarks of the hot pieces, then every phase of `roost bench` against three nodes here.
+# Microbenchmarks of the hot paths, then every phase of `roost bench` against three local nodes.
 bench:
     cargo bench --locked -p roost-storage -p roost-protocol --bench store --bench log --bench frames
     cargo build --release --locked -p roost -p roost-bench
@@ -241,7 +238,7 @@ counts *ARGS:
     cargo build --release --locked
     python3 -B tests/counts.py target/release/roost {{ ARGS }}
 
-# Search beside SQLite FTS5, at a million messages (`docs/performance.md`). ARGS may name traces; `--help` lists the options.
+# Benchmark search against SQLite FTS5, at a million messages (`docs/performance.md`). ARGS may name traces; `--help` lists the options.
 search-bench *ARGS:
     cargo build --release --locked
     python3 -B tests/search_bench.py target/release/roost {{ ARGS }}
@@ -261,13 +258,11 @@ latency-bench *ARGS:
     cargo build --release --locked
     python3 -B tests/latency_bench.py target/release/roost {{ ARGS }}
 
-# For a night of HOURS hours, as root: real processes through every fault, alone and several at a time, on
-# both engines and with three and five nodes; then the fuzzer, then fresh seeds of the simulation.
+# Run for HOURS hours, as root: single and combined faults on both engines with three and five nodes, fuzzing, and fresh simulation seeds.
 nightly HOURS="6":
     tests/nightly {{ HOURS }}
 
-# Every bug that is planted on purpose, until the simulation catches it.
-# `storage/src/planted.rs` lists them. Fails if one is missed.
+# Check that the simulation catches each deliberate bug in `storage/src/planted.rs`.
 planted SEEDS="800":
     cargo run --profile checked --locked --quiet -p roost-sim -- 1 --all-planted {{ SEEDS }}
 

@@ -33,7 +33,7 @@ RANDOM = SystemRandom()
 
 
 class Check:
-    """Each step continues with what the one before it has left."""
+    """The test steps. Each depends on the state that the previous one left."""
 
     def __init__(self, cluster: Cluster, bucket: Seaweed, options: argparse.Namespace) -> None:
         self.cluster, self.bucket, self.options = cluster, bucket, options
@@ -79,7 +79,7 @@ class Check:
             self.cluster.start()
 
     def wrong_settings(self) -> None:
-        """Each is refused with its node and cause."""
+        """Invalid settings are rejected with an error that names the node and the cause."""
         self.add(MARKED)
         for name, value, cause in [
             ("AWS_SECRET_ACCESS_KEY", "wrong", "credentials are rejected"),
@@ -96,7 +96,7 @@ class Check:
         assert (status(self.node)["to"], self.bucket.objects()) == ("disk", [])
 
     def a_node_that_cannot_read(self) -> None:
-        """No file leaves the disks until it can, nor for a copy that has gone meanwhile."""
+        """Local copies stay until all nodes can read the bucket, and if the object has vanished."""
         self.node.run(*STORE.split(), "encrypt=yes")
         self.restart(AWS_ACCESS_KEY_ID="unknown")
         self.node.run("files", "store", "after=0s")
@@ -129,7 +129,7 @@ class Check:
                     self.bucket.kill()
                     self.bucket.start()
                 else:
-                    # Its connection belongs to the other thread.
+                    # Kill only the process: the other thread owns the node's API connection.
                     Server.kill(self.cluster.nodes[self.cluster.leader(self.cluster.token)])
                     self.cluster.start()
 
@@ -234,7 +234,7 @@ class Check:
             assert self.bucket.objects() == objects
 
     def check_restored(self, node: Node, unused: str) -> None:
-        """Reads and deletes all of its files."""
+        """Reads and deletes all files of a restored cluster."""
         assert status(node)[unused] == 0
         self.verify(node)
         self.recall(node, list(self.files))
@@ -246,7 +246,7 @@ class Check:
         )
 
     def another_bucket(self) -> None:
-        """Files move to another prefix past the loss of the leader, and a backup repairs one."""
+        """A move to another prefix survives a leader failure, and a backup repairs an object."""
         self.node.run("files", "store", "to=s3://chat/moved")
         self.cluster.nodes[self.cluster.leader(self.cluster.token)].kill()
         self.cluster.start()
@@ -257,7 +257,7 @@ class Check:
         self.verify(self.node)
 
     def return_to_disk(self) -> None:
-        """Files come back past the loss of the leader, and leave the bucket."""
+        """Files move back to disk despite a leader failure, and are deleted from the bucket."""
         self.recall(self.node, recalled := list(self.files)[2:-2])
         self.files = {file: it for file, it in self.files.items() if file not in recalled}
         until("they are deleted", lambda: status(self.node)["bucket_files"] == len(self.files))

@@ -23,7 +23,7 @@ NODE = "http://127.0.0.1:7070"
 def generate(work: Path) -> None:
     """Generates the package `generated`. Anything that the generator cannot use is an error."""
     settings = work / "generator.json"
-    # Its default hooks only format the code. It knows none of these three media types.
+    # The generator's default hooks only format code. It does not support these three media types.
     types = dict.fromkeys(("application/x-ndjson", "application/x-pem-file"), "text/plain")
     types["application/offset+octet-stream"] = "application/octet-stream"
     settings.write_text(json.dumps({"post_hooks": [], "content_type_overrides": types}))

@@ -27,14 +27,14 @@ READING_S = 1_800
 
 
 def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str | Path) -> None:
-    """Each time, the tool must outlive its leader, and is then killed itself."""
+    """Repeatedly kills the leader, which the import tool must survive, and then the tool."""
     first = cluster.nodes[0]
     arguments += ("--addr", ",".join(node.address for node in cluster.nodes))
 
     def await_progress(tool: subprocess.Popen[bytes], node: Node) -> None:
         def stored() -> int:
             assert tool.poll() is None, "the import ended before it was killed"
-            # It pauses while this script works, so that it cannot finish on a slow machine.
+            # The tool is suspended between steps, so it cannot finish early on a slow machine.
             resume(tool.pid)
             time.sleep(0.3)
             suspend(tool.pid)

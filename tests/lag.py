@@ -17,7 +17,7 @@ HOST = "127.0.0.1"
 
 
 async def copy(source: StreamReader, sink: StreamWriter, delay_s: float) -> None:
-    """Forwards each chunk that long after it arrived."""
+    """Forwards each chunk `delay_s` after it arrived."""
     chunks: asyncio.Queue[tuple[float, bytes] | None] = asyncio.Queue()
 
     async def read() -> None:

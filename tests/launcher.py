@@ -35,22 +35,22 @@ T = TypeVar("T")
 
 HOST = "127.0.0.1"
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
-#: How long a condition may take. A slow machine must pass.
+#: The default timeout of waits, long enough for a slow machine.
 DEADLINE_S = float(os.environ.get("ROOST_TEST_PATIENCE", "60"))
 #: How long a node may take to start or stop, with much data or under emulation.
 START_STOP_S = 3 * DEADLINE_S
 LAG_MS = int(os.environ.get("ROOST_TEST_LAG_MS", "0"))
-#: For nodes whose timers are not the subject: with the default, a busy machine causes elections.
+#: For tests that are not about timers. With the default, a busy machine causes elections.
 LONG_TIMEOUTS = {"ROOST_PEER_LATENCY": f"{200 + LAG_MS}ms"}
 
-#: Below the ports of outgoing connections, since a killed node needs its own again.
+#: Below the ephemeral port range, since a restarted node must bind the same ports again.
 BLOCKS = range(30_000, 32_700, 100)
 #: Offsets in a block: for nodes, for the socket that reserves the block, and for other servers.
 NODE_PORTS, RESERVATION, OTHER_PORTS = range(29), 29, range(30, 100)
 
 
 def until(what: str, look: Callable[[], T | None], seconds: float = DEADLINE_S) -> T:
-    """The first result that is true."""
+    """Polls `look` and returns its first truthy result. Fails after `seconds`."""
     ends, pause = time.monotonic() + seconds, 0.01
     while not (found := look()):
         assert time.monotonic() < ends, f"not within {seconds} s: {what}"
@@ -74,12 +74,12 @@ async def eventually(
         else:
             return
         pause = min(pause * 1.5, 0.1)
-        # A costly check leaves most of the time to what it waits for.
+        # Poll an expensive check less often, so that it does not starve the work under test.
         await asyncio.sleep(max(pause, min(5 * (time.monotonic() - began), 2)))
 
 
 def suspend(pid: int) -> None:
-    """Stops a process. Its threads go on for a while after the signal, so this waits for all."""
+    """Sends SIGSTOP, and waits until all threads have stopped, which happens asynchronously."""
 
     def is_stopped() -> bool:
         # A thread may end meanwhile.
@@ -153,7 +153,7 @@ def default_binary() -> Path:
 
 
 def _environment() -> dict[str, str]:
-    """The environment, without settings that it may have for another cluster."""
+    """The environment without `ROOST_*` variables, which may point to another cluster."""
     return {name: value for name, value in os.environ.items() if not name.startswith("ROOST_")}
 
 
@@ -195,7 +195,7 @@ def request(
 
 
 def _probe(address: str, path: str, token: str | None = None) -> bytes | None:
-    """The body of a successful response. The node may be down or frozen."""
+    """The body of a successful GET, or `None`, also if the node is down or suspended."""
     with suppress(*NETWORK_ERRORS):
         status, body = request(address, "GET", path, token=token, timeout=3)
         return body if status == 200 else None
@@ -203,7 +203,7 @@ def _probe(address: str, path: str, token: str | None = None) -> bytes | None:
 
 
 def _delay(peers: list[str]) -> list[str]:
-    """Starts relays to these peer addresses, and returns theirs."""
+    """Starts a delaying relay for each peer address, and returns the relays' addresses."""
     ports = [free_port() for _ in peers]
     routes = [f"{port}:{peer.split(':')[1]}" for port, peer in zip(ports, peers, strict=True)]
     script = Path(__file__).with_name("lag.py")
@@ -218,7 +218,7 @@ class Server:
     def __init__(self, binary: Path, data: Path, addresses: list[str]) -> None:
         self.binary, self.data, self.addresses = binary.resolve(), data.resolve(), addresses
         self.log = self.data.with_suffix(".log")
-        #: The command that runs a binary of another architecture.
+        #: A wrapper command for the binary, such as QEMU, strace or Valgrind.
         self.emulator: Sequence[str] = ()
         #: Variables for its next start. Flags take precedence.
         self.env: dict[str, str] = {}
@@ -251,7 +251,7 @@ class Server:
             )
 
     def wait(self) -> None:
-        """Waits until it serves, and has applied all that any node has acknowledged."""
+        """Waits until the server is ready and has applied all acknowledged writes."""
 
         def is_ready() -> bool:
             assert self.process, f"{self.data.name} was not started"
@@ -292,7 +292,7 @@ class Node(Server):
         self.address = address or f"{HOST}:{free_port(NODE_PORTS)}"
         self.peer = peer or f"{HOST}:{free_port(NODE_PORTS)}"
         self.port = int(self.address.rpartition(":")[2])
-        #: The flags that place it in its cluster.
+        #: Flags for the node's addresses and cluster membership.
         self.identity: list[str | Path] = ["--listen", self.address, "--peer-listen", self.peer]
         self.settings = list(settings)
         super().__init__(binary, data, [self.address])

@@ -56,7 +56,7 @@ class Check:
 
     @contextmanager
     def loading(self) -> Iterator[None]:
-        """Sends a part of the corpus meanwhile, slowly enough to last, and the rest at the end."""
+        """Sends part of the corpus slowly in the background, and its remainder on exit."""
         sends, ends = self.later.pop(), threading.Event()
         batch = len(sends) // 200 + 1
 
@@ -76,7 +76,7 @@ class Check:
         corpus.load(self.cluster, self.tokens, sends)
 
     def load(self) -> None:
-        """Half of the first messages are found by a build, and half by following the store."""
+        """Loads messages: half are indexed by the initial build, and half incrementally."""
         half = len(self.first) // 2
         corpus.load(self.cluster, self.tokens, self.first[:half])
         self.cluster.set_search(enabled=True)
@@ -85,7 +85,7 @@ class Check:
         stored = sorted(row.message["body"] for row in rows)
         assert stored == sorted(fields["body"] for _, fields in self.first), "history differs"
         self.comparer.with_fts5(rows, self.queries // 2)
-        # Hundreds of pages, in a whole corpus.
+        # With a whole corpus, this term has hundreds of result pages.
         common = max((["you"], ["的"]), key=lambda terms: len(scan(rows, terms, {})))
         self.comparer.query(rows, common, {})
 
@@ -189,7 +189,7 @@ def stop(nodes: list[Node]) -> None:
 
 
 def purged(node: Node) -> int:
-    """The last entry that has left a node's log."""
+    """The index of the last entry purged from a node's log."""
     return int(node.api.call("GET", "/v1/cluster")["purged"] or 0)
 
 

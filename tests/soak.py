@@ -27,13 +27,13 @@ from size.ledger import LARGE_BYTES, Ledger, kept_from_ms
 from size.links import Newcomer, damage
 from size.nodes import Cluster, Connection
 
-#: From here on the disks fill slowly. Eviction begins at 85.5 %.
+#: The disk usage above which writes slow down. Eviction begins at 85.5 %.
 FULL = 0.84
 #: The share of a disk that is written in a whole run at the slow pace, and at the fast one.
 SLOW, FAST = 0.3, 3.0
 #: The groups of large messages.
 GROUPS = 8
-#: The history is checked this often, since eviction later excuses the loss of old messages.
+#: The history check interval. A later eviction would mask the loss of old messages.
 ROUND_S = 300
 #: A client's pause between calls.
 THINK_S = 0.4
@@ -59,7 +59,7 @@ class Soak:
         return max(fullness(node.data) for node in self.cluster.nodes)
 
     def fill(self) -> None:
-        """Fills the disks at full speed. The clients begin too, so that they meet eviction."""
+        """Fills the disks at full speed. Clients run too, so some of their messages get evicted."""
         for _ in range(GROUPS):
             self.ledger.create(self.api)
         while self.fullest() < FULL:
@@ -96,7 +96,7 @@ class Soak:
             self.cluster.start()
 
     def recover(self) -> None:
-        """A replica joins and leaves, and a voter replaces its store. Neither has space for two."""
+        """Adds and removes a replica, and repairs a voter. Neither has space for two stores."""
         new = Newcomer(self.cluster, 4 + self.counts["joins"])
         with mounted(new.data, self.options.mib * MIB):
             new.join()
@@ -156,7 +156,7 @@ class Soak:
         file, length = self.options.out / "history.jsonl", len(self.history.events)
         self.clients[0].read_everything([group for it in self.clients for group in it.groups])
         self.history.write(file, kept_from_ms(self.api))
-        # A history has only one last reading.
+        # A history may have only one set of final reads.
         del self.history.events[length:]
         verdict = execute(Path.cwd(), self.options.checker.resolve(), file)
         print(verdict.stdout + verdict.stderr, end="", flush=True)

@@ -30,7 +30,7 @@ from size.ledger import LARGE_BYTES, Ledger, create_group
 from size.nodes import Cluster, Node, Stopped
 
 CASES = ["aged", "full-disk", "open-files", "rollback"]
-#: More than a node may open files.
+#: Above the nodes' open file limit.
 CHECKPOINTS = 320
 #: How long a migration, a crash or the return of space may take.
 WORK_S = 600
@@ -53,7 +53,7 @@ def age(cluster: Cluster, ledger: Ledger, checkpoints: int, size: float) -> None
 
 
 def shrink_disk(node: Node, share: float) -> None:
-    """Makes its disk this full, without the recycled log segments, which are easy to free."""
+    """Shrinks the disk to this usage, not counting recycled log segments, which are easily freed."""
     log = node.data / "shards/0/log"
     # A restart purges the log at once.
     node.stop()

@@ -26,7 +26,7 @@ async def generate(question: str, order: str, status: str) -> AsyncIterator[str]
 
 @bot.on_message
 async def answer(message: Message) -> AsyncIterator[str]:
-    """What this yields is one message, which members see grow."""
+    """Streams the yielded text to the members as one message."""
     chat = await bot.client.conversation(message.conversation)
     if message.sender == chat.data.get("customer") and chat.member_count == 2:
         async for piece in generate(message.text, chat.data["order"], chat.data["status"]):

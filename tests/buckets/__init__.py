@@ -1,1 +1,1 @@
-"""What the check and the benchmark of files in a bucket share."""
+"""Helpers for bucket_check.py and bucket_bench.py."""

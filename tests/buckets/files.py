@@ -21,7 +21,7 @@ def upload(node: Node, content: bytes, user: str = "ann") -> str:
 
 
 def status(node: Node) -> Json:
-    """The setting and the totals."""
+    """The file store's settings and byte totals."""
     return node.api.call("GET", "/v1/file-store")
 
 

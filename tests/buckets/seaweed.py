@@ -16,7 +16,7 @@ KEYS = {"roost": ["Admin"], "reader": ["Read", "List"], "blind": ["Read", "Write
 
 
 class Seaweed:
-    """One server. Nodes that start afterwards reach it, and no other host."""
+    """A SeaweedFS server. Sets `AWS_*`, so that nodes started later use only this endpoint."""
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir()
@@ -66,7 +66,7 @@ class Seaweed:
                 return request(self.address, "PUT", "/chat/ready", "x" * 100_000)[0] == 200
             return False
 
-        # A new server takes a first write at once, and the next when it has its volumes.
+        # A new server accepts its first write at once, but the second only after creating volumes.
         for _ in range(2):
             until("SeaweedFS stores", stores)
         request(self.address, "DELETE", "/chat/ready")

@@ -18,7 +18,7 @@ QEMU = "qemu-aarch64"
 
 
 def check(work: Path) -> None:
-    """Node 1 is emulated. It leads, is killed, and trades folders with a native node."""
+    """Emulated node 1 leads, is killed, and swaps data directories with a native node."""
     arm, native = (Path(path).resolve() for path in sys.argv[1:3])
     first, second, _ = nodes = [Node(native, work / f"node-{number}") for number in (1, 2, 3)]
     cluster = Cluster(work, nodes)

@@ -13,7 +13,7 @@ CONTROLLERS = "statefulset,disruption,serviceaccount,pvc-protection"
 
 
 class ControlPlane:
-    """Needs a network namespace of its own: it takes fixed ports, and ends with the namespace."""
+    """A control plane on fixed ports. It needs its own network namespace, and exits with it."""
 
     def __init__(self, work: Path) -> None:
         key, tokens, config = work / "accounts.key", work / "tokens.csv", work / "kubeconfig"

@@ -53,7 +53,7 @@ class Pod:
         self.process: subprocess.Popen[bytes] = start(log, *inside, *self.container["command"])
 
     def exec(self, *command: str) -> str:
-        """As `kubectl exec`."""
+        """Runs a command in the pod, like `kubectl exec`."""
         return run(*self.inside, *command)
 
     def is_ready(self) -> bool:
@@ -70,7 +70,7 @@ class Pod:
 
 
 class Kubelet:
-    """Needs mount and network namespaces of its own."""
+    """A fake kubelet. It needs its own mount and network namespaces."""
 
     def __init__(self, cluster: ControlPlane, binary: Path, work: Path) -> None:
         self.cluster, self.binary, self.work = cluster, binary, work

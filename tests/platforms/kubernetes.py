@@ -23,7 +23,7 @@ NAMES = ("roost-1", "roost-2", "roost-3")
 
 
 class Scenario:
-    """What happens to a cluster on Kubernetes. No acknowledged message may be lost."""
+    """Failure and maintenance scenarios, in which no acknowledged message may be lost."""
 
     def __init__(self, binary: Path, work: Path) -> None:
         self.work = work
@@ -115,7 +115,7 @@ class Scenario:
 
 
 def is_live_and_ready(pod: Pod) -> bool:
-    """Whether a pod is ready. On its way there it must not end."""
+    """Whether a pod is ready. Fails if it exits before that."""
     assert pod.process.poll() is None, "the pod's process has ended"
     return pod.is_live() and pod.is_ready()
 

@@ -1,4 +1,4 @@
-"""What the checks in this folder share: namespaces, programs and waiting for conditions."""
+"""Helpers for the platform checks: namespaces, subprocesses and polling."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from launcher import until
 
 T = TypeVar("T")
 
-#: How long any condition may take, in seconds. A slow machine must pass.
+#: The timeout of waits in seconds, long enough for a slow machine.
 PATIENCE = 180
 
 
@@ -27,7 +27,7 @@ def run(*command: str | Path) -> str:
 
 
 def succeeds(*command: str | Path) -> bool:
-    """Whether a command ends with 0."""
+    """Whether a command exits with status 0."""
     done = subprocess.run(command, capture_output=True, check=False, timeout=PATIENCE)
     return done.returncode == 0
 

@@ -1,1 +1,1 @@
-"""Transfers of the state, backups and buckets under faults. They need root, and ROOST_BINARY."""
+"""Fault tests of snapshot transfers, backups and buckets. They need root and ROOST_BINARY."""

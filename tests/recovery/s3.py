@@ -1,4 +1,4 @@
-"""An S3 service in memory, for the faults that a real one does not make on request."""
+"""An in-memory S3 mock with fault injection."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PAGE = 20
 
 @dataclass
 class Request:
-    """`key` begins with the bucket, and a listing has the method LIST."""
+    """An S3 request. `key` begins with the bucket name, and listings have the method LIST."""
 
     method: str
     key: str
@@ -26,12 +26,12 @@ class Request:
 
 
 def error(status: int, code: str, message: str = "") -> Response:
-    """A refusal."""
+    """An S3 error response."""
     return status, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
 
 
 class Service(ThreadingHTTPServer):
-    """Its last page always has an empty token, as some services' has."""
+    """The mock server. Like some providers, it ends listings with an empty continuation token."""
 
     request_queue_size = 256
 
@@ -40,16 +40,16 @@ class Service(ThreadingHTTPServer):
         self.objects: dict[str, bytes] = {}
         self.archived: set[str] = set()
         self.requests: list[Request] = []
-        #: Sees each request first, and may respond to it.
+        #: A hook that can replace the response to any request.
         self.fault: Callable[[Request], Response | None] = lambda _: None
         self._parts: dict[str, dict[int, bytes]] = {}
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def handle_error(self, *_: object) -> None:
-        """Killed nodes drop their connections."""
+        """Ignores errors, since killed nodes drop their connections."""
 
     def variables(self, prefix: str = "") -> dict[str, str]:
-        """What a client needs to reach it."""
+        """The environment variables that point a client at this mock."""
         values = {
             "ENDPOINT": f"http://{HOST}:{self.server_port}",
             "ALLOW_HTTP": "true",

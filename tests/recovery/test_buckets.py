@@ -46,13 +46,13 @@ class Site(Node):
         return self
 
     def fails(self, *arguments: str | Path) -> str:
-        """What a command prints that must fail."""
+        """Runs a command that must fail, and returns its output."""
         done = execute(self.data.parent, self.binary, *arguments, "--data", self.data)
         assert done.returncode != 0, done
         return done.stdout + done.stderr
 
     def unfinished(self, *arguments: str | Path) -> list[str]:
-        """What resumes a restore whose backups have grown, as its refusal says."""
+        """The arguments for resuming a restore whose backups have grown, from its error message."""
         return self.fails("restore", *arguments).split("`")[1].split()
 
     def say(self, **fields: object) -> Json:
@@ -78,7 +78,7 @@ class Site(Node):
         return self.say(files=[file])
 
     def store(self) -> Json:
-        """Where its files are."""
+        """The file store's status."""
         return self.api.call("GET", "/v1/file-store")
 
     def move(self, count: int, *settings: str, size: int = 2_000) -> None:
@@ -89,7 +89,7 @@ class Site(Node):
         until("they move", lambda: not self.store()["waiting_files"] + self.store()["disk_bytes"])
 
     def has(self, files: dict[str, bytes]) -> bool:
-        """Whether it serves all of these."""
+        """Whether the node serves all of these files."""
         return all(
             self.api.once("GET", f"/v1/files/{file}") == (200, it) for file, it in files.items()
         )
@@ -99,7 +99,7 @@ class Site(Node):
         until(state, lambda: self.status()["backups"]["state"] == state)
 
     def await_log(self) -> None:
-        """Waits until all is saved that is written by now."""
+        """Waits until all writes so far are backed up."""
         applied = self.status()["applied"]
 
         def saved() -> int:
@@ -111,7 +111,7 @@ class Site(Node):
 
 @pytest.fixture(autouse=True)
 def s3() -> Iterator[Service]:
-    """The only service that nodes and commands reach."""
+    """The S3 mock, configured as the only endpoint of nodes and commands."""
     others = {name: value for name, value in os.environ.items() if "AWS_" not in name}
     with Service() as it, patch.dict(os.environ, others | it.variables() | {"NO_PROXY": "*"}, True):
         yield it

@@ -1,4 +1,4 @@
-"""Catching up, repairs and backups cost what was lost, resume, and need no second copy."""
+"""Catch-up, repair and backup transfer only missing data, resume, and need no second copy."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from size.ledger import Ledger, create_group, send
 from size.links import Link, damage
 from size.nodes import Cluster, Node
 
-#: Enough for several pieces.
+#: Large enough for several snapshot chunks.
 STORE = 24 * MIB
 GIVES_UP = "deleting this node's store"
 
 
 class Rig:
-    """Three voters behind links, of which the first leads."""
+    """Three voters behind relays. The first is the leader."""
 
     def __init__(self, folder: Path) -> None:
         self.links: list[Link] = []
@@ -46,7 +46,7 @@ class Rig:
             self.ledger.send_to_all(self.leader.api)
 
     def leave_behind(self) -> None:
-        """Stops a node, and has the others purge what it lacks."""
+        """Stops a node, and makes the others purge the log entries that it is missing."""
         self.away.wait()
         last = self.away.status()["applied"]
         self.away.stop()
@@ -76,7 +76,7 @@ def status(node: Node) -> str:
 
 @pytest.fixture
 def rig(tmp_path: Path) -> Iterator[Rig]:
-    """In the end, all nodes have all messages."""
+    """A cluster. Teardown checks that all nodes have all messages."""
     rig = Rig(tmp_path)
     with rig.cluster.running(1_024 * MIB):
         yield rig

@@ -74,7 +74,7 @@ def record(engine: str, work: Path) -> None:
     out, node = work / "out", Node(work, "node", engine, 1)
     nodes = [Node(work, f"stopped/node-{number}", engine, number) for number in (1, 2, 3)]
     three, single = Cluster(work, nodes), Cluster(work, [node])
-    # Both use the keys of the larger one.
+    # Both clusters use the keys of the three-node cluster.
     three.configure()
     single.configure()
 

@@ -38,7 +38,7 @@ class Changer:
             row, terms = self._comparer.terms(before)
             user = self._rng.choice([one for one in members if one in self._readers] or members)
             user = kind(node.api, row, user)
-            # After any read, this node's store has the change. Its index most likely does not yet.
+            # A read barrier: the store then has the change, but the index probably does not yet.
             node.api.call("GET", "/v1/conversations?limit=1")
             request = {"text": quoted(terms), "user": user, "local": True, "limit": 100}
             request |= {"from_ms": row.place[0] - 1, "to_ms": row.place[0] + 1}
@@ -114,7 +114,7 @@ class Changer:
         return newcomer
 
     def expire(self, api: Api, row: Row, user: str) -> str:
-        """A message is repeated with a short life, is indexed, and expires."""
+        """Resends a message with a short TTL, so that it is indexed and then expires."""
         sent = self._send(api, row, user, ttl_ms=300)
         api.call("POST", "/v1/search", {"text": "probe"})
         time.sleep(max(0.0, (sent["at_ms"] + 310) / 1000 - time.time()))
@@ -128,7 +128,7 @@ class Changer:
         return user
 
     def attach(self, api: Api, row: Row, user: str) -> str:
-        """A message is repeated as a body that is not text, with a file that has a name."""
+        """Resends a message with a non-text content type and a named attachment."""
         name = quote(self._other_text()[:40] + ".pdf", safe="")
         file = api.call("POST", f"/v1/files?user={user}&name={name}", b"content")["file"]
         self._send(api, row, user, content_type="application/json", files=[{"id": file["id"]}])

@@ -47,9 +47,9 @@ class Comparer:
     def walk(
         self, asks: Sequence[Ask], request: Json, expected: list[Row]
     ) -> tuple[list[Json], bool]:
-        """The hits of all pages, which `asks` give in turn, and whether all were complete.
+        """Pages through a search, using `asks` in turn. Returns the hits and their completeness.
 
-        Complete or not, they must be expected, in order, and the same as in `history`.
+        Even incomplete results must be expected, ordered, and equal to those in `history`.
         """
         hits: list[Json] = []
         is_complete, after = True, None
@@ -78,7 +78,7 @@ class Comparer:
         expected: list[Row],
         among: list[Row] | None = None,
     ) -> list[Json]:
-        """Searches until the result is complete: the expected rows, and others only of `among`."""
+        """Retries until complete. Requires the expected rows, and allows others from `among`."""
         deadline = time.monotonic() + PATIENCE
         while not (result := self.walk(asks, request, among or expected))[1]:
             assert time.monotonic() < deadline, f"{request} stays incomplete"
@@ -107,7 +107,7 @@ class Comparer:
         return expected
 
     def on_a_device(self, rows: list[Row], terms: list[str], user: str) -> None:
-        """Compares a query by the client protocol."""
+        """Checks a query's results over the client protocol."""
         node = self._rng.choice(self.cluster.nodes)
         expected = scan(rows, terms, {})
         since = expected[:MANY][-1].message["at_ms"] if expected else 0

@@ -44,7 +44,7 @@ def tokens(text: str) -> str:
 
 
 class Fts5:
-    """The index is a file of its own."""
+    """An FTS5 index in its own database file."""
 
     def __init__(
         self, folder: Path, messages: list[Message], members: Iterable[tuple[str, str]]

@@ -1,4 +1,4 @@
-"""What quoted terms must find, by the rules of docs/search.md and without any index.
+"""A reference implementation of quoted search: the rules of docs/search.md, without an index.
 
 A text is reduced to its tokens with spaces between them, so that a term is a substring. The rules
 cover the scripts and emoji of the corpora; the `search` crate's tests cover the rest of Unicode.
@@ -61,7 +61,7 @@ def reduced(text: str) -> str:
 
 
 def needle(term: str) -> str:
-    """What a reduced text contains if it has this term. A run may begin and end anywhere."""
+    """The substring of a reduced text that matches a term. Unspaced runs match at any position."""
     found = reduced(term)
     start = 1 if RUN.match(found[1]) else 0
     return found[start : -1 if term.endswith("*") or RUN.match(found[-2]) else None]
@@ -73,12 +73,12 @@ def typed(terms: Iterable[str]) -> str:
 
 
 def quoted(terms: Iterable[str]) -> str:
-    """The same without other forms, separators or spellings."""
+    """The query with each term quoted, which excludes other forms, separators and spellings."""
     return " ".join(f'"{term}"' for term in terms)
 
 
 def draw(text: str, kind: str, rng: Random) -> list[str]:
-    """The terms of a query of this kind that is taken from a text; none if it has no such."""
+    """Random query terms of this kind from a text; empty if the text has none."""
     words, runs = re.findall("[A-Za-z0-9]+", text), RUN.findall(text)
     if kind in KINDS[4:]:
         length = rng.randint(3, 6) if kind == "3 to 6 characters" else int(kind[0])
@@ -116,7 +116,7 @@ class Row:
 
     @property
     def place(self) -> tuple[int, str, int]:
-        """Results descend in this."""
+        """The sort key. Results are in descending order."""
         return self.message["at_ms"], self.conversation, self.message["seq"]
 
 

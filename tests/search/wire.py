@@ -13,7 +13,7 @@ from typing import Any
 
 from launcher import HOST, NETWORK_ERRORS
 
-#: How long anything may take, in seconds. A slow machine must pass.
+#: The timeout of requests and waits in seconds, long enough for a slow machine.
 PATIENCE = 180
 
 Json = dict[str, Any]
@@ -28,7 +28,7 @@ class Refused(Exception):
 
 
 def check_retry(what: str, error: Json) -> float:
-    """The seconds to wait before a retry. Raises `Refused` if there must be none."""
+    """The retry delay in seconds. Raises `Refused` if the error is not retryable."""
     if not error["retry"]:
         raise Refused(what, error)
     return float(error.get("retry_after_ms", 50)) / 1000

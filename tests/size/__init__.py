@@ -1,1 +1,1 @@
-"""What the checks and the benchmark of large, old and nearly full stores share."""
+"""Helpers for the checks and the benchmark of large, old and nearly full stores."""

@@ -37,7 +37,7 @@ class History:
             self.events.append({"time_ns": time.time_ns() - self._began_ns, **event})
 
     def write(self, file: Path, kept_from_ms: int) -> None:
-        """Writes it, with an eviction that excuses only the messages from before this time."""
+        """Writes the history, with an eviction event that covers messages before `kept_from_ms`."""
         events = self.events.copy()
         if kept_from_ms:
             end_ns = (kept_from_ms + STAMP_MARGIN_MS) * 1_000_000 - self._began_ns
@@ -50,7 +50,7 @@ class History:
 
 
 class Client:
-    """Acts for all users at random nodes, in groups of its own."""
+    """A client that acts as any user at random nodes, in its own groups."""
 
     def __init__(self, cluster: Cluster, history: History, number: int, seed: int) -> None:
         self._apis = [Connection(node) for node in cluster.nodes]
@@ -90,7 +90,7 @@ class Client:
             )
 
     def read_everything(self, groups: list[str]) -> None:
-        """The checker's last reading: all queues and these groups, at every node."""
+        """The final reads for the checker: all queues and these groups, at every node."""
         for node in range(len(self._apis)):
             self._node = node
             for group in groups:

@@ -1,4 +1,4 @@
-"""A link that is metered, slow or breaks, and nodes that join through it."""
+"""A TCP relay that counts bytes, throttles and drops connections, and nodes behind it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Link:
         threading.Thread(target=self._accept, daemon=True).start()
 
     def break_often(self, total: int, times: int) -> None:
-        """Counts from zero, and breaks so many times within the next `total` bytes."""
+        """Resets the byte count, and schedules `times` disconnects within `total` bytes."""
         self.bytes, self.breaks = 0, 0
         self.break_at = [total * n // (times + 1) for n in range(1, times + 1)]
 
@@ -71,14 +71,14 @@ class Newcomer(Node):
         self.identity += ["--node-id", str(number), "--peers", peers, "--keys", cluster.keys]
 
     def join(self) -> None:
-        """Starts it, and has it added. It has yet to catch up."""
+        """Starts the node and adds it to the cluster, without waiting for it to catch up."""
         self.start()
         self.status()
         member = {"node": self.number, "peer_addr": self.link.address, "replica": True}
         self.first.api.call("POST", "/v1/cluster/nodes", member)
 
     def leave(self) -> None:
-        """Removes and ends it."""
+        """Removes the node from the cluster, and ends its process."""
         self.first.api.call("DELETE", f"/v1/cluster/nodes/{self.number}")
         self.kill()
 

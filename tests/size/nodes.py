@@ -1,4 +1,4 @@
-"""Nodes that must not stop by themselves."""
+"""Test nodes that detect unexpected exits and restarts."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ from size.disks import mounted
 OPEN_FILES = 256
 #: What a node logs when it stops serving, even if its process goes on.
 STOPS = ("the store is stopping", "the node stopped", "The node restarts")
-#: What it prints after each start, also within one process.
+#: Printed after each start, including in-process restarts.
 READY = " is ready: node "
 
 
 class Stopped(AssertionError):
-    """A node has stopped by itself."""
+    """A node has stopped unexpectedly."""
 
 
 class Connection(Api):
-    """Ends its retries once the node has stopped by itself."""
+    """An API connection that stops retrying if the node has stopped unexpectedly."""
 
     def __init__(self, node: Node) -> None:
         super().__init__(node.port, node.admin_token)
@@ -49,7 +49,7 @@ class Node(launcher.Node):
         self.api = Connection(self)
 
     def start(self, *command: str) -> None:
-        """Also notes where this process's log begins."""
+        """Starts the node, and records the log offset at which its output begins."""
         self._log_start = self.log.stat().st_size if self.log.exists() else 0
         super().start(*command)
 
@@ -88,7 +88,7 @@ class Node(launcher.Node):
         return self.api.call("GET", "/v1/cluster")
 
     def checkpoint(self) -> None:
-        """Starts a backup and drops it. That writes the same checkpoint as the timer."""
+        """Forces an ordinary checkpoint by starting and abandoning a backup."""
 
         def has_started() -> bool:
             self.assert_running()
@@ -103,7 +103,7 @@ class Node(launcher.Node):
         until("a checkpoint", has_started)
 
     def assert_consistent(self) -> None:
-        """Has it verify its whole store."""
+        """Runs the consistency check on the node's whole store."""
 
         def finished() -> Json | None:
             report = self.api.call("GET", "/v1/check")

@@ -1,4 +1,4 @@
-"""What a node uses, as Linux counts it."""
+"""The storage engine's disk activity."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def read_bytes(node: Node) -> int:
 def written(node: Node) -> Counter[str]:
     """The bytes that `compaction` and `checkpoints` have written.
 
-    Each checkpoint has a thread of its own, so they are the total less the lasting threads.
+    Checkpoint threads are short-lived, so their share is the total minus that of the other threads.
     """
     threads: Counter[str] = Counter()
     for task in (_proc(node) / "task").iterdir():
@@ -64,7 +64,7 @@ def settle(node: Node, quiet_s: float) -> int:
 
 
 def drop_page_cache(node: Node) -> None:
-    """Has the kernel forget the contents of the engine's files."""
+    """Evicts the engine's files from the page cache."""
     for path in files(node.engine):
         with suppress(FileNotFoundError), path.open("rb") as file:
             os.fsync(file)

@@ -15,7 +15,7 @@ from wechat import Bridge, Follower
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """The options of the playback."""
+    """Adds the playback test's options."""
     parser.addoption("--corpus", type=Path, help="a chat trace to play, such as kdconv.tsv.gz")
     parser.addoption("--kills", type=int, default=1, help="how often the playback kills the leader")
     parser.addoption("--seconds", type=float, default=0, help="the least time that it takes")
@@ -36,7 +36,7 @@ def running(tmp_path_factory: pytest.TempPathFactory, authority: Authority) -> I
 
 @pytest.fixture
 def cluster(running: Cluster) -> Iterator[Cluster]:
-    """All nodes run when a test begins. No secret has left them when it ends."""
+    """The cluster, with all nodes running. Teardown checks that no secret has leaked."""
     running.start()
     yield running
     running.start()
@@ -53,7 +53,7 @@ def unset_bridge(cluster: Cluster) -> Iterator[Bridge]:
 
 @pytest.fixture
 def bridge(unset_bridge: Bridge) -> Bridge:
-    """One that is set."""
+    """A configured bridge."""
     answer = unset_bridge.set()
     assert (answer.status, answer.json().get("unchecked")) == (200, None), answer
     return unset_bridge
@@ -61,13 +61,13 @@ def bridge(unset_bridge: Bridge) -> Bridge:
 
 @pytest.fixture
 def follower(bridge: Bridge) -> Follower:
-    """One of its followers, who has not written yet."""
+    """A follower of the bridge's account who has not written yet."""
     return Follower(bridge)
 
 
 @pytest.fixture
 def web(cluster: Cluster) -> Iterator[WebPush]:
-    """A Web Push service; its sender is not set yet."""
+    """A Web Push mock whose sender is not configured yet."""
     with closing(WebPush(cluster)) as sender:
         yield sender
         cluster.start()
@@ -75,7 +75,7 @@ def web(cluster: Cluster) -> Iterator[WebPush]:
 
 @pytest.fixture
 def apns(cluster: Cluster) -> Iterator[Apns]:
-    """The same for APNs."""
+    """An APNs mock whose sender is not configured yet."""
     with closing(Apns(cluster)) as sender:
         yield sender
         cluster.start()
@@ -83,7 +83,7 @@ def apns(cluster: Cluster) -> Iterator[Apns]:
 
 @pytest.fixture
 def fcm(cluster: Cluster) -> Iterator[Fcm]:
-    """The same for FCM."""
+    """An FCM mock whose sender is not configured yet."""
     with closing(Fcm(cluster)) as sender:
         yield sender
         cluster.start()
@@ -91,7 +91,7 @@ def fcm(cluster: Cluster) -> Iterator[Fcm]:
 
 @pytest.fixture
 def senders(web: WebPush, apns: Apns, fcm: Fcm) -> list[Sender]:
-    """All three, set. A test takes them together, so that it waits for notifications once."""
+    """All three senders, configured. Testing them together shares the notification delay."""
     for sender in (web, apns, fcm):
         answer = sender.set()
         assert (answer.status, answer.json().get("unchecked")) == (200, None), answer

@@ -72,7 +72,7 @@ class Authority:
         self._server.write_bytes(certificate + pem(server).encode())
 
     def context(self, *protocols: str) -> ssl.SSLContext:
-        """For a server that offers these protocols."""
+        """A TLS server context with these ALPN protocols."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(self._server)
         context.set_alpn_protocols(protocols)
@@ -81,39 +81,39 @@ class Authority:
 
 @dataclass
 class Request:
-    """What a mock is asked. Header names are in lower case."""
+    """A request to a mock. Header names are in lower case."""
 
     method: str
     target: str
     headers: dict[str, str]
     body: bytes = b""
-    #: The same for all requests of one connection.
+    #: Identifies the connection that carried the request.
     connection: object = None
 
     @property
     def path(self) -> str:
-        """Without the query."""
+        """The request target without its query string."""
         return self.target.partition("?")[0]
 
     @property
     def query(self) -> dict[str, str]:
-        """The parameters."""
+        """The query parameters."""
         return dict(parse_qsl(self.target.partition("?")[2]))
 
 
 @dataclass
 class Response:
-    """An answer, of a mock or of a node."""
+    """An HTTP response from a mock or a node."""
 
     status: int
     body: bytes = b""
     headers: dict[str, str] = field(default_factory=dict)
-    #: How long the body takes, over HTTP/1.1.
+    #: The time over which the body is sent, with HTTP/1.1 only.
     seconds: int = 0
 
     @classmethod
     def of(cls, status: int, value: Json) -> Response:
-        """With a JSON body."""
+        """A response with a JSON body."""
         return cls(status, json.dumps(value).encode(), {"content-type": "application/json"})
 
     def json(self) -> Json:
@@ -136,12 +136,12 @@ def _encode(first: str, headers: dict[str, str], body: bytes) -> bytes:
 
 
 class Server:
-    """A mock. What its `handle` raises fails the test, when the mock is closed."""
+    """A mock server. Exceptions in `handle` fail the test when the server is closed."""
 
     def __init__(self, tls: ssl.SSLContext | None = None) -> None:
         self.port = free_port()
         self.url = f"{'https' if tls else 'http'}://{HOST}:{self.port}"
-        #: Those that were opened, with or without a handshake.
+        #: The number of accepted connections, with or without a TLS handshake.
         self.connections = 0
         #: Answers in place of `handle`.
         self.intercept: Callable[[Request], Awaitable[Response]] | None = None
@@ -243,15 +243,15 @@ class Server:
 
 
 class Gate:
-    """Holds a mock's answers while it is shut."""
+    """Blocks a mock's responses while closed."""
 
     def __init__(self) -> None:
         self.is_shut = False
-        #: How many have come while it was shut.
+        #: The number of requests that arrived while the gate was closed.
         self.held = 0
 
     async def passed(self) -> None:
-        """Returns once it is open."""
+        """Waits until the gate is open."""
         self.held += self.is_shut
         while self.is_shut:  # noqa: ASYNC110 - another thread opens it
             await asyncio.sleep(0.05)
@@ -283,7 +283,7 @@ class Proxy(Server):
 
 
 class Connections:
-    """Requests to nodes, cheap enough for thousands a second."""
+    """An HTTP connection pool that can make thousands of requests a second."""
 
     def __init__(self) -> None:
         self._idle: dict[int, list[tuple[asyncio.StreamReader, asyncio.StreamWriter]]] = {}
@@ -311,7 +311,7 @@ class Connections:
             writer.close()
 
     def close(self) -> None:
-        """Closes those that are idle."""
+        """Closes the idle connections."""
         for port in list(self._idle):
             self._close(port)
 

@@ -18,7 +18,7 @@ from launcher import DEADLINE_S, LONG_TIMEOUTS, Node, default_binary, execute
 from loopback import Authority, Json, Response
 from roost_im import Backend
 
-#: What the mocks have made up or handed out. None of it may be in a log or an answer.
+#: The mocks' credentials and tokens. None may appear in a log or a response.
 SECRETS: set[str] = set()
 
 _numbers = itertools.count(1)
@@ -30,7 +30,7 @@ def unique(name: str) -> str:
 
 
 def secret(text: str) -> str:
-    """Notes a secret; of one in PEM, each full line."""
+    """Registers a secret for the leak check. For PEM text, registers each full line."""
     SECRETS.update(re.findall("^[^-]{64}$", text, re.MULTILINE) if "-----" in text else [text])
     return text
 
@@ -100,13 +100,13 @@ class Cluster:
         return self._execute(*arguments, "--addr", running, *self._keys, **env)
 
     def command(self, *arguments: str | Path, **env: str) -> str:
-        """What a command prints, which must succeed."""
+        """Runs a command that must succeed, and returns its output."""
         done = self.attempt(*arguments, **env)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
     def at(self, node: int, *arguments: str) -> str:
-        """The same, with only one node's address."""
+        """Runs a command against one node only, and returns its output."""
         return self._run(*arguments, "--addr", self.addresses[node], *self._keys)
 
     def start(self) -> None:
@@ -132,7 +132,7 @@ class Cluster:
         return leader
 
     def close(self) -> None:
-        """Ends it for good."""
+        """Shuts the cluster down permanently."""
         self.backend.close()
         self.admin.close()
         self._cluster.kill()
@@ -140,7 +140,7 @@ class Cluster:
 
     @contextmanager
     def restored(self, backup: Path, *parts: Part) -> Iterator[Cluster]:
-        """Another cluster, from a backup. These bridges or senders speak to it meanwhile."""
+        """A cluster restored from a backup. The given bridges or senders use it until exit."""
         other = Cluster(self.folder / unique("restored"), self.authority, backup=backup)
         try:
             for part in parts:
@@ -159,9 +159,9 @@ class Cluster:
         body: bytes | None = None,
         headers: dict[str, str] | None = None,
     ) -> Response:
-        """One request, which is not repeated."""
+        """Makes an HTTP request without retries."""
         url = f"http://{self.addresses[node]}{target}"
-        # A kept connection would not survive its node.
+        # A keep-alive connection would break when its node is killed.
         headers = {"connection": "close", **(headers or {})}
         answer = self._http.request(method, url, body=body, headers=headers)
         self._said.append(f"{answer.headers} {answer.data.decode(errors='replace')}")
@@ -170,7 +170,7 @@ class Cluster:
     def call(
         self, method: str, target: str, body: Json | None = None, *, node: int = -1, token: str = ""
     ) -> Response:
-        """The same with JSON, by default as the administrator and at any node that runs."""
+        """Makes a JSON request, by default as the administrator and at any running node."""
         headers = {"authorization": f"Bearer {token or self.admin_token}"}
         if body is not None:
             headers["content-type"] = "application/json"
@@ -190,7 +190,7 @@ class Cluster:
         )
 
     def warnings(self) -> str:
-        """What the running nodes warn of."""
+        """The warnings of all running nodes."""
         views = (self.call("GET", "/v1/cluster", node=node).json() for node in self._running)
         return json.dumps([it for view in views for it in view["warnings"]])
 

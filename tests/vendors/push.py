@@ -25,7 +25,7 @@ from nodes import Cluster, secret, unique
 from roost_im import Client, Sent
 
 MAX_PAYLOAD_BYTES = 4096
-#: How old a message is before anybody is notified of it, in seconds.
+#: The delay before a message causes a notification, in seconds.
 GRACE_S = 5
 
 
@@ -41,7 +41,7 @@ def point(key: ec.EllipticCurvePrivateKey) -> str:
 
 @dataclass
 class Notification:
-    """One request that passed a service's checks, in terms that all three share."""
+    """A validated push request, normalized across the three services."""
 
     #: `title` and `body`; empty for an update of the badge.
     alert: Json
@@ -68,20 +68,20 @@ class Device:
         self.key, self.auth = ec.generate_private_key(ec.SECP256R1()), secrets.token_bytes(16)
         self.attempts: list[Notification] = []
         self.accepted: list[Notification] = []
-        #: What the next attempts are answered with, and then all others; `None` accepts them.
+        #: Scripted responses to the next attempts, and the default after those; `None` accepts.
         self.script: deque[Response] = deque()
         self.answer: Response | None = None
         self.gate = Gate()
         sender.devices[self.address] = self
 
     def connect(self) -> Client:
-        """The app, in the foreground."""
+        """Connects, as the app does in the foreground."""
         cluster = self.sender.cluster
         token = cluster.backend.create_token(self.user).token
         return Client(cluster.addresses, token=token, device=self.name, timeout=60)
 
     def register(self) -> Device:
-        """Connects, calls `set_push`, and goes away."""
+        """Connects, calls `set_push`, and disconnects."""
         with self.connect() as client:
             client.set_push(self.sender.token(self), service=self.sender.name)
         return self
@@ -101,17 +101,17 @@ class Device:
         return [it for it in self.accepted if it.alert]
 
     def bodies(self) -> list[str]:
-        """What those say."""
+        """The bodies of the visible notifications."""
         return [it.alert["body"] for it in self.alerts()]
 
     def gets(self, *bodies: str) -> list[Notification]:
-        """Waits until it has been sent exactly these, since the beginning."""
+        """Waits until the device has received exactly these notifications in total."""
         until(f"{self.user} gets {bodies}", lambda: len(self.alerts()) >= len(bodies))
         assert self.bodies() == list(bodies), f"{self.sender.name} has sent {self.bodies()}"
         return self.alerts()
 
     def is_tried(self, times: int = 1) -> None:
-        """Waits for so many attempts."""
+        """Waits for this many delivery attempts."""
         until(f"{self.user} is tried {times} times", lambda: len(self.attempts) >= times)
 
 
@@ -134,11 +134,11 @@ class Sender(Server):
         self.authorizations: set[str] = set()
 
     def settings(self) -> Json:
-        """Those that point a sender at this mock."""
+        """The settings that point a sender at this mock."""
         raise NotImplementedError
 
     def token(self, device: Device) -> str:
-        """What a device registers."""
+        """The push token that a device registers."""
         return device.address
 
     def read(self, request: Request) -> tuple[Device, Notification] | Response:
@@ -146,7 +146,7 @@ class Sender(Server):
         raise NotImplementedError
 
     async def handle(self, request: Request) -> Response:
-        """Records a notification, and answers as its device says."""
+        """Records a notification, and returns the device's scripted response."""
         assert request.method == "POST"
         read = self.read(request)
         if isinstance(read, Response):
@@ -156,7 +156,7 @@ class Sender(Server):
         answer = device.script.popleft() if device.script else device.answer
         device.attempts.append(notification)
         if device.gate.is_shut:
-            # It is accepted only if the sender still waits, which cannot be told here.
+            # It counts as accepted only if the sender is still waiting, which is unknown here.
             await device.gate.passed()
             return answer or Response(503)
         if answer is None:
@@ -164,12 +164,12 @@ class Sender(Server):
         return answer or self.accepted
 
     def set(self, **changes: object) -> Response:
-        """Sets the sender over HTTP; by default with previews."""
+        """Configures the sender over HTTP, by default with previews."""
         settings = {"kind": self.kind, "preview": True, **self.settings(), **changes}
         return self.cluster.call("PUT", self.path, settings)
 
     def flags(self, folder: Path) -> list[str]:
-        """The same settings for `roost push set`."""
+        """The sender's settings as flags of `roost push set`."""
         flags = ["--kind", self.kind.replace("_", "-")]
         for name, value in self.settings().items():
             flags.append(f"--{name.replace('_', '-')}")
@@ -186,7 +186,7 @@ class Sender(Server):
         return Device(self, user or unique("bob"), name).register()
 
     def status(self) -> Json:
-        """Its entry in the leader's list."""
+        """The sender's status at the leader."""
         listed = self.cluster.call("GET", "/v1/push", node=self.cluster.leader()).json()
         return dict(next(it for it in listed["senders"] if it["name"] == self.name))
 
@@ -215,7 +215,7 @@ class WebPush(Sender):
         self.public_key = point(self.key)
 
     def settings(self) -> Json:
-        """With an imported key."""
+        """The sender's settings, with an imported VAPID key."""
         hosts = {"hosts": [f"{HOST}:{self.port}"], "allow_private": True}
         return {"subject": self.subject, "key": secret(pem(self.key)), **hosts}
 
@@ -226,7 +226,7 @@ class WebPush(Sender):
         return json.dumps({"endpoint": endpoint, "expirationTime": None, "keys": keys})
 
     def read(self, request: Request) -> tuple[Device, Notification] | Response:
-        """RFC 8292 and RFC 8291."""
+        """Verifies a request (RFC 8292) and decrypts it (RFC 8291)."""
         headers, device = request.headers, self.devices[request.path.removeprefix("/push/")]
         ((token, key),) = re.findall(r"^vapid t=(\S+), ?k=(\S+)$", headers["authorization"])
         if key != self.public_key:
@@ -255,7 +255,7 @@ class Apns(Sender):
 
     kind, protocols = "apns", ("h2",)
     accepted = Response(200)
-    #: Its time is after every registration.
+    #: The timestamp is later than any registration.
     dead = Response.of(410, {"reason": "Unregistered", "timestamp": 4_000_000_000_000})
     rejected = Response.of(403, {"reason": "InvalidProviderToken"})
     key_id, team_id, topic = "ABC123DEFG", "DEF123GHIJ", "com.shop.app"
@@ -266,12 +266,12 @@ class Apns(Sender):
         secret(encode(self.key.private_numbers().private_value.to_bytes(32, "big")))
 
     def settings(self) -> Json:
-        """With the contents of a `.p8` file."""
+        """The sender's settings, with the contents of a `.p8` file."""
         ids = {"key_id": self.key_id, "team_id": self.team_id, "topic": self.topic}
         return {"key": secret(pem(self.key)), "url": self.url, **ids}
 
     def read(self, request: Request) -> tuple[Device, Notification] | Response:
-        """Apple's "Sending notification requests to APNs"."""
+        """Validates a request according to Apple's "Sending notification requests to APNs"."""
         headers, device = request.headers, self.devices[request.path.removeprefix("/3/device/")]
         assert ":authority" in headers, "not HTTP/2"
         scheme, token = headers["authorization"].split()
@@ -296,7 +296,7 @@ class Apns(Sender):
 
 
 def fcm_error(status: int, name: str, code: str = "") -> Response:
-    """An error of Google's, perhaps with FCM's own code."""
+    """A Google API error, optionally with an FCM error code."""
     details = [{"@type": "type.googleapis.com/google.firebase.fcm.v1.FcmError", "errorCode": code}]
     error = {"code": status, "message": "…", "status": name, "details": details if code else []}
     return Response.of(status, {"error": error})
@@ -304,7 +304,7 @@ def fcm_error(status: int, name: str, code: str = "") -> Response:
 
 @functools.cache
 def rsa_key(_: str) -> rsa.RSAPrivateKey:
-    """One for each name, since they are slow to make."""
+    """An RSA key, cached by name because generation is slow."""
     return rsa.generate_private_key(65537, 2048)
 
 
@@ -322,7 +322,7 @@ class Fcm(Sender):
         self.key = rsa_key("own")
         #: The access tokens that are valid.
         self.access_tokens: set[str] = set()
-        #: What the token service answers, if it is out of order.
+        #: The token service's response during a simulated outage.
         self.outage: Response | None = None
 
     def account(self, **changes: object) -> Json:
@@ -339,11 +339,11 @@ class Fcm(Sender):
         }
 
     def settings(self) -> Json:
-        """Both addresses are this mock's."""
+        """The sender's settings, with this mock as both FCM and the token service."""
         return {"service_account": self.account(), "url": self.url}
 
     def _grant(self, request: Request) -> Response:
-        """RFC 7523, with the claims that google-auth makes."""
+        """Handles a JWT grant (RFC 7523), expecting the claims that google-auth sends."""
         form = dict(parse_qsl(request.body.decode()))
         assert form["grant_type"] == "urn:ietf:params:oauth:grant-type:jwt-bearer"
         assertion, audience = secret(form["assertion"]), "https://oauth2.googleapis.com/token"
@@ -352,7 +352,7 @@ class Fcm(Sender):
                 assertion, self.key.public_key(), ["RS256"], audience=audience, issuer=self.email
             )
         except jwt.InvalidSignatureError:
-            # Such a text must not be passed on.
+            # The error echoes a credential, which the node must not log or return.
             return Response.of(400, {"error": "invalid_grant", "error_description": assertion})
         assert jwt.get_unverified_header(assertion)["kid"] == self.account()["private_key_id"]
         assert claims["scope"] == "https://www.googleapis.com/auth/firebase.messaging"
@@ -361,7 +361,7 @@ class Fcm(Sender):
         return Response.of(200, {"access_token": token, "expires_in": 3599, "token_type": "Bearer"})
 
     def read(self, request: Request) -> tuple[Device, Notification] | Response:
-        """`projects.messages.send`."""
+        """Validates a `projects.messages.send` request."""
         if request.path == "/token":
             return self.outage or self._grant(request)
         assert request.path == f"/v1/projects/{self.project}/messages:send"

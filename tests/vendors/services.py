@@ -22,7 +22,7 @@ class Receiver(Server):
         self.bodies = b""
 
     async def handle(self, request: Request) -> Response:
-        """Keeps the body."""
+        """Records the request body."""
         self.bodies += request.body
         return Response(200)
 
@@ -37,13 +37,13 @@ class Provider(Server):
         self.token = jwt.encode(claims, self._key, "ES256", {"kid": "one"})
 
     async def handle(self, _: Request) -> Response:
-        """Its key set."""
+        """Serves the JWKS."""
         key = json.loads(jwt.algorithms.ECAlgorithm.to_jwk(self._key.public_key()))
         return Response.of(200, {"keys": [key | {"kid": "one"}]})
 
 
 class Bucket(Server):
-    """As much of S3 as small backups need."""
+    """The subset of S3 that small backups need."""
 
     def __init__(self, authority: Authority) -> None:
         super().__init__(authority.context("http/1.1"))
@@ -81,7 +81,7 @@ class Bucket(Server):
 
 
 class Acme(Server):
-    """An authority that issues without a challenge."""
+    """An ACME CA that issues certificates without a challenge."""
 
     def __init__(self, authority: Authority) -> None:
         super().__init__(authority.context("h2"))
@@ -99,7 +99,7 @@ class Acme(Server):
         self._chain = signed.public_bytes(serialization.Encoding.PEM)
 
     async def handle(self, request: Request) -> Response:
-        """One document is its directory, its account and its order."""
+        """Serves one document as the ACME directory, account and order."""
         if request.path == "/finalize":
             self._issue(request.body)
         links = "newNonce", "newAccount", "newOrder", "finalize", "certificate"

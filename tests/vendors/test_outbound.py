@@ -1,4 +1,4 @@
-"""Every outbound caller through the same failures: it is reported, recovers, and loses nothing."""
+"""Injects the same failures into each outbound caller: it must report, recover and lose nothing."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ from wechat import PICTURES, Bridge, Follower
 
 LASTING = "refusing_all", "refusing_half", "stalling", "slow", "throttling"
 RETRY_AFTER_S = 7
-#: ACME's third pause is the longest.
+#: Covers the longest backoff, which is ACME's third.
 RECOVERY_S = 300
 
 
 @dataclass
 class Caller:
-    """A row of the table, and the failure of its service."""
+    """An outbound caller under test, and the failure injected into its service."""
 
-    #: As the metric names it.
+    #: The caller's label in the metric.
     kind: str
     name: str
     mock: Server
-    #: Whether all that it promises has arrived.
+    #: Whether all expected deliveries have arrived.
     is_done: Callable[[], object]
-    #: What tells its devices apart in a request.
+    #: Strings that identify each device in a request.
     devices: Sequence[str] = ()
     failure: str = ""
     #: When each device, or the one destination, was tried during the failure.
@@ -149,7 +149,7 @@ def endure(node: Cluster, table: list[Caller], failure: str, sent: list[bytes]) 
     if failure == "brief":
         each("recovered", table, lambda it: sent and it.tried and it.is_done(), RECOVERY_S)
         return
-    # A key set that comes at the second attempt has not failed for long.
+    # A JWKS fetch that succeeds at the second attempt is not a persistent failure.
     lasting = [it for it in table if (it.kind, failure) != ("jwks", "refusing_half")]
     each("reported", lasting, is_reported, 120)
     for caller in table:

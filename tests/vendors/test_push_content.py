@@ -1,4 +1,4 @@
-"""What notifications say, as each service and its own libraries read them."""
+"""Notification payloads, as each service and its libraries decode them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ WEEK_S = 7 * 24 * 3600
 
 
 def by_firebase_admin(device: Device, sent: Notification, badge: int) -> Json:
-    """What Google's library makes of the same notification, or update of the badge."""
+    """The payload that firebase-admin builds for the same notification or badge update."""
     expiration = sent.payload["apns"]["headers"]["apns-expiration"]
     assert int(expiration) == pytest.approx(time.time() + WEEK_S, abs=120)
     headers = {"apns-push-type": "alert", "apns-expiration": expiration, "apns-priority": "5"}
@@ -52,7 +52,7 @@ def test_each_service_gets_notifications_and_badges(
 
     for device in devices:
         device.is_tried(3)
-        # Another conversation's may overtake the second one.
+        # A notification of another conversation may overtake the second one.
         first, second, direct = sorted(device.alerts(), key=lambda it: it.alert["body"] == "hi")
         bodies = [it.alert["body"] for it in (first, second, direct)]
         assert bodies == ["安娜: 吃面吗？😀", f"安娜: {'汉' * 120}", "hi"]
@@ -167,7 +167,7 @@ class Gateway(Server):
         self.devices: list[str] = []
 
     async def handle(self, request: Request) -> Response:
-        """Notes whom the events are for."""
+        """Records the events' recipients."""
         self.devices += [event["device"] for event in json.loads(request.body)["events"]]
         return Response(200)
 

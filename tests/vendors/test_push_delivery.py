@@ -65,7 +65,7 @@ def test_more_hanging_devices_than_requests_at_a_time(cluster: Cluster) -> None:
         with ThreadPoolExecutor(10) as threads:
             hanging = list(threads.map(web.device, users * 50, map(str, range(150))))
         for device in hanging:
-            # A byte a second: no timeout frees its place, however long the test takes.
+            # At a byte a second the request never times out, so it keeps its concurrency slot.
             device.answer = Response(201, bytes(3600), seconds=3600)
         healthy = web.device()
         write_to_all(cluster, hanging[:3], "一")
@@ -154,7 +154,7 @@ def test_only_a_dead_token_is_removed(
 def test_rejected_credentials_are_reported_and_remove_nothing(
     cluster: Cluster, senders: list[Sender]
 ) -> None:
-    # One alone may be a stale subscription.
+    # Use several devices, since one failure could be a stale subscription.
     devices = [sender.device() for sender in senders * 2]
     for device in devices:
         device.answer = device.sender.rejected
@@ -255,7 +255,7 @@ def test_a_killed_leader_loses_no_notification(cluster: Cluster, senders: list[S
     for device in done:
         device.gets("一", "二")
     for device in failing:
-        # By its third attempt the leader has recorded what is done.
+        # By the third attempt, the leader has committed its progress.
         device.is_tried(3)
     write_to_all(cluster, due, "一", "二")
 

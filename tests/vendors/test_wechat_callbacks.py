@@ -1,4 +1,4 @@
-"""From followers: what is stored, once, and what is refused."""
+"""Callbacks from followers: validation and exactly-once storage."""
 
 from __future__ import annotations
 
@@ -310,7 +310,7 @@ class Filter(Server):
     """Refuses all but two texts, and changes one of those."""
 
     async def handle(self, request: Request) -> Response:
-        """Answers a question."""
+        """Responds to a filter request."""
         answers: dict[str, Json] = {"fine": {}, "rude": {"body": "****"}}
         return Response.of(200, answers.get(json.loads(request.body)["body"], {"refuse": "no"}))
 

@@ -17,7 +17,7 @@ def client_of(wechat: WeChat, authority: Authority, secret: str) -> Any:
     client = WeChatClient(wechat.app_id, secret)
     client.API_BASE_URL = f"{wechat.url}/cgi-bin/"
     client._http.trust_env, client._http.verify = False, str(authority.file)
-    # Its own method has WeChat's address built in.
+    # wechatpy's own token method hard-codes WeChat's URL.
     asked = {"grant_type": "client_credential", "appid": wechat.app_id, "secret": secret}
     client.fetch_access_token = lambda: client._fetch_access_token(
         f"{wechat.url}/cgi-bin/token", asked

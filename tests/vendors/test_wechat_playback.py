@@ -34,7 +34,7 @@ def read_corpus(path: Path | None) -> list[tuple[str, str]]:
 
 
 class Playback:
-    """WeChat, which retries; and a backend that answers each message."""
+    """Simulates WeChat with its retries, and a backend that replies to each message."""
 
     def __init__(self, bridge: Bridge, corpus: list[tuple[str, str]], seconds: float) -> None:
         self.bridge, self.cluster, self.total = bridge, bridge.cluster, len(corpus)
@@ -49,7 +49,7 @@ class Playback:
         self._connections, self._seconds, self._began = Connections(), seconds, time.monotonic()
 
     async def _callback(self, fields: Json) -> None:
-        """Makes it at every node at once, and again until one has committed it."""
+        """Posts a callback to all nodes concurrently, and retries until one commits it."""
         query, body = self.bridge.wechat.seal(xml(fields))
         target, ends = f"{self.bridge.path}?{urlencode(query)}", time.monotonic() + DEADLINE_S
         while True:
@@ -92,7 +92,7 @@ class Playback:
             await self._as_backend(path, reply | {"client_id": f"{follower.openid}-{number}"})
 
     async def _kill_leader(self) -> None:
-        """Kills it once all three run again. It is restarted when another one leads."""
+        """Waits for all three nodes, kills the leader, and restarts it after the election."""
 
         def recover() -> None:
             self.cluster.leader()
@@ -104,7 +104,7 @@ class Playback:
             self._recovery = asyncio.create_task(asyncio.to_thread(recover))
 
     async def play(self, kills: int) -> None:
-        """Plays all of it, with the kills at even distances."""
+        """Replays the corpus, with evenly spaced kills."""
         waiting, at_once = iter(self.texts), min(AT_ONCE, len(self.texts) // 2)
         self._kill_at = {self.total * number // (kills + 1) for number in range(1, kills + 1)}
         self._recovery = asyncio.create_task(asyncio.sleep(0))
@@ -120,7 +120,7 @@ class Playback:
             self._connections.close()
 
     def stored(self, follower: Follower) -> list[object]:
-        """What the conversation has of a follower."""
+        """A follower's stored messages."""
         conversation, found, after = self.conversations[follower], [], 0
         while page := self.cluster.backend.history(conversation, after=after).items:
             found += page
@@ -129,7 +129,7 @@ class Playback:
 
 
 def replies(follower: Follower) -> tuple[list[str], int]:
-    """The lines that a follower was shown, without repetitions; and how many replies had some."""
+    """The deduplicated lines that a follower received, and the number of replies with duplicates."""
     lines: dict[str, None] = {}
     repeated = 0
     for text in list(follower.phone.shown):

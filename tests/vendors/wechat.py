@@ -23,7 +23,7 @@ from nodes import Cluster, secret, unique
 from roost_im import Message, Sent
 
 MAX_TEXT_BYTES = 2048
-#: How many replies an occasion allows, and for how many seconds.
+#: The reply allowance after an event or a message: a count, and its validity in seconds.
 EVENT, MESSAGE = (3, 60), (5, 48 * 3600)
 OPENING_EVENTS = {"subscribe", "SCAN", "CLICK", "scancode_push", "scancode_waitmsg"}
 PICTURES = {"png": b"\x89PNG\r\n\x1a\n", "jpg": b"\xff\xd8\xff\xe0", "gif": b"GIF89a"}
@@ -62,12 +62,12 @@ class Phone:
 
     #: The texts and pictures that it was sent.
     shown: list[str | bytes] = field(default_factory=list)
-    #: For each occasion, the replies that are left and until when.
+    #: The remaining replies and expiry time of each allowance.
     windows: dict[tuple[int, int], tuple[int, float]] = field(default_factory=dict)
     is_subscribed: bool = True
-    #: What the next replies are answered with, in place of the usual.
+    #: Scripted responses to the next replies.
     script: deque[int | Response] = field(default_factory=deque)
-    #: Holds the answer to a reply that it has accepted.
+    #: Blocks the response to an accepted reply.
     gate: Gate = field(default_factory=Gate)
 
     def spend(self) -> int:
@@ -101,11 +101,11 @@ class WeChat(Server):
         self._access_tokens = [secret(word(96))]
 
     def expire_token(self) -> None:
-        """Ends the current access token before its time."""
+        """Expires the current access token early."""
         self._access_tokens.append(secret(word(96)))
 
     def notice(self, fields: Json) -> None:
-        """Takes in what a follower has done, before the callback is made."""
+        """Updates the mock's state for a follower's action, before its callback is sent."""
         phone, event = self.phones[fields["FromUserName"]], fields.get("Event")
         if event in ("subscribe", "unsubscribe"):
             phone.is_subscribed = event == "subscribe"
@@ -122,7 +122,7 @@ class WeChat(Server):
     def seal(
         self, document: str, *, token: str = "", key: str = "", app_id: str = "", skew_s: int = 0
     ) -> tuple[dict[str, str], bytes]:
-        """A callback's query and body in the safe mode. Arguments replace the right values."""
+        """A callback's query and body in encrypted mode. Arguments override the valid values."""
         query = self.query(token, skew_s)
         crypto = WeChatCrypto(token or self.token, key or self.aes_key, app_id or self.app_id)
         body = crypto.encrypt_message(document, query["nonce"], query["timestamp"])
@@ -131,7 +131,7 @@ class WeChat(Server):
 
     def _error(self, code: int, request: Request) -> Response:
         self.errors.append(int(code))
-        # Such a text must not be passed on.
+        # The error echoes credentials, which the node must not log or return.
         text = f"{request.target} {request.body[:300]!r}"
         return Response.of(200, {"errcode": int(code), "errmsg": text})
 
@@ -234,14 +234,14 @@ class Bridge:
         self.path = f"/v1/wechat/{self.name}"
 
     def set(self, **changes: object) -> Response:
-        """Sets it over HTTP."""
+        """Configures the bridge over HTTP."""
         wechat = self.wechat
         settings = {"user": self.shop, "app_id": wechat.app_id, "secret": wechat.secret}
         settings |= {"token": wechat.token, "aes_key": wechat.aes_key, "url": wechat.url}
         return self.cluster.call("PUT", self.path, settings | changes)
 
     def close(self) -> None:
-        """Removes it, and ends its mock."""
+        """Removes the bridge, and closes its mock."""
         self.cluster.call("DELETE", self.path)
         self.wechat.close()
 
@@ -251,7 +251,7 @@ class Bridge:
         return self.cluster.http(node, "POST", target, body, {"content-type": "text/xml"})
 
     def status(self) -> Json:
-        """Its entry in the leader's list."""
+        """The bridge's status at the leader."""
         listed = self.cluster.call("GET", "/v1/wechat", node=self.cluster.leader()).json()
         return dict(next(it for it in listed["accounts"] if it["name"] == self.name))
 
@@ -260,7 +260,7 @@ class Bridge:
         return self.cluster.metric("wechat_callbacks_total", name=self.name, outcome=outcome)
 
     def inbox(self, *, own: bool = False) -> list[Message]:
-        """All that others have written to `shop`; with `own`, also what it wrote."""
+        """The messages sent to `shop`; with `own`, also those that it sent."""
         found, after, more = [], 0, True
         while more:
             query = {"after": after}
@@ -273,7 +273,7 @@ class Bridge:
         return found
 
     def texts(self) -> list[tuple[str, str | bytes | None]]:
-        """The senders and bodies of the texts among that."""
+        """The senders and bodies of the text messages in the inbox."""
         return [(it.sender, it.body) for it in self.inbox() if it.content_type is None]
 
 
@@ -288,10 +288,10 @@ class Follower:
         self._last_event_s = 0
 
     def does(self, kind: str, **fields: object) -> Json:
-        """The fields of a new callback, which is not made yet."""
+        """Builds a callback's fields without sending it."""
         at_s = int(time.time())
         if kind == "event":
-            # People are slower than tests, and WeChat's clock has only seconds.
+            # Keep event times distinct: WeChat's timestamps have a resolution of one second.
             at_s = self._last_event_s = max(at_s, self._last_event_s + 1)
         else:
             fields = {"MsgId": next(_message_ids), **fields}
@@ -312,11 +312,11 @@ class Follower:
         return self.deliver(self.does("text", Content=text), node)
 
     def event(self, name: str, **fields: object) -> Json:
-        """Subscribes, clicks and so on."""
+        """Sends an event callback, such as a subscription or a click."""
         return self.deliver(self.does("event", Event=name, **fields))
 
     def reply(self, text: str) -> Sent:
-        """Has the account's user write to the follower's own."""
+        """Sends a message from the account's user to the follower's user."""
         return self.bridge.cluster.backend.send(text, sender=self.bridge.shop, to=self.user)
 
     def sees(self, *expected: str | bytes) -> None:
@@ -327,7 +327,7 @@ class Follower:
         shown.clear()
 
     def reads(self, *expected: str) -> None:
-        """The same for lines, however they were joined."""
+        """Waits until the phone shows exactly these lines, however replies were merged."""
 
         def lines() -> list[str]:
             return [line for text in self.phone.shown for line in str(text).split("\n")]
@@ -337,7 +337,7 @@ class Follower:
         self.phone.shown.clear()
 
     def state(self) -> Json:
-        """What a backend is told."""
+        """The follower's state in the HTTP API."""
         return dict(self.bridge.cluster.backend.request("GET", self.path))
 
     def reaches(self, **expected: object) -> None:
@@ -345,7 +345,7 @@ class Follower:
         until(f"the follower has {expected}", lambda: expected.items() <= self.state().items())
 
     def spends_allowance(self) -> None:
-        """Writes, and is sent five replies. Further ones have to wait."""
+        """Sends a message and receives five replies, so that further replies are held."""
         self.says("你好")
         for number in "一二三四五":
             self.reply(number)

@@ -33,7 +33,7 @@ def message(channel: str, number: int) -> dict[str, str]:
 
 
 def main() -> None:
-    """Does it all as the channel's owner."""
+    """Adds the members and sends the messages, as the channel's owner."""
     address, token, channel, count = sys.argv[1:]
     with connect(f"ws://{address}/v1/ws", proxy=None) as socket:
         device = {"id": "filler", "kind": "app"}
