@@ -128,8 +128,7 @@ def migrate(
     old.dump(history)
     assert "3 messages" in node.run("import", history, "--check")
 
-    release = TESTS / f"released/roost-{options.release}.tar.xz"
-    execute(folder, "tar", "-xf", release, "sdk/js").check_returncode()
+    execute(folder, TESTS / "released/sources", "unpack", options.release, ".").check_returncode()
     users = [1, min(rooms[-1].reads)]
     command = ["node", f"{TESTS}/importing/shown.mjs", f"{folder}/sdk/js/src/node.js"]
     command += [",".join(it.address for it in cluster.nodes), *map(node.token, map(str, users))]

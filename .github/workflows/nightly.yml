@@ -13,6 +13,9 @@ jobs:
     timeout-minutes: 1200
     steps:
       - uses: actions/checkout@v4
+        with:
+          # Earlier releases are built from the history.
+          fetch-depth: 0
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/hosted .ci/run nightly
       - uses: actions/upload-artifact@v4

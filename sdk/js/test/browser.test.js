@@ -302,8 +302,8 @@ for (const release of variants('releases', ['ede8f65', '40f098e', 'ffa86b3'])) {
   test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
     const [olga, pete] = [`olga-${release}`, `pete-${release}`]
     const context = await person(test)
-    const archive = fileURLToPath(new URL(`../../../tests/released/roost-${release}.tar.xz`, import.meta.url))
-    execFileSync('tar', ['-xf', archive, '-C', cluster.folder, 'sdk/js/src'])
+    const sources = fileURLToPath(new URL('../../../tests/released/sources', import.meta.url))
+    execFileSync(sources, ['unpack', release, cluster.folder])
     appendFileSync(`${cluster.folder}/sdk/js/src/index.js`, `globalThis.release = '${release}'`)
     await context.route('**/src/*.js', (route, request) =>
       route.fulfill({ path: `${cluster.folder}/sdk/js${new URL(request.url()).pathname}` }),
