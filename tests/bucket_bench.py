@@ -10,6 +10,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
+from benchmark import alternate, compare, verdict
 from buckets.files import MIB, send, status, upload, wait_moved
 from buckets.seaweed import Seaweed
 from import_bench import live_p99_ms
@@ -20,13 +21,13 @@ PICTURE_BYTES = 200_000
 
 
 def add(cluster: Cluster, mib: int) -> None:
-    """Sends so many MiB of pictures."""
+    """Sends `mib` MiB of pictures."""
     for _ in range(mib * MIB // PICTURE_BYTES):
         send(cluster.nodes[0], upload(cluster.nodes[0], os.urandom(PICTURE_BYTES)))
 
 
 def p99_ms(cluster: Cluster, number: int, mib: int) -> tuple[float, float]:
-    """That of live sends before and while files move."""
+    """The p99 latency of live sends before and while files move."""
     node = cluster.nodes[0]
     node.run("files", "store", "after=1d")
     add(cluster, mib)
@@ -62,8 +63,8 @@ def mib_per_s(*request: str) -> float:
     return float(done.stdout) / MIB
 
 
-def measure(cluster: Cluster, bucket: Seaweed, mib: int) -> dict[str, bool]:
-    """Each result, with whether it meets its target."""
+def measure(cluster: Cluster, bucket: Seaweed, mib: int) -> None:
+    """Prints each result with its target."""
     node, joins = cluster.nodes[0], []
     for more in (mib // 10, mib - mib // 10):
         add(cluster, more)
@@ -80,17 +81,19 @@ def measure(cluster: Cluster, bucket: Seaweed, mib: int) -> dict[str, bool]:
     send(node, file := upload(node, large.read_bytes()))
     wait_moved(cluster)
     through = (f"http://{node.address}/v1/files/{file}", "--oauth2-bearer", cluster.token)
-    rates = [
-        (mib_per_s(*through), mib_per_s(f"http://{bucket.address}/chat/large")) for _ in range(5)
-    ]
-    rate, direct = map(median, zip(*rates, strict=True))
+    direct = f"http://{bucket.address}/chat/large"
+    rates = alternate(
+        5, {"Roost": lambda: mib_per_s(*through), "direct": lambda: mib_per_s(direct)}
+    )
+    ratio = compare("Download, MiB/s", rates, "direct")["Roost"]
     usual, moving = map(median, zip(*(p99_ms(cluster, n, mib // 3) for n in range(3)), strict=True))
-    return {
-        f"on disk, with the messages: {share:.2%} of the moved bytes": share < 0.01,
-        f"download: {rate:.0f} MiB/s, directly {direct:.0f}": 2 * rate >= direct,
-        f"live p99: {moving:.1f} ms, usually {usual:.1f} ms": moving <= 1.5 * usual,
-        f"join: {joins[1]:.1f} s, with a tenth {joins[0]:.1f} s": joins[1] <= 1.3 * joins[0],
-    }
+    stored = f"{share:.2%} of the moved bytes"
+    latency = f"{moving:.1f} ms, usually {usual:.1f} ms"
+    join = f"{joins[1]:.1f} s, with a tenth {joins[0]:.1f} s"
+    verdict("on disk, with the messages", stored, "under 1%", met=share < 0.01)
+    verdict("download", f"{ratio:.2f} of direct", "at least 0.5", met=ratio >= 0.5)
+    verdict("live p99", latency, "at most 1.5 times", met=moving <= 1.5 * usual)
+    verdict("join", join, "at most 1.3 times", met=joins[1] <= 1.3 * joins[0])
 
 
 def main() -> None:
@@ -109,8 +112,7 @@ def main() -> None:
         cluster.nodes[0].run(
             "files", "store", "to=s3://chat/files", "after=0s", f"encrypt={options.encrypt}"
         )
-        for result, is_met in measure(cluster, bucket, options.mib).items():
-            print("met:   " if is_met else "MISSED:", result)
+        measure(cluster, bucket, options.mib)
         bucket.kill()
 
 

@@ -22,7 +22,8 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from launcher import START_STOP_S, Cluster, Node, request, suspended, until
+from benchmark import table_header, table_row
+from launcher import START_STOP_S, Cluster, Node, suspended
 from websockets.asyncio.client import ClientConnection, connect
 
 USERS = 240
@@ -47,7 +48,7 @@ ALLOCATION = re.compile(r"_?mi_(malloc|zalloc|realloc)(_aligned)?")
 
 
 class Counts(NamedTuple):
-    """What a node has spent."""
+    """A node's event counts in a profile."""
 
     instructions: float
     allocations: float
@@ -95,12 +96,6 @@ class Profiled(Cluster[Node]):
         for node in self.nodes:
             node.emulator = [*CALLGRIND, f"--callgrind-out-file={node.data}.profile"]
 
-    def is_current(self) -> bool:
-        """Whether the newest state machine version is active."""
-        body = request(self.nodes[0].address, "GET", "/v1/cluster", token=self.admin)[1]
-        state = json.loads(body)
-        return "rules" in state and state["rules"] == state["knows_rules"]
-
     def token(self, user: str) -> str:
         """A user's token."""
 
@@ -132,7 +127,7 @@ class Device:
         await self.socket.send(json.dumps({"id": 1, operation: fields}))
 
     async def read(self, *, response: bool, messages: int = 0) -> dict[str, Any]:
-        """Waits for so many messages, and perhaps for a response, which it returns."""
+        """Waits for this many messages, and optionally for a response, which it returns."""
         ok: dict[str, Any] = {}
         while messages > 0 or (response and not ok):
             envelope = json.loads(await asyncio.wait_for(self.socket.recv(), START_STOP_S))
@@ -201,16 +196,16 @@ async def measure(cluster: Profiled, rounds: int, keep: Path | None) -> bool:
 
 
 def report(workload: str, role: str, counts: Counts) -> bool:
-    """Prints a line, and returns whether it is within its budget."""
+    """Prints a table row, and returns whether it is within its budget."""
     allocations, system_calls = BUDGETS[workload, role]
     is_within = counts.allocations <= allocations and counts.system_calls <= system_calls
-    print(
-        f"{workload:6} {role:9} {counts.instructions:9,.0f} instructions",
-        f"{counts.allocations:5.1f} allocations (budget {allocations:4.1f})",
-        f"{counts.system_calls:4.2f} system calls (budget {system_calls:4.2f})",
-        "" if is_within else "OVER BUDGET",
-        sep="  ",
-        flush=True,
+    table_row(
+        workload,
+        role,
+        f"{counts.instructions:,.0f}",
+        f"{counts.allocations:.1f} (budget {allocations:.1f})",
+        f"{counts.system_calls:.2f} (budget {system_calls:.2f})",
+        "ok" if is_within else "OVER BUDGET",
     )
     return is_within
 
@@ -227,13 +222,14 @@ def main() -> int:
         parser.error("valgrind is not installed")
     if arguments.keep:
         arguments.keep.mkdir(parents=True, exist_ok=True)
+    table_header("Workload", "Node", "Instructions", "Allocations", "System calls", "Result")
     is_within = True
     for size in [arguments.nodes] if arguments.nodes else [1, 3]:
         with tempfile.TemporaryDirectory() as folder:
             cluster = Profiled(arguments.binary, Path(folder), size)
             try:
                 cluster.start()
-                until("the newest version is active", cluster.is_current)
+                cluster.wait_upgraded(cluster.admin)
                 is_within &= asyncio.run(measure(cluster, arguments.rounds, arguments.keep))
             finally:
                 cluster.kill()

@@ -21,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
+from benchmark import cpu_s, percentile_ms, verdict
 from search.nodes import Cluster
 from search.wire import Api, Json
 
@@ -62,9 +63,9 @@ def new_cluster(binary: Path) -> Iterator[Cluster]:
         yield it
 
 
-def cpu_s(cluster: Cluster, work: Callable[[], object]) -> float:
-    """What all nodes spend on some work, and on the checkpoints of their shutdown."""
-    before = sum(node.api.metric("process_cpu_seconds_total") for node in cluster.nodes)
+def cluster_cpu_s(cluster: Cluster, work: Callable[[], object]) -> float:
+    """The CPU time of all nodes for `work`, including their checkpoints at shutdown."""
+    before = sum(map(cpu_s, cluster.nodes))
     work()
     others = os.times()
     for node in cluster.nodes:
@@ -97,8 +98,7 @@ def live_p99_ms(cluster: Cluster, name: int, goes_on: Callable[[], bool]) -> flo
         return times
 
     with ThreadPoolExecutor(6) as pool:
-        times = sorted(itertools.chain(*pool.map(run, range(6))))
-    return times[len(times) * 99 // 100] * 1_000
+        return percentile_ms(itertools.chain(*pool.map(run, range(6))), 99)
 
 
 def load(
@@ -145,13 +145,15 @@ def main() -> None:
 
     with new_cluster(options.binary) as cluster, ThreadPoolExecutor(BACKEND_CONNECTIONS) as pool:
         senders = [sender(cluster, name) for name in range(BACKEND_CONNECTIONS)]
-        spent = cpu_s(
+        spent = cluster_cpu_s(
             cluster, lambda: list(pool.map(lambda it: all(map(it, range(each))), senders))
         )
         send_us = spent / (each * BACKEND_CONNECTIONS) * 1e6
     with new_cluster(options.binary) as cluster:
         import_us = (
-            cpu_s(cluster, lambda: load(cluster, history(options, count), *flags)) / count * 1e6
+            cluster_cpu_s(cluster, lambda: load(cluster, history(options, count), *flags))
+            / count
+            * 1e6
         )
     with new_cluster(options.binary) as cluster:
         ends = time.monotonic() + options.seconds
@@ -165,14 +167,13 @@ def main() -> None:
         with new_cluster(options.binary) as cluster:
             peaks[larger] = load(cluster, history(options, larger), "--rate=0")
 
-    results = {
-        f"CPU of all nodes: {import_us:.1f} µs, a send {send_us:.1f} µs": 3 * import_us <= send_us,
-        f"live p99: {p99[1]:.1f} ms, usually {p99[0]:.1f} ms": p99[1] <= 3 * p99[0],
-        **{f"memory for {n:,} messages: {mib:.0f} MiB": mib < 200 for n, mib in peaks.items()},
-    }
-    for result, is_met in results.items():
-        print("met:   " if is_met else "MISSED:", result)
-    sys.exit(not all(results.values()))
+    cpu = f"{import_us:.1f} µs, a send {send_us:.1f} µs"
+    latency = f"{p99[1]:.1f} ms, usually {p99[0]:.1f} ms"
+    met = verdict("CPU of all nodes", cpu, "at most a third", met=3 * import_us <= send_us)
+    met &= verdict("live p99", latency, "at most 3 times", met=p99[1] <= 3 * p99[0])
+    for n, mib in peaks.items():
+        met &= verdict(f"memory for {n:,} messages", f"{mib:.0f} MiB", "under 200", met=mib < 200)
+    sys.exit(not met)
 
 
 if __name__ == "__main__":

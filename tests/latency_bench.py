@@ -22,7 +22,8 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
-from launcher import HOST, Cluster, Node, free_port, request, until
+from benchmark import percentile_ms, table_header, table_row
+from launcher import HOST, Cluster, Node, free_port
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed
 
@@ -109,13 +110,12 @@ class Tally:
     def show(self, name: str, floor_s: float) -> None:
         """Prints a row of the table."""
         assert self.times, f"{name}: {self.errors}"
-        times = sorted(self.times)
         cells = [
-            f"{time * 1000:.1f}" + (f" ({time / floor_s:.2f})" if floor_s else "")
-            for time in (times[len(times) // 2], times[len(times) * 99 // 100])
+            f"{ms:.1f}" + (f" ({ms / 1_000 / floor_s:.2f})" if floor_s else "")
+            for ms in (percentile_ms(self.times, 50), percentile_ms(self.times, 99))
         ]
-        rate = f"{len(times) / (self.ended - self.began):.0f}"
-        print("|", " | ".join([name, *cells, rate, str(dict(self.errors) or "")]), "|", flush=True)
+        rate = f"{len(self.times) / (self.ended - self.began):.0f}"
+        table_row(name, *cells, rate, str(dict(self.errors) or ""))
 
 
 async def open_loop(send: Send, seconds: float) -> Tally:
@@ -143,17 +143,12 @@ async def closed_loop(sends: Sequence[Send], seconds: float) -> Tally:
 async def measure(cluster: Cluster[Node], rtt_s: float, sync_s: float, seconds: float) -> None:
     """Prints the table."""
     admin = cluster.nodes[0].token("ops", "--admin", "--keys", str(cluster.keys))
-
-    def is_current(node: Node) -> bool:
-        state = json.loads(request(node.address, "GET", "/v1/cluster", token=admin)[1])
-        return bool(state["rules"] == state["knows_rules"])
-
-    until("the newest version is active", lambda: all(map(is_current, cluster.nodes)))
+    cluster.wait_upgraded(admin)
     leader = cluster.leader(admin)
     nodes = cluster.nodes[leader:] + cluster.nodes[:leader]
     users = [await device(node, cluster.keys) for node in nodes]
     near, far = rtt_s + sync_s, 2 * rtt_s + sync_s
-    print("| Sends | Median, ms (floors) | p99 | Per second | Errors |\n|" + " --- |" * 5)
+    table_header("Sends", "Median, ms (floors)", "p99", "Per second", "Errors")
     (await closed_loop([users[0].send], seconds)).show("Alone, at the leader", near)
     busy = await asyncio.gather(*(open_loop(user.send, seconds) for user in users))
     busy[0].show("Light traffic, at the leader", near)

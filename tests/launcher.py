@@ -344,6 +344,15 @@ class Cluster(Generic[N]):
 
         return self.nodes.index(until("a leader", lambda: next(filter(leads, self.nodes), None)))
 
+    def wait_upgraded(self, admin_token: str) -> None:
+        """Waits until the newest state machine version is active on all nodes."""
+
+        def is_upgraded(node: N) -> bool:
+            state = json.loads(_probe(node.address, "/v1/cluster", admin_token) or "{}")
+            return "rules" in state and state["rules"] == state["knows_rules"]
+
+        until("the newest version is active", lambda: all(map(is_upgraded, self.nodes)))
+
     def kill(self) -> None:
         """Kills all nodes."""
         for node in self.nodes:

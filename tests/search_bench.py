@@ -11,18 +11,26 @@ import argparse
 import gc
 import itertools
 import json
-import math
-import os
-import statistics
 import tempfile
-import threading
 import time
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 from random import Random
+from statistics import median
 
+from benchmark import (
+    alternate,
+    compare,
+    cpu_s,
+    figure,
+    memory_mib,
+    percentile_ms,
+    sampling,
+    verdict,
+)
 from search import corpus
 from search.fts5 import Fts5, Message
 from search.nodes import Cluster, Node, until
@@ -35,31 +43,6 @@ SCOPES = ("a user's conversations", "one conversation", "everything")
 MIB = 1 << 20
 
 
-def figure(name: str, value: str, target: str = "", *, met: bool = True) -> None:
-    """Prints a figure, with its target if it has one."""
-    verdict = f"  [{target}: {'met' if met else 'MISSED'}]" if target else ""
-    print(f"{name}: {value}{verdict}", flush=True)
-
-
-def p95(times: list[float]) -> float:
-    """The 95th percentile of times in seconds, in milliseconds."""
-    return 1000 * sorted(times)[math.ceil(0.95 * len(times)) - 1]
-
-
-def cpu_s(node: Node) -> float:
-    """The CPU time of all of a node's threads."""
-    assert node.process
-    fields = Path(f"/proc/{node.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def heap_mib(node: Node) -> float:
-    """A node's resident memory without mapped files."""
-    assert node.process
-    status = Path(f"/proc/{node.process.pid}/status").read_text()
-    return int(status.split("RssAnon:")[1].split()[0]) / 1024
-
-
 def wait_idle(node: Node) -> None:
     """Waits until checkpoints, compactions and merges have ended."""
 
@@ -69,24 +52,6 @@ def wait_idle(node: Node) -> None:
         return cpu_s(node) - before < 0.1
 
     until("the node is idle", is_idle)
-
-
-@contextmanager
-def sampling_heap(node: Node) -> Iterator[list[float]]:
-    """Samples a node's heap meanwhile."""
-    samples, ends = [heap_mib(node)], threading.Event()
-
-    def sample() -> None:
-        while not ends.wait(0.02):
-            samples.append(heap_mib(node))
-
-    thread = threading.Thread(target=sample)
-    thread.start()
-    try:
-        yield samples
-    finally:
-        ends.set()
-        thread.join()
 
 
 def prepare(cluster: Cluster, chats: list[corpus.Chat], messages: int) -> list[corpus.Send]:
@@ -124,11 +89,11 @@ def measure_index(cluster: Cluster, fts5: Fts5) -> None:
     cpu = cpu_s(node) - before
     ratio = cpu / fts5.build_cpu_s
     value = f"{cpu:.1f} s (ready after {took:.1f} s), FTS5 {fts5.build_cpu_s:.1f} s: {ratio:.2f}"
-    figure("rebuild, CPU time", value, "at most 1.5", met=ratio <= 1.5)
+    verdict("rebuild, CPU time", value, "at most 1.5", met=ratio <= 1.5)
     size = sum(file.stat().st_size for file in node.index.rglob("*") if file.is_file())
     ratio = size / fts5.bytes
     value = f"{size / MIB:.1f} MiB, FTS5 {fts5.bytes / MIB:.1f} MiB: {ratio:.2f}"
-    figure("index size", value, "at most 0.8", met=ratio <= 0.8)
+    verdict("index size", value, "at most 0.8", met=ratio <= 0.8)
 
 
 def newest(node: Node, request: Json) -> list[tuple[str, int]]:
@@ -165,10 +130,12 @@ def measure_queries(node: Node, fts5: Fts5, messages: list[Message], count: int)
             times[group].append((spent - before, between - began, ended - between))
     for group in ("all queries", *(f"in {scope}" for scope in SCOPES), *KINDS):
         if times[group]:
-            roost, sqlite, whole = (p95(list(one)) for one in zip(*times[group], strict=True))
+            roost, sqlite, whole = (
+                percentile_ms(one, 95) for one in zip(*times[group], strict=True)
+            )
             value = f"{roost:.2f} ms ({whole:.2f} over HTTP), FTS5 {sqlite:.2f} ms"
             is_met = roost < 10 or roost <= 2 * sqlite
-            figure(f"p95, {group}", value, "under 10 ms or within 2", met=is_met)
+            verdict(f"p95, {group}", value, "under 10 ms or within 2", met=is_met)
     total = len(times["all queries"])
     same = sum(newest(node, request) == expected for request, expected in exact)
     # FTS5's phrases of pairs also match across punctuation.
@@ -197,7 +164,7 @@ def measure_delay(options: argparse.Namespace, cluster: Cluster, where: str) -> 
     p50, p99 = (found["searchable_after"][name] / 1e6 for name in ("p50_us", "p99_us"))
     value = f"p50 {p50:.2f} s, p99 {p99:.2f} s, of {found['searchable_after']['count']} probes"
     name = f"searchable after, at {options.rate:,} sends/s, {where}"
-    figure(name, value, "p99 at most 2 s", met=p99 <= 2)
+    verdict(name, value, "p99 at most 2 s", met=p99 <= 2)
 
 
 def measure_loaded(options: argparse.Namespace, folder: Path, chats: list[corpus.Chat]) -> None:
@@ -208,14 +175,14 @@ def measure_loaded(options: argparse.Namespace, folder: Path, chats: list[corpus
         members = [(user, one) for user in USERS for one in node.api.conversations(user)]
         with closing(Fts5(folder, messages, members)) as fts5:
             wait_idle(node)
-            with sampling_heap(node) as heap:
+            with sampling(lambda: memory_mib(node, "heap")) as heap:
                 measure_index(cluster, fts5)
                 assert node.status()["messages"] == len(messages)
                 if "queries" in options.parts:
                     measure_queries(node, fts5, messages, options.queries)
         extra = max(heap) - heap[0]
         value = f"{extra:.0f} MiB at the peak, {heap[-1] - heap[0]:.0f} at the end"
-        figure(f"heap beyond {heap[0]:.0f} MiB", value, "at most 150 MiB", met=extra <= 150)
+        verdict(f"heap beyond {heap[0]:.0f} MiB", value, "at most 150 MiB", met=extra <= 150)
         if "delay" in options.parts:
             measure_delay(options, cluster, "on that node")
 
@@ -238,7 +205,7 @@ def saturate(
     behind = catch_up()
     sends = prepare(cluster, chats, round(2 * sent["sends_per_s"] * options.seconds))
     rate = len(sends) / corpus.load(cluster, corpus.tokens_of(cluster, USERS), sends)
-    heap = max(map(heap_mib, cluster.nodes))
+    heap = max(memory_mib(node, "heap") for node in cluster.nodes)
     rates = {"roost bench": sent["sends_per_s"], "pipelined chat": rate}
     return {**rates, "heap": heap, "behind": max(behind, catch_up())}
 
@@ -247,29 +214,27 @@ def measure_sends(options: argparse.Namespace, chats: list[corpus.Chat]) -> None
     """Alternates new clusters with search on, with search off, and of the baseline."""
     systems = {"on": options.binary, "off": options.binary}
     systems |= {"baseline": options.baseline} if options.baseline else {}
-    rounds = defaultdict[str, list[Json]](list)
-    for _, (name, binary) in itertools.product(range(options.rounds), systems.items()):
-        with temporary() as folder, Cluster(binary, folder, 3).running() as cluster:
+
+    def run(name: str) -> Json:
+        with temporary() as folder, Cluster(systems[name], folder, 3).running() as cluster:
             cluster.bootstrap()
-            rounds[name].append(saturate(options, cluster, chats, searches=name == "on"))
+            return saturate(options, cluster, chats, searches=name == "on")
 
-    def median(name: str, of: str) -> float:
-        return float(statistics.median(one[of] for one in rounds[name]))
+    rounds = alternate(options.rounds, {name: partial(run, name) for name in systems})
 
-    before = "baseline" if options.baseline else "off"
-    for load, name in itertools.product(("roost bench", "pipelined chat"), systems):
-        each = ", ".join(f"{one[load]:,.0f}" for one in rounds[name])
-        title, value = f"sends/s, {load}, {name}", f"{median(name, load):,.0f} (rounds: {each})"
-        if name == before:
-            figure(title, value)
-        else:
-            ratio, least = median(name, load) / median(before, load), 0.7 if name == "on" else 0.98
-            value += f": {ratio:.2f} of {before}"
-            figure(title, value, f"at least {least}", met=ratio >= least)
+    def column(key: str) -> dict[str, list[float]]:
+        return {name: [one[key] for one in results] for name, results in rounds.items()}
+
+    baseline = "baseline" if options.baseline else "off"
+    for load in ("roost bench", "pipelined chat"):
+        for name, ratio in compare(f"Sends/s, {load}", column(load), baseline).items():
+            if name != baseline:
+                minimum, value = 0.7 if name == "on" else 0.98, f"{ratio:.2f} of {baseline}"
+                verdict(f"search {name}", value, f"at least {minimum}", met=ratio >= minimum)
     behind = max(one["behind"] for one in rounds["on"])
     figure("all indexes complete", f"{behind:.1f} s after the last send, at most")
-    extra = median("on", "heap") - median("off", "heap")
-    figure("more heap after these sends", f"{extra:.0f} MiB", "at most 150 MiB", met=extra <= 150)
+    extra = median(column("heap")["on"]) - median(column("heap")["off"])
+    verdict("more heap after these sends", f"{extra:.0f} MiB", "at most 150 MiB", met=extra <= 150)
 
 
 @contextmanager

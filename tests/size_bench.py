@@ -9,25 +9,26 @@ import json
 import shutil
 import time
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
+from benchmark import cpu_s, figure, memory_mib, read_bytes, sampling
 from launcher import until
 from search.corpus import generated
 from search.wire import Json
-from size.disks import allocated, copy, files, peak_bytes, scratch
+from size.disks import allocated, copy, files, scratch
 from size.ledger import create_group, send
 from size.links import Newcomer, damage
 from size.nodes import Cluster, Connection, Node
-from size.usage import cpu_s, drop_page_cache, read_bytes, resident_mib, settle, written
+from size.usage import drop_page_cache, settle, written
 
 PHASES = ["store", "restart", "writes", "delete", "recover", "restore", "pace"]
 MB = 1e6
-#: The most messages of one import.
+#: The maximum number of messages in one import.
 IMPORT_MESSAGES = 1_000_000
 #: Messages for each user, and for each group of ten, in the whole store.
 PER_USER, PER_GROUP = 50, 250
@@ -57,9 +58,11 @@ def read_trace(path: Path | None, rng: Random) -> list[Line]:
     return [Line(day, at, who, text) for day, at, kind, who, text in rows if kind == "say" and text]
 
 
-def show(name: str, value: float, unit: str = "") -> None:
-    """Prints a figure."""
-    print(f"{name}: {round(value, 3 if value < 10 else 1):,} {unit}".rstrip(), flush=True)
+def peak_bytes(folder: Path, work: Callable[[], object]) -> int:
+    """The highest sampled disk usage of a folder while `work` runs."""
+    with sampling(lambda: allocated(folder)) as sizes:
+        work()
+    return max(sizes)
 
 
 def by_key(node: Node, key: str) -> str:
@@ -132,8 +135,8 @@ class Bench:
                     file.writelines(json.dumps(record) + "\n" for record in self.records(part))
                 node.run("import", path, "--rate=0")
             self.rest(node)
-            show("import, CPU", cpu_s(node), "s")
-            show("import, peak memory", resident_mib(node, peak=True), "MiB")
+            figure("import, CPU", cpu_s(node), "s")
+            figure("import, peak memory", memory_mib(node, "peak"), "MiB")
             node.stop()
             unfinished = self.loaded.with_name(f"{self.loaded.name}.tmp")
             shutil.rmtree(unfinished, ignore_errors=True)
@@ -148,7 +151,7 @@ class Bench:
         return self.ids[key], self.user(part, 5 * n + self.rng.randrange(10))
 
     def chat(self, node: Node, connections: int = CONNECTIONS) -> None:
-        """Sends at once what five sends a second bring between two checkpoints."""
+        """Sends one checkpoint interval of traffic at five sends a second, without pauses."""
         count = self.options.checkpoint_minutes * SENDS_PER_MINUTE
         sends = [(*self.random_group(node), next(self.texts)) for _ in range(count)]
 
@@ -163,10 +166,12 @@ class Bench:
     def store(self) -> None:
         """Size, memory and cold reads."""
         with self.node() as node:
-            show("store", allocated(node.engine) / MB, "MB")
-            show("store, for each message", allocated(node.engine) / self.options.messages, "bytes")
-            show("store, files", len(files(node.engine)))
-            show("log", allocated(node.data / "shards/0/log") / MB, "MB")
+            figure("store", allocated(node.engine) / MB, "MB")
+            figure(
+                "store, for each message", allocated(node.engine) / self.options.messages, "bytes"
+            )
+            figure("store, files", len(files(node.engine)))
+            figure("log", allocated(node.data / "shards/0/log") / MB, "MB")
             groups = dict(self.random_group(node) for _ in range(500))
             node.stop()
             node.start()
@@ -175,12 +180,12 @@ class Bench:
             cpu, read = cpu_s(node), read_bytes(node)
             for group in groups:
                 node.api.call("GET", f"/v1/conversations/{group}/messages?before=60&limit=50")
-            show("cold history page, CPU", (cpu_s(node) - cpu) * 1_000 / len(groups), "ms")
-            show("cold history page, read", (read_bytes(node) - read) / 1_000 / len(groups), "kB")
+            figure("cold history page, CPU", (cpu_s(node) - cpu) * 1_000 / len(groups), "ms")
+            figure("cold history page, read", (read_bytes(node) - read) / 1_000 / len(groups), "kB")
             time.sleep(5 * self.options.quiet)
-            show("memory, idle", resident_mib(node), "MiB")
+            figure("memory, idle", memory_mib(node, "resident"), "MiB")
             node.assert_consistent()
-            show("memory, peak in a check of the store", resident_mib(node, peak=True), "MiB")
+            figure("memory, peak in a check of the store", memory_mib(node, "peak"), "MiB")
 
     def restart(self) -> None:
         """A kill just before a checkpoint, when there is most to replay."""
@@ -192,8 +197,8 @@ class Bench:
             node.start()
             node.wait()
             until("the log is replayed", lambda: node.status()["applied"] >= status["applied"])
-            show("restart after a kill, CPU", cpu_s(node), "s")
-            show("restart after a kill, entries", status["applied"] - status["checkpoint"])
+            figure("restart after a kill, CPU", cpu_s(node), "s")
+            figure("restart after a kill, entries", status["applied"] - status["checkpoint"])
 
     def writes(self) -> None:
         """What the engine writes at five sends a second."""
@@ -209,29 +214,26 @@ class Bench:
                 print(f"  minute {number * minutes}:", ", ".join(parts), flush=True)
             days = rounds * minutes / 1_440
             for name in last:
-                show(f"5 sends/s, {name}", (last[name] - first[name]) / days / 1e9, "GB a day")
-            show("5 sends/s, peak memory", resident_mib(node, peak=True), "MiB")
+                figure(f"5 sends/s, {name}", (last[name] - first[name]) / days / 1e9, "GB a day")
+            figure("5 sends/s, peak memory", memory_mib(node, "peak"), "MiB")
 
     def delete(self) -> None:
         """The extra disk space while a fifth of the messages is deleted."""
-        with self.node() as node, ThreadPoolExecutor(1) as pool:
+        with self.node() as node:
             store, before = allocated(node.engine), allocated(node.data)
             left = node.status()["counts"]["messages"] - (self.each // 5 - 1) * self.imports
 
-            def run() -> int:
+            with sampling(lambda: allocated(node.data)) as sizes:
                 for part in range(self.imports):
                     node.api.call("DELETE", f"/v1/conversations/{by_key(node, f'large{part}')}")
                 until("the deletion", lambda: node.status()["counts"]["messages"] <= left, 7_200)
                 node.checkpoint()
-                return settle(node, 10 * self.options.quiet)
+                after = settle(node, 10 * self.options.quiet)
 
-            deletion, peak = pool.submit(run), before
-            while not deletion.done():
-                peak = max(peak, allocated(node.data))
-                time.sleep(0.02)
-            show("deleting a fifth, extra disk", (peak - before) / MB, "MB")
-            show("deleting a fifth, extra disk", 100 * (peak - before) / store, "% of the store")
-            show("deleting a fifth, freed", 100 - 100 * deletion.result() / store, "% of the store")
+            peak = max(sizes)
+            figure("deleting a fifth, extra disk", (peak - before) / MB, "MB")
+            figure("deleting a fifth, extra disk", 100 * (peak - before) / store, "% of the store")
+            figure("deleting a fifth, freed", 100 - 100 * after / store, "% of the store")
 
     def recover(self) -> None:
         """A backup, a join with and without lost connections, an absence and a repair."""
@@ -241,7 +243,7 @@ class Bench:
             peak = peak_bytes(
                 node.data, lambda: until("a backup", lambda: [*backups.glob("*.backup")], 7_200)
             )
-            show("backup, extra disk", (peak - before) / MB, "MB")
+            figure("backup, extra disk", (peak - before) / MB, "MB")
             node.run("backup", "schedule", "paused=yes")
             shutil.rmtree(backups)
             first = self.join(2, 0)
@@ -253,7 +255,7 @@ class Bench:
             before = allocated(second.data)
             second.settings.append(f"--max-disk={max(512, int(before / 0.85) >> 20)}MiB")
             second.start()
-            show(
+            figure(
                 "repair near max_disk, extra disk",
                 (peak_bytes(second.data, second.wait) - before) / MB,
                 "MB",
@@ -261,13 +263,13 @@ class Bench:
             second.kill()
 
     def join(self, number: int, broken_bytes: int) -> Newcomer:
-        """Adds a node, whose link breaks ten times within so many bytes."""
+        """Adds a node, whose link breaks ten times within `broken_bytes`."""
         new = Newcomer(self.cluster, number)
         new.link.break_often(broken_bytes, 10 if broken_bytes else 0)
         peak = max(peak_bytes(new.data, new.join), peak_bytes(new.data, new.wait))
         name = f"join with {new.link.breaks} lost connections"
-        show(name, new.link.bytes / MB, "MB")
-        show(f"{name}, extra disk", (peak - allocated(new.data)) / MB, "MB")
+        figure(name, new.link.bytes / MB, "MB")
+        figure(f"{name}, extra disk", (peak - allocated(new.data)) / MB, "MB")
         return new
 
     def absence(self, node: Node, away: Newcomer) -> None:
@@ -281,8 +283,8 @@ class Bench:
         away.link.bytes = 0
         away.start()
         away.wait()
-        show("absence, growth of the store", (last - first) / MB, "MB")
-        show("absence, transferred", away.link.bytes / MB, "MB")
+        figure("absence, growth of the store", (last - first) / MB, "MB")
+        figure("absence, transferred", away.link.bytes / MB, "MB")
 
     def restore(self) -> None:
         """From a restore to the first send: without files, and with ten times the store in them."""
@@ -303,7 +305,7 @@ class Bench:
                 node.run("restore", backup, "--files-later", "--keys", self.cluster.keys)
                 node.start()
                 send(node.api, *sender, "restored")
-                show(f"restore to the first send, {backup.name}", time.monotonic() - began, "s")
+                figure(f"restore to the first send, {backup.name}", time.monotonic() - began, "s")
 
     def pace(self) -> None:
         """The trace's start, with a group for each day, and checkpoints by the trace's clock."""
@@ -320,8 +322,8 @@ class Bench:
                     if number % every == 0:
                         node.checkpoint()
                 name = f"the trace with a checkpoint every {every} min"
-                show(name, self.rest(node) / len(lines), "bytes a message")
-                show(name, len(files(node.engine)), "files")
+                figure(name, self.rest(node) / len(lines), "bytes a message")
+                figure(name, len(files(node.engine)), "files")
 
 
 def main() -> None:
@@ -333,7 +335,7 @@ def main() -> None:
     parser.add_argument("--trace", type=Path, help="by default the text is generated")
     parser.add_argument("--keep", type=Path, help="a folder that keeps the loaded store for reuse")
     parser.add_argument("--hours", type=float, default=24, help="that `writes` plays")
-    parser.add_argument("--checkpoint-minutes", type=int, default=60, help="1 for release ede8f65")
+    parser.add_argument("--checkpoint-minutes", type=int, default=60, help="1 for release 0.1.3")
     parser.add_argument("--pace-messages", type=int, default=10_000, help="that `pace` plays")
     parser.add_argument("--quiet", type=float, default=12, help="seconds that show an idle engine")
     options = parser.parse_args()

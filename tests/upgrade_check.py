@@ -53,7 +53,7 @@ def age(cluster: Cluster, ledger: Ledger, checkpoints: int, size: float) -> None
 
 
 def shrink_disk(node: Node, share: float) -> None:
-    """Shrinks the disk to this usage, not counting recycled log segments, which are easily freed."""
+    """Shrinks the disk to this usage, excluding recycled log segments, which are easily freed."""
     log = node.data / "shards/0/log"
     # A restart purges the log at once.
     node.stop()

@@ -7,9 +7,7 @@ import shutil
 import signal
 import sys
 import tempfile
-import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -73,14 +71,3 @@ def files(folder: Path) -> dict[Path, int]:
 def allocated(folder: Path) -> int:
     """The bytes that a folder takes."""
     return sum(files(folder).values())
-
-
-def peak_bytes(folder: Path, work: Callable[[], object]) -> int:
-    """The most that a folder is seen to take during some work."""
-    with ThreadPoolExecutor(1) as pool:
-        done, peak = pool.submit(work), 0
-        while not done.done():
-            peak = max(peak, allocated(folder))
-            time.sleep(0.02)
-        done.result()
-    return peak

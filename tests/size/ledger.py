@@ -58,7 +58,7 @@ class Ledger:
         return sum(size for messages in self.groups.values() for _, _, size, _ in messages)
 
     def verify(self, api: Api) -> int:
-        """Asserts that a node has exactly these messages, except evicted ones. Returns the count."""
+        """Asserts that a node has exactly these messages, unless evicted. Returns their count."""
         count = 0
         for group, messages in self.groups.items():
             found = [

@@ -6,35 +6,11 @@ import os
 import time
 from collections import Counter
 from contextlib import suppress
-from pathlib import Path
+
+from benchmark import proc, proc_field
 
 from size.disks import files
 from size.nodes import Node
-
-
-def _proc(node: Node) -> Path:
-    assert node.process
-    return Path(f"/proc/{node.process.pid}")
-
-
-def _field(file: Path, name: str) -> int:
-    return int(file.read_text().split(f"\n{name}:")[1].split()[0])
-
-
-def cpu_s(node: Node) -> float:
-    """Its processor time since it started."""
-    fields = (_proc(node) / "stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def resident_mib(node: Node, *, peak: bool = False) -> float:
-    """Its resident memory."""
-    return _field(_proc(node) / "status", "VmHWM" if peak else "VmRSS") / 1_024
-
-
-def read_bytes(node: Node) -> int:
-    """What it has read from the disk itself."""
-    return _field(_proc(node) / "io", "read_bytes")
 
 
 def written(node: Node) -> Counter[str]:
@@ -43,12 +19,12 @@ def written(node: Node) -> Counter[str]:
     Checkpoint threads are short-lived, so their share is the total minus that of the other threads.
     """
     threads: Counter[str] = Counter()
-    for task in (_proc(node) / "task").iterdir():
+    for task in (proc(node) / "task").iterdir():
         with suppress(FileNotFoundError, ProcessLookupError):
-            threads[(task / "comm").read_text().strip()] += _field(task / "io", "wchar")
+            threads[(task / "comm").read_text().strip()] += proc_field(task / "io", "wchar")
     return Counter(
         compaction=sum(count for name, count in threads.items() if "fjall" in name),
-        checkpoints=_field(_proc(node) / "io", "wchar") - threads.total() + threads["roost-low"],
+        checkpoints=proc_field(proc(node) / "io", "wchar") - threads.total() + threads["roost-low"],
     )
 
 

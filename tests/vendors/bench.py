@@ -9,17 +9,15 @@ import argparse
 import asyncio
 import itertools
 import json
-import math
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing
 from pathlib import Path
-from statistics import mean
-from typing import TypeVar
 from urllib.parse import urlencode
 
+from benchmark import alternate, compare, percentile_ms
 from launcher import until
 
 from loopback import Authority, Connections, Request, Response, run, wait_until
@@ -27,22 +25,22 @@ from nodes import Cluster, unique
 from push import GRACE_S, WebPush, encode
 from wechat import Bridge, Follower, xml
 
-T = TypeVar("T")
 #: A target, a body and headers.
 Post = tuple[str, bytes, dict[str, str]]
 
+ROUNDS = 2
 WEB_PUSH = "web-push@4.0.0"
 #: Requests a second, and as many users.
 RATE = 200
-#: Requests that a sender has under way.
+#: Requests that a sender has in flight.
 AT_ONCE = 128
 TEXT = "知道呀，是一部改编于美国小说家尼古拉斯·斯帕克斯的同名小说的电影。"
-#: The tests' nodes have longer ones.
+#: The production default, which overrides the longer timers of test nodes.
 DEFAULT_TIMERS = ("--peer-latency", "70ms")
 
 
 class Counter(WebPush):
-    """A push service and a push webhook that only count, so that they limit nobody."""
+    """A push service and a push webhook that only count, so that they are no bottleneck."""
 
     protocols = ("http/1.1",)
 
@@ -53,24 +51,11 @@ class Counter(WebPush):
         self.size = 0
 
     async def handle(self, request: Request) -> Response:
-        """Accepts all."""
+        """Counts and accepts every notification."""
         count = request.body.count(b'"token":') if request.path == "/webhook" else 1
         self.times += [time.monotonic()] * count
         self.size = len(request.body)
         return self.accepted
-
-
-def alternate(first: Callable[[], T], second: Callable[[], T]) -> tuple[list[T], list[T]]:
-    """Two results of each."""
-    a, b, c, d = first(), second(), second(), first()
-    return [a, d], [b, c]
-
-
-def report(what: str, names: tuple[str, str], runs: tuple[list[float], list[float]]) -> None:
-    """Prints the means, the single runs and the ratio."""
-    print(f"{what}: ratio {mean(runs[0]) / (mean(runs[1]) or math.nan):.2f}")
-    for name, values in zip(names, runs, strict=True):
-        print(f"  {name}: {mean(values):,.1f} ({'; '.join(f'{it:,.1f}' for it in values)})")
 
 
 async def offer(cluster: Cluster, posts: Iterable[Post]) -> list[float]:
@@ -154,7 +139,8 @@ def web_push_rate(cluster: Cluster, seconds: int) -> None:
             subprocess.run(script, input=json.dumps(job), text=True, check=True)
             return rate()
 
-        report("Web Push notifications/s", ("Roost", WEB_PUSH), alternate(built_in, node))
+        runs = alternate(ROUNDS, {"Roost": built_in, WEB_PUSH: node})
+        compare("Web Push notifications/s", runs, WEB_PUSH)
 
 
 def send_rate(cluster: Cluster, seconds: int) -> None:
@@ -189,10 +175,10 @@ def send_rate(cluster: Cluster, seconds: int) -> None:
             cluster.admin.remove_webhook("gateway")
             return measured
 
-        ours, theirs = alternate(built_in, webhook)
-        for place, what in enumerate(["Sends/s", "Notifications/s meanwhile"]):
-            runs = [it[place] for it in ours], [it[place] for it in theirs]
-            report(what, ("with a Web Push sender", "with a push webhook"), runs)
+        results = alternate(ROUNDS, {"Web Push sender": built_in, "push webhook": webhook})
+        for index, title in enumerate(["Sends/s", "Notifications/s meanwhile"]):
+            runs = {name: [it[index] for it in rounds] for name, rounds in results.items()}
+            compare(title, runs, "push webhook")
 
 
 def callback_latency(cluster: Cluster, seconds: int) -> None:
@@ -208,17 +194,16 @@ def callback_latency(cluster: Cluster, seconds: int) -> None:
 
         def p99_ms(posts: list[Post]) -> float:
             # The first second is a warm-up.
-            latencies = sorted(run(offer(cluster, posts))[RATE:])
-            return latencies[len(latencies) * 99 // 100] * 1000
+            return percentile_ms(run(offer(cluster, posts))[RATE:], 99)
 
-        runs = alternate(
-            lambda: p99_ms([callback(it) for it in followers * (seconds + 1)]),
-            lambda: p99_ms(list(itertools.islice(load, (seconds + 1) * RATE))),
-        )
-        report(f"p99 in ms at {RATE}/s", ("callback", "HTTP send"), runs)
+        variants = {
+            "callback": lambda: p99_ms([callback(it) for it in followers * (seconds + 1)]),
+            "HTTP send": lambda: p99_ms(list(itertools.islice(load, (seconds + 1) * RATE))),
+        }
+        compare(f"p99 in ms at {RATE}/s", alternate(ROUNDS, variants), "HTTP send")
         senders = sorted(sender for sender, _ in bridge.texts())
-        assert senders == sorted(it.user for it in followers * 2 * (seconds + 1))
-        print(f"  each of {len(senders)} callbacks is stored once")
+        assert senders == sorted(it.user for it in followers * ROUNDS * (seconds + 1))
+        print(f"each of {len(senders)} callbacks is stored once")
 
 
 PARTS = {"web-push": web_push_rate, "sends": send_rate, "callbacks": callback_latency}

@@ -129,7 +129,7 @@ class Playback:
 
 
 def replies(follower: Follower) -> tuple[list[str], int]:
-    """The deduplicated lines that a follower received, and the number of replies with duplicates."""
+    """A follower's received lines, deduplicated, and the number of replies with duplicates."""
     lines: dict[str, None] = {}
     repeated = 0
     for text in list(follower.phone.shown):
