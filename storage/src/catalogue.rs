@@ -119,8 +119,13 @@ pub mod version {
     /// An import can be replaced until it is used, and carries users' restrictions.
     pub const IMPORT_CORRECTIONS: u32 = 18;
 
+    /// A conversation that leaves `until_delivered` retention records which messages only devices have.
+    pub const DELIVERED_MESSAGES: u32 = 19;
+    /// A logout, and an import into an empty conversation, recheck what they delete.
+    pub const CHECKED_REMOVALS: u32 = DELIVERED_MESSAGES;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = IMPORT_CORRECTIONS;
+    pub const NEWEST: u32 = DELIVERED_MESSAGES;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -229,6 +234,7 @@ pub(crate) enum Kind {
     OpenedImport = 135,
     ErasedImport = 136,
     DiscardedImport = 137,
+    DeliveredTo = 138,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -44,7 +44,7 @@ fn check_condition(tx: &Tx<'_>, condition: &Condition) -> Result<(), Refusal> {
         Condition::Webhook { id, settings } => state.feed.settings_of(id) == settings.as_deref(),
         Condition::Feed(kept) => state.feed.kept == *kept,
         Condition::Grounds { user, grounds } => {
-            state.require(version::PERMISSIONS)?;
+            state.require(condition.version())?;
             check_size("grounds", grounds.len(), MAX_MEMBERS_PER_COMMAND)?;
             grounds.iter().try_fold(true, |all, ground| {
                 tx.holds(user, ground, tx.now_ms()).map(|holds| all && holds)

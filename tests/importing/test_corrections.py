@@ -250,9 +250,42 @@ def test_a_typo_or_a_skipped_message_gives_no_more_access(site: Site) -> None:
     assert (site.texts("bob"), site.texts("cy"), site.upload("cy", b"x")) == ([], ["m7"], None)
 
 
-def test_a_direct_conversation_with_a_wrong_user_is_named(site: Site) -> None:
+def test_a_direct_conversation_with_a_wrong_user_fails_until_it_is_cancelled(site: Site) -> None:
     site.load([direct("d", "ann", "bob"), message("d", 1)])
-    assert "ann and bob" in site.load([direct("d", "ann", "cy"), message("d", 1)], "--reload")
+    site.load([direct("d", "ann", "eve"), message("d", 1)], "--prefix=other-")
+    right = [direct("d", "ann", "cy"), message("d", 1)]
+    assert "ann and bob" in site.load(right, "--reload", ok=False)
+    site.load(right, "--skip-invalid")
+    assert "another user" in site.load(right, "--verify", ok=False)
+    site.run("import", "cancel", site.listed("bob")[0]["id"])
+    site.load(right, "--verify")
+    assert [site.texts(user) for user in ("bob", "cy", "eve")] == [[], ["m1"], ["m1"]]
+
+
+def test_a_reload_fails_for_an_imported_relation_that_the_input_lacks(site: Site) -> None:
+    right = [{"user": {"id": "ann", "name": "Ann"}}]
+    site.load([*right, {"relation": {"user": "ann", "other": "bob", "contact": True}}])
+    assert "error" not in site.ask("ann", "relate", user="eve", blocked=True)
+    assert "ann also has `contact` for bob" in site.load(right)
+    for flag in "--reload", "--verify":
+        assert "ann also has `contact` for bob" in site.load(right, flag, ok=False)
+    site.ask("ann", "relate", user="bob", contact=False)
+    site.load(right, "--reload")
+
+
+@pytest.mark.parametrize("first", ["--hold", "--reload"])
+def test_other_bytes_in_a_file_of_the_same_size_are_reloaded(site: Site, first: str) -> None:
+    lines = [room("g", picture={"path": "p.png"}), member("g", "ann")]
+    lines += [message("g", 1), message("g", 2, files=[{"path": "a"}])]
+    for name in "a", "p.png":
+        (site.folder / name).write_text("old")
+    site.load(lines, first)
+    for name in "a", "p.png":
+        (site.folder / name).write_text("new")
+        assert "--reload" in site.load(lines, ok=False)
+        assert "to reload" in site.load(lines, "--reload")
+        site.load(lines, "--verify")
+    assert "to reload" not in site.load(lines, "--reload")
 
 
 def test_an_empty_group_keeps_its_members_through_a_hold_and_its_mutes(site: Site) -> None:

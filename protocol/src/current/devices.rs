@@ -180,6 +180,10 @@ pub struct Connected {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub logout_key: Option<String>,
+    /// If the user's name was reused: when its previous owner was deleted, in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub previous_owner_deleted_at_ms: Option<u64>,
 }
 
 /// The bounds in force on a connection, as `connect` answers them.

@@ -46,6 +46,7 @@ export declare function lastPlaced(row: import('./types.js').Conversation): {
     retention?: import("./wire.js").components["schemas"]["Retention"];
     active_at_ms?: number;
     stale_at_ms?: number;
+    delivered_to?: number;
     title: string;
     member_count?: number;
     mentions: number;

@@ -185,6 +185,8 @@ export interface components {
             active_at_ms?: number;
             /** With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch. */
             stale_at_ms?: number;
+            /** With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it. */
+            delivered_to?: number;
         };
         /** The result of a change to a conversation. */
         ConversationVersion: {

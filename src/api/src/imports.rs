@@ -162,6 +162,9 @@ pub struct ImportPart {
     /// With `after` 0: takes the place of an `empty` conversation, whose members and description are removed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub adopt: bool,
+    /// With `adopt`: the part is ignored unless the conversation still has this `restrictions_hash`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restrictions_hash: Option<String>,
     /// With the description: any hash of that and all members, as up to 32 hexadecimal digits.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outline: String,
@@ -348,6 +351,12 @@ pub struct ImportState {
     /// Whether an earlier import of it was deleted, other than by cancelling.
     #[serde(default, skip_serializing_if = "is_default")]
     pub erased: bool,
+    /// When its import began.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub began_at_ms: u64,
+    /// If it is `empty`: a hash of its bans, mutes, terms and retention.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restrictions_hash: Option<String>,
 }
 
 /// The states of some imports.
@@ -391,6 +400,9 @@ pub struct ImportLookup {
     /// The `next` of the previous page of its relations.
     #[serde(default, skip_serializing_if = "is_default")]
     pub relations_after: Option<String>,
+    /// Whether those relations have only the fields that an import has set.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub only_imported: bool,
     /// Asks for a page of the users with restrictions: empty at first, and then the previous `restricted_next`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub restricted_after: Option<String>,
@@ -437,6 +449,9 @@ pub struct ImportUserFacts {
     /// Whether anything has named it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub exists: bool,
+    /// Whether it has any relation.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_relations: bool,
     /// When the name's previous owner was deleted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reused_after_ms: Option<u64>,

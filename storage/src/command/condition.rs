@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::Command;
 use super::parts::maybe_copied;
-use crate::model::{ConversationId, UserId, WebhookId};
+use crate::model::{ConversationId, DeviceId, UserId, WebhookId};
 use crate::store::MetadataKey;
 use crate::version;
 use crate::webhooks::{FeedKept, WebhookSettings};
@@ -52,6 +52,11 @@ impl Condition {
             Self::Settings(..) | Self::Note { .. } | Self::Webhook { .. } | Self::Feed(..) => {
                 version::CONDITIONS
             }
+            Self::Grounds { grounds, .. }
+                if grounds.iter().any(|it| matches!(it, Ground::Registered(..))) =>
+            {
+                version::CHECKED_REMOVALS
+            }
             Self::Grounds { .. } => version::PERMISSIONS,
         }
     }
@@ -68,6 +73,8 @@ pub enum Ground {
     Writer(ConversationId),
     /// The user's name was not reused after a deletion at or after this time, when the user's token was issued.
     IssuedAt(u64),
+    /// This device of the user was first registered at this time. Since version 19.
+    Registered(DeviceId, u64),
 }
 
 /// The command inside a [`Command::If`]. At most two are nested, so decoding cannot recurse without a bound.

@@ -34,7 +34,8 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
             take_step(tx, &source, at, step, Some(&details))
         }
         Import::Discard(id) => corrections::discard(tx, &id),
-        Import::Adopt(source) => adopt(tx, &source),
+        Import::Adopt(source) => adopt(tx, &source, None),
+        Import::AdoptUnchanged { source, restrictions } => adopt(tx, &source, Some(restrictions)),
         Import::Cancel(id) => cancel(tx, &id),
     };
     tx.write(|to| to.active.feed = feed);
@@ -76,13 +77,16 @@ fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
     hold(tx, id)
 }
 
-fn adopt(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
+fn adopt(tx: &mut Tx<'_>, source: &Source, expected: Option<u128>) -> Result<Reply, Refusal> {
     let Some(id) = find(tx, source)? else { return begin(tx, source) };
     if tx.is_held(&id)? {
         return begin(tx, source);
     }
     let record =
         tx.conversation(&id)?.filter(|it| it.tail == it.deleted_to()).ok_or(Rejection::Changed)?;
+    if expected.is_some() && expected != Some(restrictions::hash(tx, &id, &record)?) {
+        return Err(Rejection::Changed.into());
+    }
     if let Source::Direct(users) = source {
         check_users(tx, users, u64::MAX)?;
     }

@@ -31,7 +31,7 @@ fates! {
         NameMigration, ForwardedBatch, SkippedIds, GarbageQueue, Garbage, FileDetails, UnsentByTime,
         EndedFile, DeliveredByTime, DeliveredInDeleted, MessageWithFiles, BackupHolds, KeptByHold,
         ErasedFiles, FileMigration, OwnUnread, FilePlacement, PlacementByStage, ObjectDeletion, Expiry,
-        ExpiryMigration, UnsettledBatch; Ending, Departure
+        ExpiryMigration, UnsettledBatch, DeliveredTo; Ending, Departure
     ]
     Fate::LeftOut("the cluster's settings, with its policies, filter and queue limits") => [
         Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation;

@@ -52,6 +52,9 @@ pub enum Import {
     },
     /// Restricts a user, unless an import has done the same before.
     Restrict { user: UserId, restriction: Restriction },
+    /// [`Self::Adopt`], rejected as `Changed` unless the conversation's bans, mutes, terms and retention have this
+    /// [hash](crate::store::View::restrictions_hash). It needs [`version::CHECKED_REMOVALS`].
+    AdoptUnchanged { source: Source, restrictions: u128 },
 }
 
 /// What a step has besides its released fields.
@@ -278,6 +281,7 @@ impl Import {
             | Self::Begin(_)
             | Self::Continue { .. }
             | Self::Cancel(_) => version::IMPORTS,
+            Self::AdoptUnchanged { .. } => version::CHECKED_REMOVALS,
             _ => version::IMPORT_CORRECTIONS,
         }
     }
@@ -287,7 +291,9 @@ impl Import {
         let step = match self {
             Self::Continue { step, .. } | Self::ContinueWith { step, .. } => step,
             // Each member is told.
-            Self::Discard(_) | Self::Adopt(_) => return super::MAX_STEP_MEMBERS,
+            Self::Discard(_) | Self::Adopt(_) | Self::AdoptUnchanged { .. } => {
+                return super::MAX_STEP_MEMBERS;
+            }
             _ => return 2,
         };
         match step {

@@ -10,15 +10,16 @@ use super::record::keys;
 use super::users::{DELETION, FILE_QUOTA, SUSPENSION};
 use crate::catalogue::Kind;
 use crate::command::Reply;
+use crate::conversations::Terms;
 use crate::files::FileCommand;
 use crate::members::query::MemberLookup as _;
 use crate::members::rights::Rights as _;
 use crate::messages::send::record_outsider;
-use crate::model::{ConversationId, DeviceId, UserId};
+use crate::model::{ConversationId, ConversationRecord, DeviceId, Retention, UserId};
 use crate::store::View;
 use crate::store::apply::check_size;
 use crate::store::keys::{Parts, key_for};
-use crate::store::lookup::Lookup as _;
+use crate::store::lookup::Lookup;
 use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
 use crate::users::Deletion;
@@ -141,6 +142,18 @@ pub(super) fn add_former(
     Ok(())
 }
 
+/// The hash of a conversation's bans, terms, retention and first 5,000 mutes; 0 if it has none. Log entries contain it, so it must not change.
+pub(super) fn hash(
+    store: &impl Lookup,
+    id: &ConversationId,
+    record: &ConversationRecord,
+) -> Result<u128, Fault> {
+    let mutes = store.metadata_after(members::keys::muted_in(id), &[], 5_000)?;
+    let all = (store.banned(id)?, record.terms, record.retention, mutes);
+    let is_none = all == (BTreeSet::new(), Terms::default(), Retention::Forever, Vec::new());
+    Ok(if is_none { 0 } else { xxhash_rust::xxh3::xxh3_128(&crate::codec::encode(&all)) })
+}
+
 #[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
     /// Whether anything is stored under this name.
@@ -210,6 +223,11 @@ impl View<'_> {
             })
         };
         users.into_iter().take(limit).map(read).collect()
+    }
+
+    /// What [`Import::AdoptUnchanged`](super::Import::AdoptUnchanged) expects of a conversation.
+    pub fn restrictions_hash(&self, id: &ConversationId) -> Result<u128, Fault> {
+        self.conversation(id)?.map_or(Ok(0), |record| hash(self, id, &record))
     }
 
     /// The newest message from before a member joined.

@@ -90,6 +90,15 @@ fn has_imported_profile(store: &impl Lookup, user: &UserId) -> Result<bool, Faul
 }
 
 impl View<'_> {
+    /// Whether an import has offered a user's contact (or request), remark and block for another.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn imported_relation(&self, user: &UserId, other: &UserId) -> Result<[bool; 3], Fault> {
+        let has = |which| self.metadata_at(&keys::fact(user, other, which)).map(|it| it.is_some());
+        Ok([has(CONTACT)? || has(REQUEST)?, has(REMARK)?, has(BLOCK)?])
+    }
+
     /// Whether a profile is as an import has set it; `None` if no import has offered one.
     ///
     /// # Errors

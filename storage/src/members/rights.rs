@@ -206,6 +206,9 @@ pub(crate) trait Rights: Metadata + Direct {
                 self.membership(user, id)?.is_some() && self.membership(other, id)?.is_some()
             }
             Ground::Writer(id) => self.write_refusal(user, id, now_ms)?.is_none(),
+            Ground::Registered(device, at_ms) => {
+                self.device(user, device)?.is_some_and(|it| it.registered_at_ms == *at_ms)
+            }
             Ground::IssuedAt(at_ms) => self.reuse(user)?.is_none_or(|it| it.deleted_at_ms < *at_ms),
         })
     }

@@ -16,6 +16,11 @@ pub(super) fn release_times(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::ReleaseTimes, "", id.as_str())
 }
 
+/// The key of the newest message that a conversation had released when it left `UntilDelivered`.
+pub(super) fn delivered_to(id: &ConversationId) -> Vec<u8> {
+    key_for(Kind::DeliveredTo, "", id.as_str())
+}
+
 /// The key of the record that holds the [`Eviction`](crate::retention::Eviction).
 pub(super) fn eviction() -> Vec<u8> {
     key_for(Kind::Eviction, "", "")

@@ -18,6 +18,7 @@ use crate::model::ConversationId;
 use crate::planted::Bug;
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup;
+use crate::store::metadata::Metadata as _;
 use crate::store::records::State;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
@@ -111,6 +112,11 @@ pub(crate) fn retain(
     // If it kept all so far, every lifetime in its messages is a sender's, whatever it keeps later.
     let former = former.or(tx.ledger.state.since(version::EVICTION).then_some((0, 0)));
     record.let_go = Released { places, to: to.max(first - 1), former };
+    if matches!(record.retention, Retention::UntilDelivered { .. })
+        && tx.ledger.state.since(version::DELIVERED_MESSAGES)
+    {
+        metadata::put_value(tx, keys::delivered_to(conversation), Some(&record.gone_to()))?;
+    }
     record.retention = retention;
     tx.load_members(place)?;
     tx.write(|to| {
@@ -194,6 +200,24 @@ pub(crate) fn release(
 impl View<'_> {
     pub(crate) fn state(&self) -> State {
         self.in_hot(|hot| hot.state.clone())
+    }
+
+    /// The newest message that was released when a conversation last left `UntilDelivered`, or 0. Devices may hold the only
+    /// copies up to it, also those that never saw that retention.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    #[doc(hidden)]
+    pub fn delivered_to(
+        &self,
+        id: &ConversationId,
+        record: &ConversationRecord,
+    ) -> Result<u64, Fault> {
+        if record.gone_to() == record.deleted_to() {
+            return Ok(0);
+        }
+        let to = self.decoded_or_default("the last delivered message", &keys::delivered_to(id))?;
+        Ok(if to > record.deleted_to() { to } else { 0 })
     }
 
     /// Scans the next conversations. Returns the commands that release what is due at `now_ms`.

@@ -288,6 +288,7 @@ fn commands(vectors: &mut Vectors) {
             Shared: Ground::Shared(user("bob"), group()),
             Writer: Ground::Writer(group()),
             IssuedAt: Ground::IssuedAt(7),
+            Registered: Ground::Registered("d".parse().unwrap(), 7),
         }
     );
     variants!(

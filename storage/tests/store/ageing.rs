@@ -293,6 +293,11 @@ fn age(
         site.run_jobs();
         if site.now_ms >= setting.next_pass_ms(erased_ms) {
             site.erase();
+            println!(
+                "day {number}: {} messages, peak of {} bytes",
+                site.store.counts().messages,
+                site.watch.peak_bytes()
+            );
             // What ends from now on waits for the next pass, which is within the deadline too.
             site.check_files(folder.path(), 2 * MINUTE);
             assert!(

@@ -39,21 +39,20 @@ pub(crate) fn marks_in(database: &Path) -> BTreeSet<u64> {
 pub(crate) fn due_commands(store: &Store, now_ms: u64) -> Vec<Command> {
     let (mut expiry, mut release, mut trim) =
         (ExpirySearch::default(), ReleaseSearch::default(), TrimSearch::default());
-    let found = store.view(|view| {
-        let mut found = [view.erasures()?, view.expiry_migration_steps()?].concat();
-        found.extend(view.garbage_step()?);
-        while !expiry.has_ended() {
-            found.extend(view.expired(&mut expiry, now_ms)?);
-        }
-        while !release.has_ended() {
-            found.extend(view.needless(&mut release, now_ms)?);
-        }
-        while !trim.has_ended() {
-            found.extend(view.overfull(&mut trim, now_ms)?);
-        }
-        Ok(found)
-    });
-    found.unwrap()
+    let mut found =
+        store.view(|view| Ok([view.erasures()?, view.expiry_migration_steps()?].concat())).unwrap();
+    found.extend(store.view(|view| view.garbage_step()).unwrap());
+    // Each step has its own view, as on a node: the view counts the step's read budget.
+    while !expiry.has_ended() {
+        found.extend(store.view(|view| view.expired(&mut expiry, now_ms)).unwrap());
+    }
+    while !release.has_ended() {
+        found.extend(store.view(|view| view.needless(&mut release, now_ms)).unwrap());
+    }
+    while !trim.has_ended() {
+        found.extend(store.view(|view| view.overfull(&mut trim, now_ms)).unwrap());
+    }
+    found
 }
 
 pub(crate) fn with_lifetime(mut send: Command, lifetime_ms: u64) -> Command {

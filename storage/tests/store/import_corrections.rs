@@ -2,7 +2,7 @@
 
 use roost_storage::command::{Command, Outcome, Rejection, Reply};
 use roost_storage::imports::*;
-use roost_storage::version::IMPORT_CORRECTIONS;
+use roost_storage::version::{CHECKED_REMOVALS, IMPORT_CORRECTIONS};
 
 use crate::due::node_under;
 use crate::support::*;
@@ -107,4 +107,24 @@ fn a_restriction_needs_its_version_is_imported_once_and_deletes_nobody() {
         assert!(node.run(send_to("ann", name, name, "hi")).is_err());
     }
     assert_whole(&node);
+}
+
+#[test]
+fn an_empty_conversation_is_adopted_only_with_the_restrictions_that_were_seen() {
+    let mut node = node_under(CHECKED_REMOVALS);
+    let id = import(&mut node, 0);
+    let hash =
+        |node: &Node| node.store.view(|view| view.restrictions_hash(&conversation(&id))).unwrap();
+    let adopt = |restrictions| Import::AdoptUnchanged { source: source(), restrictions };
+    let seen = hash(&node);
+    node.run(crate::erasure::retain_for(&id, 60_000)).unwrap();
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    for outdated in [0, seen] {
+        assert_eq!(run(&mut node, adopt(outdated)), Err(Rejection::Changed));
+    }
+    let seen = hash(&node);
+    run(&mut node, adopt(seen)).unwrap();
+    assert_eq!(hash(&node), 0);
+    assert_eq!(format!("{seen:x}"), "HASH", "logs contain such hashes");
 }

@@ -82,6 +82,7 @@ struct User {
     devices: BTreeMap<DeviceId, (DeviceKind, u64)>,
     /// When devices were last noted to be in use.
     used_ms: BTreeMap<DeviceId, u64>,
+    registered_ms: BTreeMap<DeviceId, u64>,
     /// Whether the command that first named it has ended.
     has_appeared: bool,
 }
@@ -127,6 +128,8 @@ struct Conversation {
     introduced: BTreeMap<(usize, UserId), usize>,
     /// The newest message when it was deleted last.
     deleted_to: usize,
+    /// How many messages were gone when it last left `UntilDelivered`.
+    delivered_to: usize,
 }
 
 #[derive(Debug, Default)]
@@ -338,6 +341,7 @@ impl Model {
                 self.batches.knows_pipelining |= version >= version::PIPELINING;
                 self.imports.is_known |= version >= version::IMPORTS;
                 self.corrections.are_known |= version >= version::IMPORT_CORRECTIONS;
+                self.corrections.checks_removals |= version >= version::CHECKED_REMOVALS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 self.raise_for_files(version);

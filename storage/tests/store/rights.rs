@@ -202,3 +202,18 @@ fn a_shared_conversation_is_found_among_many() {
     node.run(add(by("alice"), "g-0-9", &["bob"])).unwrap();
     assert_eq!(shared(&node).unwrap(), Some(conversation("g-0-9")));
 }
+
+#[test]
+fn a_late_logout_spares_a_new_registration_of_the_device() {
+    let mut node = crate::due::node_under(roost_storage::version::CHECKED_REMOVALS);
+    let grounds = vec![Ground::Registered(device("phone"), 1_000_000)];
+    let logout = Command::RemoveDevice { user: user("bob"), device: device("phone") }
+        .only_if(Condition::Grounds { user: user("bob"), grounds });
+    for (at_ms, outcome) in [
+        (1_000_000, Ok(roost_storage::command::Reply::Deleted)),
+        (1_000_001, Err(Rejection::Changed)),
+    ] {
+        node.run_at(at_ms, register("bob", "phone")).unwrap();
+        assert_eq!(node.run_at(at_ms, logout.clone()), outcome);
+    }
+}

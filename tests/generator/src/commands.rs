@@ -410,6 +410,10 @@ impl Generator {
     fn condition(&mut self, now_ms: u64) -> Condition {
         let holds = self.rng.chance(70);
         match self.rng.below(5) {
+            4 if !holds => {
+                let (user, device) = self.device();
+                Condition::Grounds { user, grounds: vec![Ground::Registered(device, now_ms)] }
+            }
             4 => {
                 let id = self.conversation();
                 let ground = |this: &mut Self| match this.rng.below(4) {

@@ -35,7 +35,7 @@ impl Known {
 
     pub(crate) fn learn_import(&mut self, import: &Import, reply: &Reply) {
         if let (
-            Import::Begin(source) | Import::Adopt(source),
+            Import::Begin(source) | Import::Adopt(source) | Import::AdoptUnchanged { source, .. },
             Reply::Created { conversation, .. },
         ) = (import, reply)
         {
@@ -74,6 +74,9 @@ impl Generator {
             (2 | 3, _) if corrects => self.restriction(now_ms),
             (4, _) if corrects => Import::Discard(self.conversation()),
             (5, Some((id, _))) if corrects => Import::Discard(id),
+            (20.., None) if corrects => {
+                Import::AdoptUnchanged { source: self.source(), restrictions: self.errs(10).into() }
+            }
             (6, _) | (7.., None) if corrects => Import::Adopt(self.source()),
             (0 | 1, _) => {
                 let user = self.user();
@@ -144,6 +147,8 @@ impl Generator {
                 self.rng.pick(&[0, u64::MAX]),
                 cleared_to,
             ));
+            let count = self.length(1, MAX_STEP_MEMBERS);
+            it.former.resize_with(count, || FormerMember::new(self.user(), u64::MAX, before));
         }
         it
     }

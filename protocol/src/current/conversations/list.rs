@@ -43,7 +43,7 @@ pub struct Conversations {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
-    /// Whether to report `active_at_ms` and `stale_at_ms`.
+    /// Whether to report `active_at_ms`, `stale_at_ms` and `delivered_to`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
     pub times: bool,
@@ -91,7 +91,7 @@ pub struct OneConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
-    /// Whether to report `active_at_ms` and `stale_at_ms`.
+    /// Whether to report `active_at_ms`, `stale_at_ms` and `delivered_to`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
     pub times: bool,

@@ -113,6 +113,10 @@ pub struct ConversationSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub stale_at_ms: Option<u64>,
+    /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub delivered_to: Option<u64>,
 }
 
 impl ConversationSummary {
@@ -126,7 +130,8 @@ impl ConversationSummary {
             + self.picture.as_deref().map_or(0, text)
             + self.data.iter().map(|(name, value)| text(name) + text(value) + 2).sum::<usize>()
             + LONGEST_NUMBER * self.pins.len()
-            + TIME_FIELD * self.active_at_ms.iter().chain(&self.stale_at_ms).count()
+            + TIME_FIELD
+                * [self.active_at_ms, self.stale_at_ms, self.delivered_to].iter().flatten().count()
     }
 }
 

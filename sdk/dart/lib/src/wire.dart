@@ -32,7 +32,8 @@ final class Conversation {
     retention = json['retention'] == null ? Retention.forever : Retention.fromJson(json['retention']),
     mentionsOnly = json['mentions_only'] == null ? false : json['mentions_only'] as bool,
     activeAtMs = json['active_at_ms'] == null ? null : json['active_at_ms'] as int,
-    staleAtMs = json['stale_at_ms'] == null ? null : json['stale_at_ms'] as int;
+    staleAtMs = json['stale_at_ms'] == null ? null : json['stale_at_ms'] as int,
+    deliveredTo = json['delivered_to'] == null ? null : json['delivered_to'] as int;
 
   final String id;
 
@@ -110,6 +111,10 @@ final class Conversation {
   /// With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since
   /// the Unix epoch.
   final int? staleAtMs;
+
+  /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may
+  /// hold the only copies up to it.
+  final int? deliveredTo;
 }
 
 /// A page of a conversation's messages.

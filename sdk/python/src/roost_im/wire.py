@@ -332,6 +332,10 @@ class Conversation:
     """With `times`: when an expiry or the end of a mute next changes this summary, in
     milliseconds since the Unix epoch.
     """
+    delivered_to: int | None = field(default=None, kw_only=True)
+    """With `times`: the newest message that an earlier `until_delivered` retention removed.
+    Devices may hold the only copies up to it.
+    """
 
     @property
     def picture_file(self) -> FileRef | None:
@@ -369,6 +373,7 @@ class Conversation:
             found.get("mentions_only", False),
             active_at_ms=found.get("active_at_ms"),
             stale_at_ms=found.get("stale_at_ms"),
+            delivered_to=found.get("delivered_to"),
         )
 
 

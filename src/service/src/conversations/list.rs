@@ -232,7 +232,9 @@ fn own_summary(
         Some(position) => Some(position.at_ms.0),
         None => view.active_at_ms(user, &summary.id)?,
     };
+    let delivered_to = if times { view.delivered_to(&summary.id, &summary.record)? } else { 0 };
     let mut summary = summary_out(summary);
+    summary.delivered_to = (delivered_to > 0).then_some(delivered_to);
     (summary.active_at_ms, summary.stale_at_ms) = (active_at_ms, stale_at_ms);
     (summary.mentions_only, summary.terms.join) = (mentions_only, join);
     if let Some((last, own)) = summary.last.as_mut().zip(own) {

@@ -161,6 +161,10 @@ pub async fn admit(
         server_time_ms: now_ms,
         limits: build!(Limits { window }),
         logout_key,
+        previous_owner_deleted_at_ms: service
+            .reads
+            .look(|view| view.deleted_to_ms(&user))?
+            .filter(|ms| *ms < u64::MAX),
     });
     let admission = Admission { id, connected, start, cursor, window, numbers };
     Ok(Admitted { admission, seat, expires_at_ms, device_session: Arc::new(device_session) })

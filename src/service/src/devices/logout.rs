@@ -4,13 +4,15 @@
 //! key instead, which names one registration of one device and can only remove that.
 
 use roost_api::Deleted;
+use roost_cluster::SubmitError;
 use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Condition, Ground, Rejection};
 use roost_storage::model::{DeviceId, SettingId, UserId};
 use roost_storage::store::MetadataKey;
+use roost_storage::version;
 use serde::{Deserialize, Serialize};
 
-use crate::errors::error;
+use crate::errors::{error, submit_error};
 use crate::settings::change::change_note;
 use crate::signing::SigningKey;
 use crate::{Service, settings};
@@ -58,9 +60,15 @@ impl Service {
             return gone();
         }
         self.clear_superseded_push_tokens(&user, &device).await?;
-        match self.commit_deletion(Command::RemoveDevice { user, device }).await {
-            Err(why) if why.code == ErrorCode::NotFound => gone(),
-            result => result,
+        let mut command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
+        if self.version() >= version::CHECKED_REMOVALS {
+            let grounds = vec![Ground::Registered(device, at_ms)];
+            command = command.only_if(Condition::Grounds { user, grounds });
+        }
+        match self.submit(command, self.deadline()).await {
+            Ok(committed) => Ok(Deleted { deleted: true, applied: committed.index }),
+            Err(SubmitError::Rejected(Rejection::Changed | Rejection::NotFound(_))) => gone(),
+            Err(why) => Err(submit_error(&why)),
         }
     }
 
@@ -90,5 +98,18 @@ impl Service {
             .await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_logout_key_stays_valid() {
+        let signer: SigningKey = serde_json::from_value(vec![1; 32].into()).unwrap();
+        let key = "AQNhbm4FcGhvbmUHJLXIlw2fDKDA9QZv7jEPd0TmyFUiaSIjiNJGy-DQulU";
+        let Registration { user, device, at_ms } = signer.verify(key).unwrap();
+        assert_eq!((user.as_str(), device.as_str(), at_ms), ("ann", "phone", 7));
     }
 }

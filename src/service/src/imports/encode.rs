@@ -92,8 +92,15 @@ pub(super) fn part(
     has_details: bool,
 ) -> Result<Vec<Import>, ErrorBody> {
     let mut at = Position::new(part.after, field("after_hash", hash(&part.after_hash))?);
-    let begin = if part.adopt { Import::Adopt } else { Import::Begin };
-    let mut steps = Vec::from_iter((part.after == 0).then(|| begin(source.clone())));
+    let expected =
+        field("restrictions_hash", part.restrictions_hash.as_deref().map(hash).transpose())?;
+    let mut steps = Vec::from_iter((part.after == 0).then(|| match (part.adopt, expected) {
+        (true, Some(restrictions)) => {
+            Import::AdoptUnchanged { source: source.clone(), restrictions }
+        }
+        (true, None) => Import::Adopt(source.clone()),
+        (false, _) => Import::Begin(source.clone()),
+    }));
     let outline = field("outline", hash(&part.outline))?;
     let mut take = |at, step, mut details: Details| {
         let (source, is_plain) = (source.clone(), !has_details && details == Details::default());

@@ -13,7 +13,7 @@ use roost_api::imports::{
     ImportStates, ImportUserFacts, ImportsQuery, MAX_IMPORT_ENTRIES, export_key,
 };
 use roost_cluster::SubmitError;
-use roost_protocol::current::Relations;
+use roost_protocol::current::{Relations, RelationsPage};
 use roost_protocol::{ErrorBody, build};
 use roost_storage::command::{Command, Rejection};
 use roost_storage::imports::{Import, Source, Stage};
@@ -170,8 +170,14 @@ impl Service {
                 after: lookup.relations_after.map(Into::into),
                 limit: Some(MAX_PAGE as u32)
             });
-            relations =
-                Some(self.reads.relations(field("relations_of", user_id(user))?, page).await?);
+            let user = field("relations_of", user_id(user))?;
+            let page = self.reads.relations(user.clone(), page).await?;
+            relations = Some(match lookup.only_imported {
+                true => {
+                    self.reads.view(move |view| only_imported(view, &user, page.clone())).await?
+                }
+                false => page,
+            });
         }
         Ok(build!(ImportFacts {
             restricted: restricted.iter().map(|(user, _)| user.to_string()).collect(),
@@ -199,6 +205,7 @@ fn subject(step: &Import) -> String {
         Import::Relation { user, other, .. } => format!("{user}, {other}"),
         Import::Begin(source)
         | Import::Adopt(source)
+        | Import::AdoptUnchanged { source, .. }
         | Import::ContinueWith { source, .. }
         | Import::Continue { source, .. } => match source {
             Source::Direct([user, other]) => format!("{user}, {other}"),
@@ -207,6 +214,23 @@ fn subject(step: &Import) -> String {
         },
         _ => String::new(),
     }
+}
+
+/// Clears the fields of a user's relations that no import has set.
+fn only_imported(
+    view: &View<'_>,
+    user: &UserId,
+    mut page: RelationsPage,
+) -> Result<RelationsPage, Fault> {
+    for it in &mut page.relations {
+        let Ok(other) = UserId::new(&it.user) else { continue };
+        let [contact, remark, block] = view.imported_relation(user, &other)?;
+        it.contact.take_if(|_| !contact);
+        it.text.take_if(|_| !contact);
+        it.remark.take_if(|_| !remark);
+        it.blocked &= block;
+    }
+    Ok(page)
 }
 
 fn states(view: &View<'_>, sources: &[Source]) -> Result<Vec<ImportState>, Fault> {
@@ -244,15 +268,19 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
     };
     let (import, key) = (import.unwrap_or_default(), view.key_of(id)?);
     let outline = view.opened_import(id)?.filter(|it| it.outline > 0);
+    let empty = import.position.messages == 0
+        && (key.is_some() || record.kind == roost_storage::model::ConversationKind::Direct)
+        && view.is_unwritten(id)?;
+    let restrictions = empty.then(|| view.restrictions_hash(id)).transpose()?;
     Ok(build!(ImportState {
         stage,
         id: id.to_string(),
         kind: conversation_kind_out(record.kind),
         outline: outline.map(|it| format!("{:x}", it.outline)).unwrap_or_default(),
         unused: view.is_unused_import(id)?,
-        empty: import.position.messages == 0
-            && (key.is_some() || record.kind == roost_storage::model::ConversationKind::Direct)
-            && view.is_unwritten(id)?,
+        empty,
+        restrictions_hash: restrictions.map(|hash| format!("{hash:x}")),
+        began_at_ms: import.began_ms,
         key: key.map(Into::into),
         messages: import.position.messages,
         hash: format!("{:x}", import.position.hash),
@@ -301,6 +329,7 @@ fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFa
     Ok(build!(ImportUserFacts {
         deleted: deletion.is_some() && !stand_in,
         exists: view.has_user(user)?,
+        has_relations: !view.relations(user, None, 1)?.0.is_empty(),
         reused_after_ms,
         imported_profile: view.has_imported_profile(user)?,
         restrictions: build!(ImportRestrictions {

@@ -2,7 +2,9 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use data_encoding::HEXLOWER;
@@ -161,6 +163,13 @@ impl LocalFile {
         let mut hash = Sha256::new();
         io::copy(&mut File::open(&path)?, &mut hash)?;
         Ok((path, hash))
+    }
+
+    /// Whether it or its thumbnail may have changed within this time. Unlike the modification time, a copy cannot preserve the change time.
+    pub(super) fn was_written_within(&self, folder: &Path, age: Duration) -> bool {
+        let since = UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(age).as_secs();
+        !fs::metadata(folder.join(&self.path)).is_ok_and(|it| it.ctime().cast_unsigned() < since)
+            || self.thumbnail.as_ref().is_some_and(|it| it.was_written_within(folder, age))
     }
 
     /// Uploads it, or finds an earlier upload. `place` tells equal files of one message apart.

@@ -40,8 +40,12 @@ impl Findings {
     }
 
     pub(super) fn problem(&mut self, line: u64, why: impl Display) {
+        self.problem_without_line(&format!("{}: {why}", self.place(line)));
+    }
+
+    pub(super) fn problem_without_line(&mut self, why: &str) {
         self.problems += 1;
-        note!("{}", text(&format!("{}: {why}", self.place(line))));
+        note!("{}", text(why));
     }
 
     /// Reports a problem that `--skip-invalid` does not skip.

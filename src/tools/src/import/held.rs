@@ -32,7 +32,7 @@ pub(super) async fn status(listing: &Listing) -> anyhow::Result<()> {
         .await
 }
 
-fn described(it: &ImportState) -> String {
+pub(super) fn described(it: &ImportState) -> String {
     match (&it.key, &it.users[..]) {
         (Some(key), _) => name(key).to_string(),
         (None, []) => it.id.clone(),

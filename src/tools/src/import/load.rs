@@ -18,7 +18,7 @@ use super::format::UserLine;
 use super::nodes::Nodes;
 use super::pending::Pending;
 use super::plan::{Head, Plan, PlannedMessage};
-use super::replace::{Start, Surplus};
+use super::replace::Start;
 use crate::progress::Progress;
 
 /// The JSON of a request, unless one record alone is longer.
@@ -112,12 +112,6 @@ impl Loader<'_> {
         while let Some((head, mut at)) = tasks.next::<(Head, Start)>()? {
             if let Some(id) = &at.replaces {
                 self.nodes.cancel(id).await?;
-            }
-            // The plan may be hours old.
-            if let Some(id) = at.adopts.as_ref().filter(|_| !self.options.reload)
-                && Surplus::of(self.nodes, plan, &head, id).await?.needs_confirmation(&head)
-            {
-                return Err(Moved.into());
             }
             self.messages(plan, &head, &mut at).await?;
             if self.options.hold {
@@ -217,6 +211,7 @@ impl Loader<'_> {
                 source: source.clone(),
                 after: at.messages,
                 adopt: at.adopts.is_some() && self.adopted.replace(head.line) != Some(head.line),
+                restrictions_hash: at.adopts.clone(),
                 after_hash: hash.clone(),
                 hash
             }));

@@ -13,9 +13,11 @@ mod files;
 mod input;
 mod slack;
 mod nodes;
+mod outline;
 mod plan;
 mod resolve;
 mod replace;
+mod leftovers;
 mod pending;
 mod load;
 mod verify;
@@ -210,7 +212,7 @@ impl Options {
             verify::all(nodes, &plan, &context, self.hold, &mut findings).await?;
             0
         } else {
-            self.load(nodes, &plan, folder, &mut findings).await?
+            self.load(nodes, &plan, &context, &mut findings).await?
         };
         if let Some(path) = &self.map {
             write_map(nodes, &plan, path)
@@ -225,12 +227,12 @@ impl Options {
         &self,
         nodes: &Nodes,
         plan: &Plan,
-        folder: &Path,
+        context: &Context,
         findings: &mut Findings,
     ) -> anyhow::Result<u64> {
         let mut totals = None;
         for _ in 0..ATTEMPTS {
-            let pending = pending::find(nodes, plan, (folder, self), findings).await?;
+            let pending = pending::find(nodes, plan, (context, self), findings).await?;
             findings.remarks().for_each(|line| say!("{line}"));
             let [messages, conversations, unchanged] = totals
                 .get_or_insert([pending.messages, pending.conversations, pending.unchanged])
@@ -253,7 +255,7 @@ impl Options {
                 say!("the input can be imported");
                 return Ok(pending.left_held);
             }
-            let loaded = load::all(nodes, (plan, &pending), folder, self).await;
+            let loaded = load::all(nodes, (plan, &pending), &context.folder, self).await;
             if loaded.context("the import is unfinished; run it again to resume")? {
                 say!("{} {summary}", if self.hold { "held" } else { "imported" });
                 return Ok(pending.left_held);

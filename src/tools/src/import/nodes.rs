@@ -208,10 +208,15 @@ impl Nodes {
         .await
     }
 
+    /// A conversation's description, and its first message after this one.
+    pub(super) async fn export_one(&self, id: &str, after: u64) -> Result<ExportPage, ApiError> {
+        let path = format!("{}?after={after}&limit=1", CONVERSATION_EXPORT_PATH.fill([&id]));
+        self.call(Method::GET, &path, None).await
+    }
+
     /// What names a conversation, unless it was deleted.
     pub(super) async fn source(&self, id: &str) -> Result<Option<ImportSource>, ApiError> {
-        let path = CONVERSATION_EXPORT_PATH.fill([&id]) + "?limit=1";
-        match self.call::<ExportPage>(Method::GET, &path, None).await {
+        match self.export_one(id, 0).await {
             Err(why) if why.is_not_found() => Ok(None),
             page => Ok(Some(page?.source)),
         }
@@ -219,11 +224,21 @@ impl Nodes {
 
     /// All of a user's relations, in the order of the others' IDs.
     pub(super) async fn relations(&self, user: &str) -> anyhow::Result<Vec<Relation>> {
+        self.filtered_relations(user, false).await
+    }
+
+    /// With `only_imported`, they have only the fields that an import has set.
+    pub(super) async fn filtered_relations(
+        &self,
+        user: &str,
+        only_imported: bool,
+    ) -> anyhow::Result<Vec<Relation>> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
             let lookup = build!(ImportLookup {
                 relations_of: Some(user.to_owned()),
-                relations_after: after
+                relations_after: after,
+                only_imported
             });
             let page =
                 self.look_up(lookup).await?.relations.context("invalid response from the node")?;

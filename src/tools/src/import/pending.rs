@@ -15,12 +15,12 @@ use super::files::{LocalFile, likeness};
 use super::findings::{
     Findings, SKIPPED_CONVERSATIONS, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_USERS,
 };
-use super::format::UserLine;
+use super::format::{Context, UserLine};
 use super::nodes::Nodes;
 use super::plan::{Head, Plan, PlannedMessage};
 use super::replace::{self, Start, Surplus};
 use super::spool::Spool;
-use super::{Options, fingerprint, held};
+use super::{Options, fingerprint, held, leftovers};
 use crate::output::{name, number};
 
 pub(super) struct Pending {
@@ -50,7 +50,7 @@ pub(super) struct Pending {
 pub(super) async fn find(
     nodes: &Nodes,
     plan: &Plan,
-    (folder, options): (&Path, &Options),
+    (context, options): (&Context, &Options),
     findings: &mut Findings,
 ) -> anyhow::Result<Pending> {
     let (
@@ -74,13 +74,16 @@ pub(super) async fn find(
         lost,
         left_held,
     };
-    pending.add_users(nodes, plan, (folder, options), findings).await?;
+    pending.add_users(nodes, plan, (&context.folder, options), findings).await?;
     let (mut heads, mut finished) = (plan.heads.read(0), HashSet::new());
     let (mut named, mut is_cutover) = (HashSet::new(), options.reload);
     while let Some(chunk) = nodes.next_states(&mut heads).await? {
-        for (head, state) in chunk {
+        for (head, mut state) in chunk {
             let id = name(&head.id);
-            named.extend((state.stage == ImportStage::Done).then(|| fingerprint(&state.id)));
+            named.extend(
+                matches!(state.stage, ImportStage::Opening | ImportStage::Done)
+                    .then(|| fingerprint(&state.id)),
+            );
             pending.loaded += state.messages;
             is_cutover |= !replace::is_from_release(&state);
             if state.erased && !options.reimport_deleted {
@@ -92,6 +95,12 @@ pub(super) async fn find(
                 );
                 findings.add(SKIPPED_MESSAGES, head.messages);
                 continue;
+            }
+            let is_correction = options.reload && state.stage == ImportStage::Done && state.unused;
+            if replace::has_other_files(nodes, (plan, context), (&head, &state), is_correction)
+                .await?
+            {
+                state.hash.clear();
             }
             let is_done = state.stage == ImportStage::Done && replace::has_outline(&head, &state);
             if head.is_loaded(&state) && (options.hold || is_done) {
@@ -141,6 +150,14 @@ pub(super) async fn find(
         let prefix = options.prefix.as_deref().unwrap_or_default();
         pending.records += plan.counts.relations;
         mention_kept_remarks(nodes, plan, findings).await?;
+        let report = |it: String| match options.reload {
+            true => findings.problem_without_line(&format!(
+                "{it}; --reload does not remove it, so use `relate` in the HTTP API"
+            )),
+            false => findings.mention("imported relations that the input lacks, which stay", it),
+        };
+        leftovers::relations(nodes, plan, false, report).await?;
+        leftovers::wrong_users(nodes, plan, &named, findings).await?;
         if options.reload {
             held::mention_others(nodes, &named, prefix, findings).await?;
         }

@@ -26,6 +26,8 @@ pub(super) struct Plan {
     /// These two with their lines' numbers.
     pub(super) users: Spool,
     pub(super) relations: Spool,
+    /// The users whom any line names, and who have relations in the cluster.
+    pub(super) related: Spool,
     pub(super) heads: Spool,
     /// Each conversation's messages, and then its members with their lines' numbers.
     pub(super) bodies: Spool,
@@ -45,7 +47,7 @@ pub(super) struct Head {
     pub(super) members: u64,
     /// The chained hash of its last message.
     pub(super) hash: u128,
-    /// The hash of its description and members, in hexadecimal digits.
+    /// See [`outline`](super::outline).
     pub(super) outline: String,
     /// How many messages are older than its retention.
     pub(super) expired: u64,
@@ -107,7 +109,7 @@ pub(super) struct Planner<'a> {
     pub(super) sorted: Merge<'a>,
     pub(super) findings: &'a mut Findings,
     pub(super) deleted: Deleted,
-    prefix: String,
+    pub(super) prefix: String,
     pub(super) now_ms: u64,
     pub(super) progress: Progress,
 }
@@ -121,10 +123,13 @@ impl Plan {
     ) -> anyhow::Result<Self> {
         let mut sorted = input.sorter.sorted()?;
         input.progress.finish();
-        let deleted = deleted_users(&mut sorted, nodes).await?;
+        let mut related = Spool::new()?;
+        let deleted = look_up_users(&mut sorted, nodes, &mut related).await?;
+        related.flush()?;
         let plan = Self {
             users: Spool::new()?,
             relations: Spool::new()?,
+            related,
             heads: Spool::new()?,
             bodies: Spool::new()?,
             counts: Counts::default(),
@@ -180,7 +185,11 @@ impl Deleted {
     }
 }
 
-async fn deleted_users(sorted: &mut Merge<'_>, nodes: Option<&Nodes>) -> anyhow::Result<Deleted> {
+async fn look_up_users(
+    sorted: &mut Merge<'_>,
+    nodes: Option<&Nodes>,
+    related: &mut Spool,
+) -> anyhow::Result<Deleted> {
     let mut deleted = Deleted::default();
     loop {
         let mut users = Vec::new();
@@ -197,6 +206,9 @@ async fn deleted_users(sorted: &mut Merge<'_>, nodes: Option<&Nodes>) -> anyhow:
         if let Some(nodes) = nodes {
             let facts = nodes.users(&users).await?;
             for (user, it) in users.into_iter().zip(facts) {
+                if it.has_relations {
+                    related.push(&user)?;
+                }
                 match it.restrictions.deleted_at_ms.filter(|_| it.restrictions.stand_in) {
                     Some(at_ms) => drop(deleted.stand_ins.insert(user, at_ms)),
                     None => deleted.until_ms.extend(

@@ -1,19 +1,25 @@
 //! Decides how a conversation gets from what the cluster has to what the input says, and counts what that deletes.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
-use roost_api::imports::{ImportDescription, ImportMember, ImportStage, ImportState};
+use roost_api::imports::{ExportedFile, ImportDescription, ImportMember, ImportStage, ImportState};
 use roost_protocol::current::Retention;
 use serde::{Deserialize, Serialize};
 
+use super::files::LocalFile;
 use super::findings::Findings;
-use super::fingerprint;
+use super::format::Context;
 use super::nodes::Nodes;
 use super::plan::{Head, Plan, PlannedMessage};
+use super::{fingerprint, outline};
 use crate::output::{name, note, number};
 
 /// IDs that a note names at most.
 const NAMED: usize = 10;
+
+/// How long before the start of its conversation's import a file may have been read.
+const UPLOAD_LEAD: Duration = Duration::from_secs(600);
 
 /// Where a conversation continues.
 #[derive(Default, Serialize, Deserialize)]
@@ -24,7 +30,7 @@ pub(super) struct Start {
     pub(super) is_open: bool,
     /// The import that is deleted first.
     pub(super) replaces: Option<String>,
-    /// The empty conversation that it fills.
+    /// The `restrictions_hash` of the empty conversation that it fills. The cluster rechecks it, since the plan may be hours old.
     pub(super) adopts: Option<String>,
     /// The messages of the replaced import that the input lacks.
     pub(super) lost: u64,
@@ -98,7 +104,7 @@ impl Surplus {
     }
 
     /// Whether filling this empty conversation would drop a restriction, or all of its members.
-    pub(super) fn needs_confirmation(&self, head: &Head) -> bool {
+    fn needs_confirmation(&self, head: &Head) -> bool {
         let (old, new) = (&self.description, &head.conversation.description);
         self.has_other_mutes
             || old.banned.iter().any(|user| new.banned.binary_search(user).is_err())
@@ -138,7 +144,7 @@ impl Surplus {
 
 /// Whether the cluster has no other description and members than the input's, as far as it has recorded them.
 pub(super) fn has_outline(head: &Head, state: &ImportState) -> bool {
-    state.outline.is_empty() || state.outline == head.outline
+    state.outline.is_empty() || outline::content(&state.outline) == outline::content(&head.outline)
 }
 
 /// Whether release ede8f65 finished it. A repeat of such an input is no cutover, so other held imports do not fail it.
@@ -182,6 +188,53 @@ fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Op
     }))
 }
 
+/// Whether a loaded file has other bytes than the input's, which the hash of the messages does not cover. Comparing downloads
+/// it, so a cutover compares only the files that were written since the hold. A correction (`compares_all`) compares all.
+pub(super) async fn has_other_files(
+    nodes: &Nodes,
+    (plan, context): (&Plan, &Context),
+    (head, state): (&Head, &ImportState),
+    compares_all: bool,
+) -> anyhow::Result<bool> {
+    let picture = head.conversation.picture.as_ref().filter(|_| state.unused);
+    if !head.has_files && picture.is_none()
+        || state.stage == ImportStage::Absent
+        || continued(plan, head, state)?.is_none()
+    {
+        return Ok(false);
+    }
+    let age =
+        Duration::from_millis(context.now_ms().saturating_sub(state.began_at_ms)) + UPLOAD_LEAD;
+    let is_suspect =
+        |file: &LocalFile| compares_all || file.was_written_within(&context.folder, age);
+    let differs = async |due: &LocalFile, found: &ExportedFile| {
+        anyhow::Ok(is_suspect(due) && !due.equals(&nodes.api, &context.folder, found).await?)
+    };
+    if let Some(due) = picture
+        && let Some(found) = nodes.export_one(&state.id, 0).await?.picture
+        && differs(due, &found).await?
+    {
+        return Ok(true);
+    }
+    let mut body = plan.bodies.read(head.offset);
+    for seq in (state.base + 1..=state.base + state.messages).take_while(|_| head.has_files) {
+        let files = body.expect::<PlannedMessage>()?.files;
+        if !files.iter().any(is_suspect) {
+            continue;
+        }
+        let found = nodes.export_one(&state.id, seq - 1).await?.messages.pop();
+        let Some(found) = found.filter(|it| it.seq == seq && it.files.len() == files.len()) else {
+            continue;
+        };
+        for (due, found) in files.iter().zip(&found.files) {
+            if differs(due, found).await? {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
 /// Where a conversation continues, or why it cannot.
 pub(super) async fn start(
     nodes: &Nodes,
@@ -201,12 +254,12 @@ pub(super) async fn start(
             ImportStage::Exists => {
                 "exists already, and history cannot be added once somebody has written there"
             }
-            _ => "was imported with other messages, members or fields, and is in use",
+            _ => "was imported with other messages, members, files or fields, and is in use",
         }));
     }
     if !reloads && !is_first {
         return Ok(Err(
-            "was loaded with other messages, members or fields; if the input is right, use --reload",
+            "was loaded with other messages, members, files or fields; if the input is right, use --reload",
         ));
     }
     let surplus = Surplus::of(nodes, plan, head, &state.id).await?;
@@ -235,7 +288,7 @@ pub(super) async fn start(
     Ok(Ok(Start {
         offset: head.offset,
         replaces: (!adopts).then(|| state.id.clone()),
-        adopts: adopts.then(|| state.id.clone()),
+        adopts: state.restrictions_hash.clone().filter(|_| adopts),
         lost: surplus.messages,
         ..Start::default()
     }))

@@ -435,7 +435,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
             self.planner.findings.count("conversations without members");
         }
         self.head.outline =
-            format!("{:x}", u128::from_be_bytes(self.outline.finalize()[..16].try_into()?));
+            super::outline::of(&format!("{}{}", self.planner.prefix, self.head.id), self.outline);
         Ok(self.head)
     }
 

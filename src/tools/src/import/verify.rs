@@ -16,7 +16,7 @@ use super::findings::Findings;
 use super::format::{Context, UserLine};
 use super::nodes::Nodes;
 use super::plan::{Head, Plan, PlannedMessage};
-use super::{fingerprint, held};
+use super::{fingerprint, held, leftovers};
 use crate::exit::{Cause, Failure};
 use crate::output::{name, number, say};
 use crate::progress::Progress;
@@ -52,6 +52,7 @@ pub(super) async fn all(
     let left_held = if holds {
         0
     } else {
+        leftovers::wrong_users(nodes, plan, &planned, findings).await?;
         held::mention_others(nodes, &planned, &context.prefix, findings).await?;
         held::left_behind(nodes, &planned, &context.prefix, findings).await? * u64::from(is_cutover)
     };
@@ -127,47 +128,15 @@ impl Verifier<'_> {
     }
 
     async fn relations(&mut self) -> anyhow::Result<()> {
-        let (mut lines, mut given) = (self.plan.relations.read(0), HashSet::new());
-        while let Some((_, it)) = lines.next::<(u64, ImportRelation)>()? {
-            let fields = [
-                ("contact", it.contact || it.asked),
-                ("remark", it.remark.is_some()),
-                ("blocked", it.blocked),
-            ];
-            given.extend(
-                fields
-                    .iter()
-                    .filter(|(_, is_set)| *is_set)
-                    .map(|(field, _)| fingerprint((&*it.user, &*it.other, field))),
-            );
-            given.extend(
-                (it.contact || it.asked).then(|| fingerprint((&*it.other, &*it.user, "contact"))),
-            );
-        }
+        leftovers::relations(self.nodes, self.plan, true, |it| {
+            self.findings.problem_without_line(&it);
+        })
+        .await?;
         let (mut relations, mut user, mut all) =
             (self.plan.relations.read(0), String::new(), Vec::<Relation>::new());
         while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
             if user != due.user {
                 (all, user) = (self.nodes.relations(&due.user).await?, due.user);
-                // A block is the second record of its line.
-                for it in all.iter().filter(|_| !due.blocked) {
-                    for (field, is_set) in [
-                        ("contact", it.contact.is_some()),
-                        ("remark", it.remark.is_some()),
-                        ("blocked", it.blocked),
-                    ] {
-                        if is_set && !given.contains(&fingerprint((&*user, &*it.user, field))) {
-                            self.findings.problem(
-                                line,
-                                format_args!(
-                                    "{} also has `{field}` for {} in the cluster",
-                                    name(&user),
-                                    name(&it.user)
-                                ),
-                            );
-                        }
-                    }
-                }
             }
             let found = all.binary_search_by(|it| it.user.as_str().cmp(&due.other));
             let found = found.map_or_else(|_| Relation::default(), |place| all[place].clone());

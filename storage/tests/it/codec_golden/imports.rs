@@ -61,7 +61,8 @@ pub(super) fn imports(vectors: &mut Vectors) {
             Import::ContinueWith { source: source.clone(), at: Position::new(5, 6), step, details },
         ),
         ("Discard", Import::Discard("g".parse().unwrap())),
-        ("Adopt", Import::Adopt(source)),
+        ("Adopt", Import::Adopt(source.clone())),
+        ("AdoptUnchanged", Import::AdoptUnchanged { source, restrictions: 7 }),
         (
             "ReplaceProfile",
             Import::ReplaceProfile { user: user("a"), profile: Some("{}".into()), picture: None },

@@ -30,6 +30,10 @@ pub(super) fn all(
             let shown = &history[history.partition_point(|message| message.seq <= past)..];
             threads(store, model, (id, reader), shown, now_ms);
         }
+        if let Some(record) = store.view(|view| view.conversation(id)).unwrap() {
+            let found = store.view(|view| view.delivered_to(id, &record)).unwrap();
+            assert_eq!(found, model.delivered_to(id), "delivered: in {id}");
+        }
         let import = store.view(|view| view.import(id)).unwrap();
         assert_eq!(import.as_ref(), model.imports.all.get(*id), "import: of {id}");
         assert_eq!(

@@ -1,6 +1,6 @@
 //! The model's conditional commands.
 
-use roost_storage::command::{Command, Condition, Outcome, Rejection};
+use roost_storage::command::{Command, Condition, Ground, Outcome, Rejection};
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 
 use super::{Model, not_yet, too_large};
@@ -30,6 +30,12 @@ impl Model {
             }
             Condition::Feed(kept) => kept == self.feed.kept,
             Condition::Grounds { .. } if !self.checks_all_rights => return Err(not_yet()),
+            Condition::Grounds { grounds, .. }
+                if !self.corrections.checks_removals
+                    && grounds.iter().any(|it| matches!(it, Ground::Registered(..))) =>
+            {
+                return Err(not_yet());
+            }
             Condition::Grounds { grounds, .. } if grounds.len() > MAX_MEMBERS_PER_COMMAND => {
                 return Err(too_large());
             }

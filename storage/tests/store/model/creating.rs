@@ -70,6 +70,7 @@ impl Conversation {
             card: Card::default(),
             terms: Terms::default(),
             muted: BTreeMap::new(),
+            delivered_to: 0,
             banned: BTreeSet::new(),
             wishes: BTreeMap::new(),
             joined: BTreeMap::new(),

@@ -29,7 +29,9 @@ impl Model {
                 let unused = unused.unwrap().clone();
                 self.remove_device(user, &unused)?;
             }
-            self.users.get_mut(user).unwrap().used_ms.insert(device.clone(), now_ms);
+            let known = self.users.get_mut(user).unwrap();
+            known.used_ms.insert(device.clone(), now_ms);
+            known.registered_ms.insert(device.clone(), now_ms);
             self.report(Event::User(user.clone(), UserChange::Devices));
         }
         let devices = &mut self.users.get_mut(user).unwrap().devices;

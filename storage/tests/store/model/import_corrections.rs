@@ -6,7 +6,7 @@ use std::mem::{Discriminant, discriminant};
 use roost_storage::command::{Command, Outcome, Reach, Rejection, Reply, Wanted};
 use roost_storage::files::FileCommand;
 use roost_storage::imports::*;
-use roost_storage::model::{ConversationId, FileId, UserId};
+use roost_storage::model::{ConversationId, FileId, Retention, Terms, UserId};
 use roost_storage::note::About;
 
 use super::imports::valid;
@@ -15,6 +15,7 @@ use super::{Model, not_yet};
 #[derive(Debug, Default)]
 pub(super) struct Corrections {
     pub(super) are_known: bool,
+    pub(super) checks_removals: bool,
     /// The opened imports that no other command has changed.
     pub(super) unchanged: BTreeSet<ConversationId>,
     /// The users whose profile is the imported one.
@@ -58,7 +59,11 @@ impl Model {
                 self.corrections.discarded.insert(id.clone(), count);
                 self.delete_conversation(&id)
             }
-            Import::Adopt(source) => self.adopt(&source),
+            Import::Adopt(source) => self.adopt(&source, None),
+            Import::AdoptUnchanged { .. } if !self.corrections.checks_removals => Err(not_yet()),
+            Import::AdoptUnchanged { source, restrictions } => {
+                self.adopt(&source, Some(restrictions))
+            }
             Import::ReplaceProfile { user, profile, picture } => {
                 if !self.corrections.profiles.contains(&user)
                     || self.deletions.earlier_ms.contains_key(&user)
@@ -84,12 +89,18 @@ impl Model {
             || self.is_as_imported(id) && self.corrections.unchanged.contains(id)
     }
 
-    fn adopt(&mut self, source: &Source) -> Outcome {
+    /// The only hash that the generator can guess is 0, for no restrictions.
+    fn adopt(&mut self, source: &Source, hash: Option<u128>) -> Outcome {
         let Some(id) = self.named_by(source)?.filter(|id| self.check_not_held(id).is_ok()) else {
             return self.begin_import(source);
         };
         let known = &self.conversations[&id];
-        if known.messages.len() > known.deleted_to {
+        let is_free = known.banned.is_empty()
+            && known.muted.is_empty()
+            && known.terms == Terms::default()
+            && known.retention == Retention::Forever;
+        if known.messages.len() > known.deleted_to || hash.is_some_and(|hash| hash > 0 || !is_free)
+        {
             return Err(Rejection::Changed);
         }
         let users = BTreeSet::from_iter(known.members.keys().chain(&known.former_members));

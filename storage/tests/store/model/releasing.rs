@@ -66,17 +66,27 @@ impl Model {
             return Ok(Reply::Done);
         }
         let ordered = old.ttl_ms().filter(|ttl_ms| !self.is_out_of_order(*ttl_ms));
+        let was_delivering =
+            self.corrections.checks_removals && matches!(old, Retention::UntilDelivered { .. });
         let conversation = self.live(id)?;
         if let Some(ttl_ms) = ordered {
             let later = conversation.messages.iter().skip(conversation.gone);
             let over = later.take_while(|message| message.at_ms + ttl_ms <= shown_ms).count();
             conversation.gone += over;
         }
+        if was_delivering {
+            conversation.delivered_to = conversation.gone;
+        }
         conversation.retention = retention;
         let former = old.ttl_ms().map(|ttl_ms| (conversation.messages.len() as u64, ttl_ms));
         conversation.former = conversation.former.or(former).or(is_sixth.then_some((0, 0)));
         self.tell_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
+    }
+
+    pub(crate) fn delivered_to(&self, id: &ConversationId) -> u64 {
+        let known = &self.conversations[id];
+        if known.delivered_to > known.deleted_to { known.delivered_to as u64 } else { 0 }
     }
 
     /// Nobody sees it: what it takes away was not shown any more. But it is not shown again under a longer retention.

@@ -47,6 +47,9 @@ impl Model {
         match ground {
             Ground::Contact(other) => self.relation(user, other).contact == Contact::Yes,
             Ground::Shared(other, id) => self.is_member(user, id) && self.is_member(other, id),
+            Ground::Registered(device, at_ms) => self.users.get(user).is_some_and(|it| {
+                it.devices.contains_key(device) && it.registered_ms.get(device) == Some(at_ms)
+            }),
             Ground::IssuedAt(at_ms) => self.deletions.earlier_ms.get(user) < Some(at_ms),
             Ground::Writer(id) => {
                 self.is_member(user, id) && {

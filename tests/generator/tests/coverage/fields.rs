@@ -434,7 +434,7 @@ impl Seen {
                 variant!(self, "condition", condition,
                     Condition::Settings(version) => self.number("version", *version),
                     Condition::Grounds { user: _, grounds } => for ground in grounds {
-                        variant!(self, "ground", ground, Ground::Contact(_), Ground::Shared(..), Ground::Writer(_), Ground::IssuedAt(_));
+                        variant!(self, "ground", ground, Ground::Contact(_), Ground::Shared(..), Ground::Writer(_), Ground::IssuedAt(_), Ground::Registered(..));
                     },
                     Condition::Feed(kept) => self.flag("has a feed", kept.is_some()),
                     Condition::Note { about, value } => {

@@ -55,6 +55,9 @@ public struct Conversation: JSONConvertible, Hashable {
     public var activeAtMs: Int? { json.get("active_at_ms") }
     /// With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch.
     public var staleAtMs: Int? { json.get("stale_at_ms") }
+    /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies
+    /// up to it.
+    public var deliveredTo: Int? { json.get("delivered_to") }
 
     init(unchecked json: JSON) { self.json = json }
 

@@ -56,17 +56,19 @@ impl Seen {
                     step: step.clone(),
                 });
                 self.flag("has former members", !details.former.is_empty());
+                self.size("former members", details.former.len(), MAX_STEP_MEMBERS);
                 self.flag("has stopped messages", !details.stopped.is_empty());
                 "details"
             }
             Import::Discard(_) => "discard",
             Import::Adopt(_) => "adopt",
+            Import::AdoptUnchanged { .. } => "unchanged",
             Import::ReplaceProfile { .. } => "profile",
             Import::Restrict { .. } => "restrict",
             _ => panic!("{import:?} is not listed"),
         };
         if self.current.is_some_and(|(_, is_accepted)| is_accepted) {
-            let all = "user contact block request remark direct keyed messages open members cancel details discard adopt profile restrict";
+            let all = "user contact block request remark direct keyed messages open members cancel details discard adopt unchanged profile restrict";
             self.value("accepted", variant, &Vec::from_iter(all.split(' ')));
         }
     }

@@ -57,6 +57,8 @@ public data class Conversation internal constructor(
     val activeAtMs: Long?,
     /** With `times`: when an expiry or the end of a mute next changes this summary, in milliseconds since the Unix epoch. */
     val staleAtMs: Long?,
+    /** With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it. */
+    val deliveredTo: Long?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -88,6 +90,7 @@ public data class Conversation internal constructor(
             json.value("mentions_only")?.let { it as Boolean } ?: false,
             json.value("active_at_ms")?.let { (it as Number).toLong() },
             json.value("stale_at_ms")?.let { (it as Number).toLong() },
+            json.value("delivered_to")?.let { (it as Number).toLong() },
         )
     }
 }
