@@ -148,8 +148,6 @@ async fn commands_of_one_node_keep_their_order_through_a_change_of_leader() {
     let first: Vec<_> =
         (0..50).map(|n| through.submit(send("a", "b", &format!("x{n}")), soon())).collect();
     nodes[led].shutdown(std::time::Duration::from_millis(10)).await;
-    sleep(Duration::from_millis(300)).await;
-    eprintln!("DIAG {:?}", nodes.map(|it| it.status().last_log));
     let second: Vec<_> =
         (50..100).map(|n| through.submit(send("a", "b", &format!("x{n}")), soon())).collect();
     for (n, pending) in first.into_iter().chain(second).enumerate() {

@@ -173,13 +173,18 @@ impl Town {
         peer_listen(self.peers[&id].parse().unwrap())
     }
 
-    /// Starts nodes 1, 2 and 3.
+    /// Starts nodes 1, 2 and 3, and waits until each has the membership. Before that, none could replace the founder.
     pub(crate) async fn start_three(&self, places: &[Place; 3]) -> [(Cluster, Arc<Seen>); 3] {
-        [
+        let nodes = [
             self.start(1, &places[0]).await,
             self.start(2, &places[1]).await,
             self.start(3, &places[2]).await,
-        ]
+        ];
+        eventually("every node has a log", async || {
+            nodes.iter().all(|(node, _)| node.status().last_log.is_some())
+        })
+        .await;
+        nodes
     }
 
     /// Waits until the port of a node that was shut down is free again: its tasks end on their own.
