@@ -8,14 +8,28 @@ const INTRODUCTION: &str = "\
 
 Every operation of the [client protocol](../protocol.md), with its checks. [`openapi.json`](openapi.json) has the fields.
 
-- **Effect.** `Logged` and `Idempotent` operations are writes, and a retry of the latter with its `client_id` gets the first
-  response. A node answers a `Query` by itself, passes a `Relayed` one on to others, and handles `Connection` in the session.
-- **Policy** and **filter** name the policy that governs it, and the kind of content that the [filter](../filter.md) sees.
-- **Rate limit** names the user's allowance that it counts towards. `Handler` marks a check of the operation's own.
+- **Effect.** A retry of a write changes nothing more. With a `client_id`, it also gets the first response.
+- **Policy** names the [policies](../operations/policies.md) that govern it, and **filter** the `kind` that the [filter](../filter.md) sees.
+- **Rate limit** names the [limit](../operations/policies.md#rate-limits) that it counts towards. *Special* marks a rule that the operation's own description states.
 - **Version** is the [state machine version](../storage.md#state-machine-versions) that it needs. Optional fields may need a later one.";
 
-fn cell(name: &str) -> String {
-    if name == "None" { String::new() } else { format!("`{name}`") }
+/// A variant of the table, in the words of the settings.
+fn cell(variant: &str) -> String {
+    let text = match variant {
+        "None" => "",
+        "Connection" => "connection",
+        "Query" => "read",
+        "Relayed" => "relayed, not stored",
+        "Logged" => "write",
+        "Idempotent" => "write with `client_id`",
+        "Handler" => "special",
+        "Creation" => "`direct`, `groups`, `add`",
+        "PushToken" => "`push_tokens`",
+        "Changes" => "`user_rate`, `connection_rate`",
+        "ReadMarks" => "read receipts",
+        setting => return format!("`{}`", setting.to_lowercase()),
+    };
+    text.to_owned()
 }
 
 macro_rules! rows {
@@ -23,7 +37,7 @@ macro_rules! rows {
         { effect: $effect:ident, policy: $policy:ident, filter: $filter:ident, budget: $budget:ident, since: $since:ident }
     )*) => {
         [$([
-            cell($name), cell(stringify!($response)), cell(stringify!($effect)), cell(stringify!($policy)),
+            cell($name), format!("`{}`", stringify!($response)), cell(stringify!($effect)), cell(stringify!($policy)),
             cell(stringify!($filter)), cell(stringify!($budget)), version::$since.to_string(),
         ],)*]
     };
