@@ -13,6 +13,7 @@ use super::cluster::{Cluster, Roost};
 use super::lines::median;
 use super::process::{Processes, block_on};
 use super::roost_device::{Backend, client_id};
+use crate::lines::print_heading;
 
 const IN_FLIGHT: usize = 32;
 const ROUNDS: usize = 9;
@@ -30,8 +31,8 @@ pub(crate) struct FileDeletion {
 
 impl FileDeletion {
     pub(crate) fn run(&self) -> anyhow::Result<()> {
-        println!(
-            "| Files | Deletion in s | Idle CPU in % | The same, all kept for a backup |\n| --- | --- | --- | --- |"
+        print_heading(
+            "| Files | Deletion in s | Idle CPU in % | The same, all kept for a backup |",
         );
         for &count in &self.files {
             let (saved, cluster) = (self.roost.folder()?, self.roost.start(1)?);

@@ -20,6 +20,7 @@ use super::cluster::{Cluster, PORTS, Roost};
 use super::lines::{figure, median};
 use super::process::{Processes, Server, block_on};
 use super::roost_device::Backend;
+use crate::lines::print_heading;
 
 const MIB: usize = 1 << 20;
 /// The usual file's length, and that of a tus request, in MiB.
@@ -83,7 +84,7 @@ impl Files {
             "Peak memory of all nodes in MiB: a file of 1 GiB, and one of 100 MiB",
             vec![[peak(1_024)?, peak(SIZE)?]],
         );
-        println!("| Measurement | First | Second | Ratio |\n| --- | --- | --- | --- |");
+        print_heading("| Measurement | First | Second | Ratio |");
         for (name, pairs) in figures {
             let [first, second] =
                 [0, 1].map(|n| median(pairs.iter().map(|pair| pair[n]).collect()));

@@ -21,6 +21,7 @@ use super::cluster::{Cluster, PORTS, Roost};
 use super::lines::median;
 use super::process::{Processes, block_on};
 use super::roost_device::{Backend, ask, client_id, user_id};
+use crate::lines::print_heading;
 
 const SHOP: &str = "shop";
 const READER: &str = "reader";
@@ -74,8 +75,7 @@ impl Growth {
             }
             Ok(samples.map(|sample| sample.costs))
         })?;
-        println!("| Request | CPU time, µs | At ten times the data | Ratio |");
-        println!("| --- | --- | --- | --- |");
+        print_heading("| Request | CPU time, µs | At ten times the data | Ratio |");
         for ((name, few), many) in few.into_iter().zip(many.into_values()) {
             let (few, many) = median(few).zip(median(many)).context("no round was measured")?;
             println!("| {name} | {few:.0} | {many:.0} | {:.2} |", many / few);

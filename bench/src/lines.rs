@@ -45,3 +45,8 @@ pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
         _ => Some((values[middle - 1] + values[middle]) / 2.0),
     }
 }
+
+/// Prints the heading row of a Markdown table, and the rule below it.
+pub(crate) fn print_heading(row: &str) {
+    println!("{row}\n|{}", " --- |".repeat(row.matches(" |").count()));
+}

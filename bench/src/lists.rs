@@ -19,6 +19,7 @@ use super::growth::many_times;
 use super::lines::median;
 use super::process::{Processes, block_on};
 use super::roost_device::{Backend, client_id, pipeline};
+use crate::lines::print_heading;
 
 /// Entries on a page.
 const PAGE: usize = 100;
@@ -87,10 +88,9 @@ impl Lists {
     pub(crate) fn run(&self) -> anyhow::Result<()> {
         let rows = block_on(self.measure())?;
         let Self { small, large, .. } = self;
-        println!(
+        print_heading(&format!(
             "| A page of {PAGE} | Latency at {small}, ms | At {large} | Ratio | CPU time at {small}, ms | At {large} | Ratio |"
-        );
-        println!("| --- | --- | --- | --- | --- | --- | --- |");
+        ));
         for ((_, name), [few, many]) in PAGES.into_iter().zip(rows) {
             let (latency, cpu) = (cells(few.latency, many.latency)?, cells(few.cpu, many.cpu)?);
             println!("| {name} | {latency} | {cpu} |");

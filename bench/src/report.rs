@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::lines::{figure, median, read};
+use crate::lines::print_heading;
 
 /// Runs of one group, by configuration, in the order of their first.
 type Runs = Vec<(String, Vec<Value>)>;
@@ -24,11 +25,10 @@ pub(crate) fn print(file: &Path) -> anyhow::Result<()> {
     }
     for ((_, group), runs) in groups {
         println!("\n### Group {group}\n");
-        println!(
+        print_heading(&format!(
             "| configuration | sends/s (least, most) | references/s | p50 ms | p99 ms | servers' CPU a send, µs | driver's CPU, % | pulls/s | errors | runs | {}: times |",
             runs[0].0
-        );
-        println!("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |");
+        ));
         let first = middle(&runs[0].1, "/sends_per_s");
         for (configuration, lines) in &runs {
             println!("{}", row(configuration, lines, first));

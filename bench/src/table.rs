@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::channels::SMALL;
 use super::lines::median;
 use super::targets::System;
+use crate::lines::print_heading;
 
 /// A measured workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,10 +89,9 @@ impl Table {
     }
 
     pub(crate) fn print(&self) {
-        println!(
+        print_heading(
             "| Workload | System | Per second (range) | Server CPU for each, µs | p50, ms | p99, ms | Items per frame \
-             | Memory, MiB | Generator CPU, % | Runs |\n|{}",
-            " --- |".repeat(10)
+             | Memory, MiB | Generator CPU, % | Runs |",
         );
         for (&key @ (row, system), runs) in &self.0 {
             let rates = || runs.iter().filter_map(|run| run.per_s);
@@ -115,9 +115,8 @@ impl Table {
             let cells = columns.map(|(column, decimals)| shown(self.median(key, column), decimals));
             println!("| {row} | {system} | {rate} | {} | {} |", cells.join(" | "), runs.len());
         }
-        println!(
-            "\n| Workload | Ratio | Per second | Server CPU for each | p50 | p99 | Memory |\n|{}",
-            " --- |".repeat(7)
+        print_heading(
+            "\n| Workload | Ratio | Per second | Server CPU for each | p50 | p99 | Memory |",
         );
         for &key in self.0.keys() {
             for &other in self.0.keys() {
