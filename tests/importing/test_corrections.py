@@ -265,11 +265,11 @@ def test_a_direct_conversation_with_a_wrong_user_fails_until_it_is_cancelled(sit
 def test_a_reload_fails_for_an_imported_relation_that_the_input_lacks(site: Site) -> None:
     right = [{"user": {"id": "ann", "name": "Ann"}}]
     site.load([*right, {"relation": {"user": "ann", "other": "bob", "contact": True}}])
-    assert "error" not in site.ask("ann", "relate", user="eve", blocked=True)
+    assert "error" not in site.ask("ann", "set_relation", user="eve", blocked=True)
     assert "ann also has `contact` for bob" in site.load(right)
     for flag in "--reload", "--verify":
         assert "ann also has `contact` for bob" in site.load(right, flag, ok=False)
-    site.ask("ann", "relate", user="bob", contact=False)
+    site.ask("ann", "set_relation", user="bob", contact=False)
     site.load(right, "--reload")
 
 

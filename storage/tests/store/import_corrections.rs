@@ -126,5 +126,5 @@ fn an_empty_conversation_is_adopted_only_with_the_restrictions_that_were_seen() 
     let seen = hash(&node);
     run(&mut node, adopt(seen)).unwrap();
     assert_eq!(hash(&node), 0);
-    assert_eq!(format!("{seen:x}"), "HASH", "logs contain such hashes");
+    assert_eq!(format!("{seen:x}"), "9db0e7fdd6dd3cfce38f2d2c3cfb2705", "logs contain such hashes");
 }

@@ -152,7 +152,7 @@ pub(super) async fn find(
         mention_kept_remarks(nodes, plan, findings).await?;
         let report = |it: String| match options.reload {
             true => findings.problem_without_line(&format!(
-                "{it}; --reload does not remove it, so use `relate` in the HTTP API"
+                "{it}; --reload does not remove it, so use `set_relation` in the HTTP API"
             )),
             false => findings.mention("imported relations that the input lacks, which stay", it),
         };
