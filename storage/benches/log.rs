@@ -1,6 +1,6 @@
-//! The log's hot piece: an append until it is durable, alone and with others under one sync.
+//! Benchmarks durable log appends, alone and with group commit.
 //!
-//! On the disk of the folder for temporary files: the figures are its figures.
+//! The results depend on the disk of the temporary folder.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ fn open() -> (TempDir, Log) {
     (folder, log)
 }
 
-/// Appends so many entries, each with a call of its own, and waits until all are durable.
+/// Appends `count` entries in separate calls, and waits until all are durable.
 fn append(log: &Log, next: &mut u64, count: usize, payload: &Bytes) {
     let (sender, receiver) = sync_channel(count);
     for _ in 0..count {
@@ -49,7 +49,7 @@ fn append_one(bencher: Bencher<'_, '_>, bytes: usize) {
     bencher.bench_local(|| append(&log, &mut next, 1, &payload));
 }
 
-/// Entries of 4 KiB that are under way together, by their number.
+/// Appends `count` concurrent entries of 4 KiB.
 #[divan::bench(args = [8, 64], sample_count = 200, sample_size = 1)]
 fn append_together(bencher: Bencher<'_, '_>, count: usize) {
     let (_folder, log) = open();

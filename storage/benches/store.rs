@@ -1,8 +1,7 @@
-//! The store's hot pieces: a batch applied, a checkpoint taken (queue and message segments encoded),
-//! a page read from the hot tier and from segments, and a batch's bytes.
+//! Benchmarks applying a batch, checkpointing, reading a page from the hot tier and from segments, and encoding a batch.
 //!
-//! One thread, an engine in memory: what is measured is the store itself. A batch has 64 sends of
-//! 200 bytes; items are messages.
+//! One thread, an engine in memory: what is measured is the store itself. A batch has 64 sends of 200 bytes; items are
+//! messages.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -60,7 +59,7 @@ impl Feed {
             .map(|group| Command::CreateConversation {
                 owner: member(group, 0),
                 kind: ConversationKind::Group,
-                members: (1..self.members).map(|place| member(group, place)).collect(),
+                members: (1..self.members).map(|index| member(group, index)).collect(),
                 name: None,
                 retention: Retention::Forever,
                 client_id: self.client_id(),
@@ -96,8 +95,8 @@ impl Feed {
     }
 }
 
-fn member(group: usize, place: usize) -> UserId {
-    format!("u{:06}", (group * 7_919 + place * 13) % USERS).parse().expect("a short id")
+fn member(group: usize, index: usize) -> UserId {
+    format!("u{:06}", (group * 7_919 + index * 13) % USERS).parse().expect("a short id")
 }
 
 /// A store with its conversations made.

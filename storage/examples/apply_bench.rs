@@ -29,7 +29,7 @@ use roost_storage::engine::{self, Engine, EngineKind};
 use roost_storage::fs::real::RealDisk;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, ConversationKind, LogPosition, Retention, UserId};
-use roost_storage::store::{NEWEST_RULES, Payload, Store, StoreOptions};
+use roost_storage::store::{NEWEST_VERSION, Payload, Store, StoreOptions};
 
 static USERS: LazyLock<usize> = LazyLock::new(|| {
     let users = std::env::var("USERS").map(|users| users.parse().expect("a number"));
@@ -77,7 +77,7 @@ fn user(n: usize) -> UserId {
     format!("u{:06}", n % *USERS).parse().expect("a short id")
 }
 
-/// Groups of `size`, so many that each user is in about four.
+/// Creates enough groups of `size` that each user is in about four.
 fn make_groups(feed: &mut Feed, size: usize) -> Vec<(ConversationId, usize)> {
     let count = (*USERS * 4 / size).max(1);
     let mut groups = Vec::new();
@@ -175,7 +175,7 @@ fn run(
         names: 0,
         slowest: Duration::ZERO,
     };
-    feed.push(Command::Rules { version: NEWEST_RULES });
+    feed.push(Command::Rules { version: NEWEST_VERSION });
     feed.flush();
     let groups = make_groups(&mut feed, size);
     let body = noise(body);

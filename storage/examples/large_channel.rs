@@ -1,10 +1,11 @@
-//! What the log entries of a large channel cost, and what it costs to read a backlog from streams.
+//! Measures the cost of a large channel's log entries, and of reading a backlog from streams.
 //!
 //! ```sh
 //! cargo run --release -p roost-storage --example large_channel -- [MEMBERS]
 //! ```
 //!
-//! The store is on fjall. It is checkpointed and opened again before each step, so that the step finds nothing in memory.
+//! The store is on fjall. It is checkpointed and opened again before each step, so that the step finds nothing in
+//! memory.
 //! Printed is the CPU time of the thread that applies or reads. Linux only.
 #![allow(clippy::print_stdout, reason = "it prints figures")]
 
@@ -137,7 +138,7 @@ fn entries(folder: &Path, members: usize) {
     }
 }
 
-/// The milliseconds in which a member reads a backlog under these rules: the least of five times.
+/// The time in milliseconds for a member to read a backlog under this version: the best of five runs.
 fn backlog(folder: &Path, version: u32) -> f64 {
     let mut bench = Bench::open(folder, 0);
     bench.run(Command::Rules { version });
@@ -146,7 +147,7 @@ fn backlog(folder: &Path, version: u32) -> f64 {
     for id in ids.iter().cycle().take(BACKLOG.0) {
         bench.run(bench.send(id));
     }
-    let mut least = f64::MAX;
+    let mut min = f64::MAX;
     for _ in 0..5 {
         bench = bench.restarted();
         let (began, mut after) = (cpu_ms(), 0);
@@ -155,9 +156,9 @@ fn backlog(folder: &Path, version: u32) -> f64 {
         {
             after = last.seq;
         }
-        least = least.min(cpu_ms() - began);
+        min = min.min(cpu_ms() - began);
     }
-    least
+    min
 }
 
 fn main() {

@@ -16,8 +16,8 @@ use rustix::{process::setpriority_process, thread::gettid};
 /// idle one.
 const NICE: i32 = 10;
 
-/// How long paced work goes on between pauses.
-const STRETCH: Duration = Duration::from_micros(500);
+/// Run time of throttled work between pauses.
+const WORK_SLICE: Duration = Duration::from_micros(500);
 /// How long each of its pauses is: three quarters of the time.
 const PAUSE: Duration = Duration::from_micros(1_500);
 /// Work items between clock reads. Each takes a few microseconds.
@@ -120,13 +120,13 @@ impl Pace {
         Self { pauses: true, pieces: 0, resumed: Instant::now() }
     }
 
-    /// Call between small work items. Pauses occasionally, unless `in_a_hurry`.
-    pub fn step(&mut self, in_a_hurry: impl FnOnce() -> bool) {
+    /// Call between small work items. Pauses occasionally, unless `is_urgent`.
+    pub fn step(&mut self, is_urgent: impl FnOnce() -> bool) {
         self.pieces = (self.pieces + 1) % PIECES;
-        if self.pieces > 0 || self.resumed.elapsed() < STRETCH {
+        if self.pieces > 0 || self.resumed.elapsed() < WORK_SLICE {
             return;
         }
-        if self.pauses && !in_a_hurry() {
+        if self.pauses && !is_urgent() {
             thread::sleep(PAUSE);
         }
         self.resumed = Instant::now();
@@ -163,28 +163,27 @@ fn lower_priority() {
 mod tests {
     use super::*;
 
-    /// The pauses in work of so many stretches.
-    fn pauses(in_a_hurry: bool) -> usize {
+    /// The pauses taken during a fixed number of work slices.
+    fn pauses(is_urgent: bool) -> usize {
         let mut pace = Pace::here();
         let mut asked = 0;
         for _ in 0..4 {
-            thread::sleep(STRETCH);
-            let began = Instant::now();
+            thread::sleep(WORK_SLICE);
+            let started = Instant::now();
             for _ in 0..PIECES {
-                pace.step(|| in_a_hurry);
+                pace.step(|| is_urgent);
             }
-            asked += usize::from(began.elapsed() >= PAUSE);
+            asked += usize::from(started.elapsed() >= PAUSE);
         }
         asked
     }
 
     #[test]
     fn only_work_in_the_background_that_has_time_pauses() {
-        let in_background =
-            |in_a_hurry| run(move || pauses(in_a_hurry)).expect("there are threads");
+        let in_background = |is_urgent| run(move || pauses(is_urgent)).expect("there are threads");
         assert_eq!(in_background(false), 4);
-        let most = [in_background(true), pauses(false)].into_iter().max();
-        assert!(most < Some(4), "a busy machine may seem to pause, but not each time");
+        let max = [in_background(true), pauses(false)].into_iter().max();
+        assert!(max < Some(4), "a busy machine may seem to pause, but not each time");
     }
 }
 
@@ -208,9 +207,9 @@ mod priority_tests {
     #[test]
     fn a_worker_has_a_lower_priority_and_has_ended_when_it_is_dropped() {
         let before = nice();
-        let (tell, told) = std::sync::mpsc::channel();
-        let worker = Worker::start("test", move || tell.send(nice()).expect("somebody listens"));
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let worker = Worker::start("test", move || sender.send(nice()).expect("somebody listens"));
         drop(worker.expect("there are threads"));
-        assert_eq!(told.try_recv(), Ok(NICE.max(before)));
+        assert_eq!(receiver.try_recv(), Ok(NICE.max(before)));
     }
 }

@@ -18,7 +18,7 @@ use crate::users::access::AccessLookup as _;
 use crate::webhooks::feed;
 use crate::{Fault, codec, version};
 
-/// Most messages that a webhook's receiver answers a call with.
+/// Maximum messages that a webhook's receiver answers a call with.
 pub const MAX_ANSWERS: usize = 16;
 /// Separate ranges of events that a bot is remembered to have replied to; beyond that the two oldest are joined.
 pub const MAX_ANSWERED_RANGES: usize = 128;
@@ -32,7 +32,7 @@ pub struct Answer {
     #[serde(deserialize_with = "copied")]
     pub body: Bytes,
     pub content_type: Option<CompactString>,
-    /// How long it is shown, in milliseconds.
+    /// Its lifetime in milliseconds.
     pub ttl_ms: Option<u64>,
 }
 
@@ -40,7 +40,7 @@ pub struct Answer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FullAnswer {
     pub answer: Answer,
-    /// What it replies to, whom it mentions, its data and its tone.
+    /// Its reply target, mentions, data and tone.
     pub extras: Extras,
 }
 

@@ -20,10 +20,10 @@ const MIN_POOLED_BYTES: usize = 64 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct Buffers(Arc<Mutex<Vec<Vec<u8>>>>);
 
-struct Lent(Vec<u8>, Buffers);
+struct PooledBuffer(Vec<u8>, Buffers);
 
 impl Buffers {
-    /// So many bytes, all of which `fill` must write.
+    /// A buffer of the given length, which `fill` must write completely.
     pub(crate) fn filled(
         &self,
         len: usize,
@@ -35,19 +35,19 @@ impl Buffers {
         }
         let spare = self.0.lock().pop();
         let buffer = spare.unwrap_or_else(|| Vec::with_capacity(MAX_PART_BYTES as usize));
-        let mut lent = Lent(buffer, Self(Arc::clone(&self.0)));
+        let mut lent = PooledBuffer(buffer, Self(Arc::clone(&self.0)));
         lent.0.resize(len, 0);
         fill(&mut lent.0).map(|()| Bytes::from_owner(lent))
     }
 }
 
-impl AsRef<[u8]> for Lent {
+impl AsRef<[u8]> for PooledBuffer {
     fn as_ref(&self) -> &[u8] {
         &self.0
     }
 }
 
-impl Drop for Lent {
+impl Drop for PooledBuffer {
     fn drop(&mut self) {
         let mut spare = self.1.0.lock();
         if spare.len() < MAX_SPARE {

@@ -1,4 +1,4 @@
-//! Where a feature registers what it stores: its version, its kinds of records, and their part in deletions and restores.
+//! The registry of features: their versions, their record kinds, and their handling in deletions and restores.
 
 use crate::model::UserId;
 use crate::store::tx::Tx;

@@ -15,7 +15,7 @@ pub const MAX_DEVICES_PER_USER: usize = 64;
 /// Minimum interval between records of a device's use, in milliseconds (a day).
 pub const DEVICE_USE_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// What a device is, which decides how it is reached.
+/// The kind of a device, which decides how it is notified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum DeviceKind {
     /// A mobile or desktop app; it is online while connected.
@@ -106,8 +106,8 @@ pub(crate) fn register(
         None => DeviceRecord { kind, cursor: 0, registered_at_ms: now_ms, used_at_ms: now_ms },
     };
     if old != Some(new) {
-        let place = tx.user_slot(user)?;
-        tx.write(|to| to.set_device(place, device, old, Some(new)));
+        let slot = tx.user_slot(user)?;
+        tx.write(|to| to.set_device(slot, device, old, Some(new)));
     }
     Ok(Reply::Cursor { cursor: new.cursor })
 }
@@ -118,8 +118,8 @@ fn evict_least_used(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     let unused = devices.into_iter().min_by_key(|(_, record)| record.used_at_ms);
     if let Some((device, record)) = unused {
         forget_metadata(tx, user, &device)?;
-        let place = tx.user_slot(user)?;
-        tx.write(|to| to.set_device(place, &device, Some(record), None));
+        let slot = tx.user_slot(user)?;
+        tx.write(|to| to.set_device(slot, &device, Some(record), None));
     }
     Ok(())
 }
@@ -162,9 +162,9 @@ pub(crate) fn acknowledge(
         return Ok(Reply::Cursor { cursor: old.cursor });
     }
     let new = DeviceRecord { cursor: seq, used_at_ms: used_at_ms(tx, &old), ..old };
-    let place = tx.user_slot(user)?;
+    let slot = tx.user_slot(user)?;
     tx.write(|to| {
-        to.set_device(place, device, Some(old), Some(new));
+        to.set_device(slot, device, Some(old), Some(new));
         let (user, device) = (user.clone(), device.clone());
         to.emit(Effect::CursorMoved { user, device, cursor: seq });
     });
@@ -174,9 +174,9 @@ pub(crate) fn acknowledge(
 pub(crate) fn remove(tx: &mut Tx<'_>, user: &UserId, device: &DeviceId) -> Result<Reply, Refusal> {
     let old = tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;
     forget_metadata(tx, user, device)?;
-    let place = tx.user_slot(user)?;
+    let slot = tx.user_slot(user)?;
     tx.write(|to| {
-        to.set_device(place, device, Some(old), None);
+        to.set_device(slot, device, Some(old), None);
         to.emit(Effect::DeviceRemoved { user: user.clone(), device: device.clone() });
     });
     Ok(Reply::Deleted)

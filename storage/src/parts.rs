@@ -24,7 +24,7 @@ use crate::planted::{self, Bug};
 
 /// The folder of all parts, in the data folder. It names the version of their format.
 pub const FOLDER: &str = "files/v1";
-/// How the names of parts that are being written begin.
+/// The file name prefix of parts being written.
 const DRAFT: &str = "draft-";
 /// A file system gives out space in blocks of about this size.
 pub(crate) const BLOCK_BYTES: u64 = 4_096;
@@ -71,7 +71,7 @@ impl PartName {
         (name.to_string() == text).then_some(name)
     }
 
-    /// Where it is, in the data folder.
+    /// Its path in the data folder.
     pub fn path(&self) -> PathBuf {
         folder(self.file.0[0]).join(self.to_string())
     }
@@ -92,7 +92,7 @@ fn folder(first_byte: u8) -> PathBuf {
     Path::new(FOLDER).join(format!("{first_byte:02x}"))
 }
 
-/// What a read finds.
+/// The result of a read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Found {
     /// The part's bytes.

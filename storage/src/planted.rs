@@ -13,7 +13,7 @@ macro_rules! bugs {
         }
 
         impl Bug {
-            /// All of them.
+            /// All planted bugs.
             pub const ALL: &[Self] = &[$(Self::$bug,)*];
 
             /// Its name.
@@ -41,7 +41,7 @@ bugs! {
     StaleRead = "stale-read",
     /// A read does not wait for the applied index that its client carries.
     AppliedIgnored = "applied-ignored",
-    /// A checkpoint says that it holds one entry more than it does.
+    /// A checkpoint claims one more entry than it contains.
     AppliedAhead = "applied-ahead",
     /// A vote is not saved.
     VoteNotSaved = "vote-not-saved",
@@ -63,7 +63,7 @@ bugs! {
     PurgeTooFar = "purge-too-far",
     /// A command is reported as not executed because its node stopped.
     UndoneWhenStopped = "undone-when-stopped",
-    /// A command that a busy node refuses is carried out all the same.
+    /// A busy node executes a command that it rejected.
     RefusedYetDone = "refused-yet-done",
     /// Lifetimes end by the reading node's clock alone.
     ClockInTtl = "clock-in-ttl",
@@ -85,7 +85,7 @@ bugs! {
     SnapshotFaultIgnored = "snapshot-fault-ignored",
     /// A wiped node is accepted under its old ID.
     WipedTakenBack = "wiped-taken-back",
-    /// A node that was removed goes on as if it had not been.
+    /// A removed node keeps serving.
     RemovedServesOn = "removed-serves-on",
     /// Message segments are cut, and their reader's bound is set, as if no message had `data`, mentions or reactions.
     SegmentsWithoutData = "segments-without-data",

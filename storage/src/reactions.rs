@@ -4,7 +4,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Rejection, Reply};
-use crate::members::rights::{Act, check_visible, permit};
+use crate::members::rights::{Action, check_visible, permit};
 use crate::messages::Message;
 use crate::messages::revise::{MessageRef, shown};
 use crate::model::{ConversationId, UserId};
@@ -20,12 +20,12 @@ use crate::{Fault, codec, version};
 
 /// Longest reaction, in bytes: emoji are made of many characters.
 pub const MAX_REACTION_BYTES: usize = 64;
-/// Most different reactions to one message.
+/// Maximum different reactions to one message.
 pub const MAX_REACTIONS: usize = 32;
 /// Maximum distinct reactions that one member may introduce. Removing one does not free its slot, since queues refer to
 /// it.
 pub const MAX_REACTIONS_INTRODUCED: usize = MAX_REACTIONS / 2;
-/// Members up to which all are told of a reaction.
+/// Up to this many members, all are notified of a reaction.
 pub const MAX_MEMBERS_TOLD_OF_REACTIONS: usize = 1_000;
 
 /// A distinct reaction to a message.
@@ -37,15 +37,15 @@ pub struct Reaction {
     pub count: u32,
 }
 
-/// What a member reacts to a message with: a bit for each of the message's reactions.
+/// A member's reactions, as a bitmask over the message's reactions.
 pub(crate) type Reacted = u32;
 
-/// A user, and what it reacts to a message with.
+/// A user and its reactions to a message.
 pub type Reacting = (UserId, Vec<CompactString>);
 
 /// Reads reactions, for handlers and queries.
 pub(crate) trait ReactionLookup: Metadata {
-    /// What a member reacts with.
+    /// A member's reactions.
     fn reacted(&self, key: &[u8]) -> Result<Reacted, Fault> {
         self.decoded_or_default("a member's reactions", key)
     }
@@ -65,13 +65,13 @@ pub(crate) fn react(
         return Err(Rejection::BadRequest("a reaction is a text".to_owned()).into());
     }
     let MessageRef { conversation, seq } = at;
-    let (head, _) = permit(tx, Some(user), &conversation, Act::React)?;
+    let (head, _) = permit(tx, Some(user), &conversation, Action::React)?;
     check_visible(tx, Some(user), (&conversation, &head), seq)?;
     let old = shown(tx, &conversation, &head, seq)?;
     let mut new = old.clone();
     let all = &mut new.more.get_or_insert_default().reactions;
-    let place = match all.iter().position(|known| known.text == text) {
-        Some(place) => place,
+    let index = match all.iter().position(|known| known.text == text) {
+        Some(index) => index,
         None if !on => return Ok(Reply::Done),
         None => {
             check_size("different reactions", all.len() + 1, MAX_REACTIONS)?;
@@ -84,18 +84,18 @@ pub(crate) fn react(
     };
     let key = keys::reaction(&conversation, seq, user);
     let known = tx.reacted(&key)?;
-    let own = 1 << place;
+    let own = 1 << index;
     if (known & own != 0) == on {
         return Ok(Reply::Done);
     }
-    let count = &mut all[place].count;
+    let count = &mut all[index].count;
     *count = if on { *count + 1 } else { count.saturating_sub(1) };
     let now = known ^ own;
     metadata::put(tx, key, (now != 0).then(|| codec::encode(&now).into()))?;
     let chat = tx.conversation_slot(&conversation)?;
     let own = tx.user_slot(user)?;
-    let tells_all = tx.load_member_set(chat)? <= MAX_MEMBERS_TOLD_OF_REACTIONS;
-    let told = if tells_all {
+    let notifies_all = tx.load_member_set(chat)? <= MAX_MEMBERS_TOLD_OF_REACTIONS;
+    let recipients = if notifies_all {
         tx.load_members(chat)?;
         Vec::new()
     } else if *user != old.sender && tx.membership(&old.sender, &conversation)?.is_some() {
@@ -109,13 +109,13 @@ pub(crate) fn react(
             conversation: slot(chat),
             user: slot(own),
             seq,
-            place: u8::try_from(place).expect("there are few reactions"),
+            place: u8::try_from(index).expect("there are few reactions"),
             on,
         };
-        if tells_all {
+        if notifies_all {
             to.broadcast(chat, &content);
         }
-        for member in told {
+        for member in recipients {
             to.refer(member, content.clone());
         }
         to.report(content);
@@ -123,7 +123,7 @@ pub(crate) fn react(
     Ok(Reply::Done)
 }
 
-/// Counts a reaction that a member is the first to use on a message, so that no member takes all places.
+/// Counts a reaction that a member is the first to use on a message, so that no member takes all slots.
 fn introduce(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Refusal> {
     let count = tx.decoded_or_default::<u32>("a member's new reactions", &key)? + 1;
     check_size("new reactions by one member", count as usize, MAX_REACTIONS_INTRODUCED)?;
@@ -133,7 +133,7 @@ fn introduce(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Refusal> {
 /// The reactions of a message that these bits stand for.
 fn texts(message: &Message, reacted: Reacted) -> Vec<CompactString> {
     let all = message.more.iter().flat_map(|more| &more.reactions).enumerate();
-    let own = all.filter(|(place, _)| reacted >> place & 1 == 1);
+    let own = all.filter(|(index, _)| reacted >> index & 1 == 1);
     own.map(|(_, reaction)| reaction.text.clone()).collect()
 }
 
@@ -167,7 +167,7 @@ impl View<'_> {
         Ok(texts(message, reacted))
     }
 
-    /// Who reacts to a message, and with what, above `after` in the order of their ids, and whether there are more.
+    /// A page of a message's reactions, by user ID after `after`, and whether more follow.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -195,7 +195,7 @@ pub(crate) mod keys {
     use crate::model::{ConversationId, UserId};
     use crate::store::keys::key_for;
 
-    /// What a user reacts to a message with.
+    /// The key of a user's reactions to a message.
     pub(crate) fn reaction(conversation: &ConversationId, seq: u64, user: &UserId) -> Vec<u8> {
         let mut key = reactions(conversation, seq);
         key.extend_from_slice(user.as_str().as_bytes());

@@ -49,12 +49,12 @@ pub struct Relation {
 /// The contact status of two users.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Contact {
-    /// Neither asked.
+    /// No request in either direction.
     #[default]
     No,
     /// The user asked.
     Asked,
-    /// The other one asked.
+    /// The other user sent a request.
     Wanted,
     /// They are contacts.
     Yes,
@@ -92,19 +92,19 @@ pub(crate) fn relate(
     tx: &mut Tx<'_>,
     user: &UserId,
     other: &UserId,
-    wanted: RelationUpdate,
+    update: RelationUpdate,
 ) -> Result<Reply, Refusal> {
-    relate_telling(tx, (user, true), (other, true), wanted)
+    relate_and_notify(tx, (user, true), (other, true), update)
 }
 
 /// Like [`relate`], with a choice of whether each user's queue gets an item.
-pub(crate) fn relate_telling(
+pub(crate) fn relate_and_notify(
     tx: &mut Tx<'_>,
     (user, tells_user): (&UserId, bool),
-    (other, tells_other): (&UserId, bool),
-    wanted: RelationUpdate,
+    (other, notifies_other): (&UserId, bool),
+    update: RelationUpdate,
 ) -> Result<Reply, Refusal> {
-    let RelationUpdate { contact, text, remark, blocks } = wanted;
+    let RelationUpdate { contact, text, remark, blocks } = update;
     let bytes =
         |text: &Option<_>| text.as_ref().map_or(0, |text: &compact_str::CompactString| text.len());
     check_size("bytes of `text`", bytes(&text), MAX_GREETING_BYTES)?;
@@ -118,7 +118,7 @@ pub(crate) fn relate_telling(
         check_welcome(tx, user, [other])?;
     }
     match contact {
-        Some(true) => meet(&mut own, &mut theirs, text),
+        Some(true) => request_contact(&mut own, &mut theirs, text),
         Some(false) => part(&mut own, &mut theirs),
         None => {}
     }
@@ -135,7 +135,7 @@ pub(crate) fn relate_telling(
     if !own_changed {
         return Ok(Reply::Done);
     }
-    let places = [tx.user_slot(user)?, tx.user_slot(other)?];
+    let slots = [tx.user_slot(user)?, tx.user_slot(other)?];
     if own.blocks != old[0].blocks {
         bar(tx, user, other, own.blocks)?;
     }
@@ -150,12 +150,12 @@ pub(crate) fn relate_telling(
             other: slot(other),
         };
         if tells_user {
-            to.refer(places[0], content(places));
+            to.refer(slots[0], content(slots));
         }
-        if tells_other && theirs_changed {
-            to.refer(places[1], content([places[1], places[0]]));
+        if notifies_other && theirs_changed {
+            to.refer(slots[1], content([slots[1], slots[0]]));
         }
-        to.report(content(places));
+        to.report(content(slots));
         if old[0].contact == Contact::Yes && own.contact != Contact::Yes {
             to.emit(Effect::Parted { user: user.clone() });
         }
@@ -167,7 +167,11 @@ pub(crate) fn relate_telling(
 }
 
 /// Sends or accepts a contact request.
-fn meet(own: &mut Relation, theirs: &mut Relation, text: Option<compact_str::CompactString>) {
+fn request_contact(
+    own: &mut Relation,
+    theirs: &mut Relation,
+    text: Option<compact_str::CompactString>,
+) {
     match own.contact {
         Contact::No | Contact::Asked => {
             (own.contact, theirs.contact) = (Contact::Asked, Contact::Wanted);
@@ -204,11 +208,11 @@ fn bar(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Resul
     if tx.head(&id)?.is_none_or(|head| head.deleted) || tx.membership(other, &id)?.is_none() {
         return Ok(());
     }
-    let place = tx.conversation_slot(&id)?;
-    tx.load_member_set(place)?;
+    let slot = tx.conversation_slot(&id)?;
+    tx.load_member_set(slot)?;
     let barred = tx.load_membership(other, &id)?;
     let role = if is_barred { Role::Muted } else { Role::Member };
-    tx.write(|to| to.set_role(place, (other, barred), role));
+    tx.write(|to| to.set_role(slot, (other, barred), role));
     Ok(())
 }
 
@@ -229,21 +233,21 @@ pub(crate) fn check_welcome<'a>(
 }
 
 /// Applies existing blocks to a new direct conversation.
-pub(crate) fn judged(
+pub(crate) fn with_blocks(
     tx: &Tx<'_>,
     maker: &UserId,
     peer: &UserId,
-    mut wanted: NewConversation,
+    mut request: NewConversation,
 ) -> Result<NewConversation, Refusal> {
     check_not_deleted(tx, [maker, peer])?;
     check_welcome(tx, maker, [peer])?;
     if tx.ledger.state.since(version::METADATA)
         && tx.relation(maker, peer)?.blocks
-        && let Entry::Occupied(mut peer) = wanted.members.entry(peer.clone())
+        && let Entry::Occupied(mut peer) = request.members.entry(peer.clone())
     {
         peer.get_mut().role = Role::Muted;
     }
-    Ok(wanted)
+    Ok(request)
 }
 
 /// [`relate`], for two users who were not deleted.

@@ -24,14 +24,14 @@ use crate::{Fault, codec, store, version};
 
 /// Longest reason of a report, in bytes.
 pub const MAX_REASON_BYTES: usize = 1_024;
-/// Most open reports that one user has made.
+/// Maximum open reports that one user has made.
 pub const MAX_OPEN_REPORTS: usize = 100;
 /// How long a report stays open at most, in milliseconds (90 days).
 pub const REPORT_KEPT_MS: u64 = 90 * 24 * 60 * 60 * 1_000;
 /// Reports read in one step of their expiry, or of a user's deletion.
 pub const REPORTS_PER_STEP: usize = 16;
 
-/// What a report is about.
+/// The subject of a report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reported {
     /// A user.
@@ -97,11 +97,11 @@ pub(crate) fn report(
 }
 
 /// Opens a report of a message, unless the reporter's newest one of it with this reason says as much.
-pub(crate) fn report_message(tx: &mut Tx<'_>, wanted: MessageReport) -> Result<Reply, Refusal> {
-    wanted.check()?;
-    check_not_deleted(tx, [&wanted.reporter])?;
-    let found = evidence::find(tx, &wanted);
-    let MessageReport { reporter, conversation, seq, reason, text, .. } = wanted;
+pub(crate) fn report_message(tx: &mut Tx<'_>, request: MessageReport) -> Result<Reply, Refusal> {
+    request.check()?;
+    check_not_deleted(tx, [&request.reporter])?;
+    let found = evidence::find(tx, &request);
+    let MessageReport { reporter, conversation, seq, reason, text, .. } = request;
     let open = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
     let known = codec::encode(&fingerprint(&Reported::Message(conversation.clone(), seq), &reason));
     let earlier = open.iter().rfind(|(_, value)| *value == known);
@@ -121,7 +121,7 @@ fn fingerprint(subject: &Reported, reason: &CompactString) -> Fingerprint {
     fields_fingerprint(b"report", &(subject, reason))
 }
 
-/// Numbers and stores a report whose reporter has so many open ones.
+/// Numbers and stores a report. `open` is the reporter's count of open reports.
 fn insert(tx: &mut Tx<'_>, report: Report, open: usize) -> Result<Reply, Refusal> {
     if report.user == report.reporter {
         return Err(Rejection::BadRequest("users cannot report themselves".to_owned()).into());
@@ -223,7 +223,7 @@ impl View<'_> {
         self.decoded("a report", &keys::report(id))
     }
 
-    /// At most so many open reports above `after`, the oldest first.
+    /// A page of open reports above `after`, the oldest first.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

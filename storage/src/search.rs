@@ -16,8 +16,8 @@ use crate::store::recent::Recent;
 struct Uncached<'a, 'b>(&'a View<'b>);
 
 impl Lookup for Uncached<'_, '_> {
-    fn in_hot<T>(&self, look: impl FnOnce(&Hot) -> T) -> T {
-        self.0.in_hot(look)
+    fn in_hot<T>(&self, read: impl FnOnce(&Hot) -> T) -> T {
+        self.0.in_hot(read)
     }
 
     fn recent(&self) -> &Recent {

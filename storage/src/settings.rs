@@ -12,7 +12,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
 use crate::{Fault, store, version};
 
-/// Most settings that a cluster's nodes share.
+/// Maximum settings that a cluster's nodes share.
 pub const MAX_SETTINGS: usize = 64;
 
 /// Applies a command if its [one or two](Command::only_if_both) conditions hold.

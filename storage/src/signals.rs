@@ -42,7 +42,7 @@ pub(crate) mod keys {
     use crate::model::ConversationId;
     use crate::store::keys::{Parts, all_of, key_for, with_number};
 
-    /// That a message is streaming.
+    /// Records that a message is streaming.
     pub(crate) fn streaming(id: &ConversationId, seq: u64) -> Vec<u8> {
         with_number(streaming_in(id), seq)
     }

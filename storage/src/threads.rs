@@ -23,7 +23,7 @@ use crate::{Fault, messages, signals, store, version};
 /// Replies that are read at a time.
 const STEP: usize = 64;
 
-/// What the records about one message are made of.
+/// The data of one message's index records.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct IndexEntries {
     seq: u64,
@@ -47,29 +47,25 @@ impl IndexEntries {
         self,
         tx: &mut Tx<'_>,
         conversation: &ConversationId,
-        is_there: bool,
+        exists: bool,
     ) -> Result<(), Fault> {
         let Self { seq, root, ends_ms, streaming_since_ms } = self;
         if let Some(at_ms) = streaming_since_ms {
             metadata::put_value(
                 tx,
                 signals::keys::streaming(conversation, seq),
-                is_there.then_some(&at_ms),
+                exists.then_some(&at_ms),
             )?;
         }
         let Some(root) = root else { return Ok(()) };
-        metadata::put_value(
-            tx,
-            keys::reply(conversation, root, seq),
-            is_there.then_some(&ends_ms),
-        )?;
+        metadata::put_value(tx, keys::reply(conversation, root, seq), exists.then_some(&ends_ms))?;
         if let Some(ends_ms) = ends_ms {
             let key = keys::reply_end(conversation, root, ends_ms, seq);
-            metadata::put_value(tx, key, is_there.then_some(&ends_ms))?;
+            metadata::put_value(tx, key, exists.then_some(&ends_ms))?;
         }
         // No summary still counts a reply that is erased because it has expired.
         let settled_ms = tx.ledger.state.settled_ms();
-        if !is_there && ends_ms.is_none_or(|ms| settled_ms < ms.saturating_add(EXPIRED_KEPT_MS)) {
+        if !exists && ends_ms.is_none_or(|ms| settled_ms < ms.saturating_add(EXPIRED_KEPT_MS)) {
             tx.write(|to| {
                 to.journals.removed_replies.push((conversation.clone(), seq), to.thresholds);
             });
@@ -78,7 +74,7 @@ impl IndexEntries {
             return Ok(());
         }
         let Some(old) = tx.messages(conversation, root, root)?.pop() else { return Ok(()) };
-        let replies = match (is_there, old.replies()) {
+        let replies = match (exists, old.replies()) {
             // It has replies and no count, so it has lost its content.
             (true, Replies { last: 0, .. })
                 if old.expires_at_ms.is_some()
@@ -94,8 +90,8 @@ impl IndexEntries {
         };
         let mut new = old.clone();
         new.more.get_or_insert_default().extras.replies = replies;
-        let place = tx.conversation_slot(conversation)?;
-        tx.write(|to| to.replace(place, &old, new));
+        let slot = tx.conversation_slot(conversation)?;
+        tx.write(|to| to.replace(slot, &old, new));
         Ok(())
     }
 }
@@ -138,7 +134,7 @@ pub(crate) fn check_root(
         Err(Refusal::Rejected(_)) => Ok(None),
         Err(fault) => Err(fault),
     };
-    // Devices keep what was removed here because all of them have it.
+    // Messages released after delivery still exist on the devices.
     let is_on_devices = (head.renewed_after + 1..=head.gone_to).contains(&root)
         && matches!(head.retention, Retention::UntilDelivered { .. });
     match visible(root)? {
@@ -201,14 +197,14 @@ impl View<'_> {
             HistoryRange::Before(seq) => (first..end.min(seq), false),
             HistoryRange::After(seq) => (first.max(seq.saturating_add(1))..end, true),
         };
-        // One more than asked for tells whether there are more.
-        let wanted = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
+        // Read one extra to detect whether more follow.
+        let max = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
         let mut messages = Vec::new();
         let has_summary = self.few_expired((id, root), now_ms)?.is_none();
-        while !seqs.is_empty() && messages.len() < wanted {
-            let count = (wanted - messages.len()).max(STEP);
+        while !seqs.is_empty() && messages.len() < max {
+            let count = (max - messages.len()).max(STEP);
             let replies = if has_summary {
-                self.with_lasting((id, root), now_ms, |lasting| {
+                self.with_unexpired((id, root), now_ms, |lasting| {
                     let replies = lasting.range(seqs.clone()).map(|seq| (*seq, None));
                     if is_forward {
                         replies.take(count).collect()
@@ -221,7 +217,7 @@ impl View<'_> {
             };
             let is_last = replies.len() < count;
             for (seq, ends_ms) in replies {
-                if messages.len() < wanted && ends_ms.is_none_or(|ms| now_ms < ms) {
+                if messages.len() < max && ends_ms.is_none_or(|ms| now_ms < ms) {
                     let reply = self.seen(id, &record, seq, seq)?.pop();
                     messages.extend(reply.filter(|reply| reply.is_shown(now_ms)));
                 }
@@ -231,8 +227,8 @@ impl View<'_> {
                 break;
             }
         }
-        let more = messages.len() == wanted;
-        messages.truncate(wanted - 1);
+        let more = messages.len() == max;
+        messages.truncate(max - 1);
         if !is_forward {
             messages.reverse();
         }
@@ -277,7 +273,7 @@ impl View<'_> {
         let (Replies { count, last }, thread) = (more.extras.replies, (id, message.seq));
         more.extras.replies.count = match self.few_expired(thread, now_ms)? {
             Some(expired) => count.saturating_sub(expired),
-            None => self.with_lasting(thread, now_ms, |lasting| {
+            None => self.with_unexpired(thread, now_ms, |lasting| {
                 (lasting.len() - lasting.range(last + 1..).count()) as u64
             })?,
         };

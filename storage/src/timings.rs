@@ -26,20 +26,20 @@ impl Timings {
 
     /// Runs `work` and records its duration.
     pub fn time<T>(&self, work: impl FnOnce() -> T) -> T {
-        let began = Instant::now();
+        let started = Instant::now();
         let done = work();
-        self.took(began.elapsed());
+        self.took(started.elapsed());
         done
     }
 
     /// Each bucket's upper bound in seconds and its non-cumulative count. The last bound is infinity.
     pub fn counts(&self) -> Vec<(f64, u64)> {
-        let upper_bound = |place| match place {
-            _ if place + 1 == COUNTS => f64::INFINITY,
-            _ => (FIRST_US << place) as f64 / 1e6,
+        let upper_bound = |index| match index {
+            _ if index + 1 == COUNTS => f64::INFINITY,
+            _ => (FIRST_US << index) as f64 / 1e6,
         };
         let counts = self.counts.iter().enumerate();
-        counts.map(|(place, count)| (upper_bound(place), count.load(Ordering::Relaxed))).collect()
+        counts.map(|(index, count)| (upper_bound(index), count.load(Ordering::Relaxed))).collect()
     }
 
     /// The sum of all durations, in seconds.

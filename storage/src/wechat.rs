@@ -31,7 +31,7 @@ pub const MAX_LINK_BYTES: usize = 1024;
 pub struct Link {
     /// The user whose queue the device reads.
     pub user: Option<UserId>,
-    /// What its bridge remembers, at most [`MAX_LINK_BYTES`].
+    /// The bridge's state, at most [`MAX_LINK_BYTES`].
     #[serde(deserialize_with = "copied")]
     pub state: Bytes,
 }
@@ -179,7 +179,7 @@ pub(crate) fn put(tx: &mut Tx<'_>, device: &DeviceId, link: Option<&Link>) -> Re
 }
 
 impl View<'_> {
-    /// At most so many messages above `after` that wait for their files, each with its source.
+    /// A page of messages above `after` that wait for their files, each with its source.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -207,7 +207,7 @@ impl View<'_> {
         LinkLookup::link(self, device)
     }
 
-    /// At most so many links of devices whose IDs begin with `prefix`, above `after`, in the order of those IDs.
+    /// A page of links of devices whose IDs begin with `prefix`, above `after`, in the order of those IDs.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

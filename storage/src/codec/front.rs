@@ -20,7 +20,7 @@ const MEMORY_PER_BYTE: usize = 16;
 const MAX_MEMORY: usize = MEMORY_PER_BYTE * MAX_DECODE_BYTES;
 const BOUNDED: Configuration<LittleEndian, Varint, Limit<MAX_MEMORY>> = CONFIG.with_limit();
 
-/// The value, and how long it is.
+/// Decodes a value, and returns it with its encoded length.
 pub(super) fn decode_front<'a, T: Deserialize<'a>>(
     what: &str,
     body: &'a [u8],

@@ -36,10 +36,10 @@ struct Progress {
 }
 
 impl Spool {
-    /// Checks every byte, makes it durable, and says what state it holds.
+    /// Verifies and syncs the snapshot, and returns its applied state.
     ///
     /// # Errors
-    /// What is wrong with it, or with the disk.
+    /// The snapshot is invalid, or the disk failed.
     pub fn verify(&self, shard: ShardId) -> Result<AppliedState, Fault> {
         let mut reader = self.reader(shard, 0)?;
         while reader.next(&mut |_| Ok(()))? {}

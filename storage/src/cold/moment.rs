@@ -20,12 +20,12 @@ impl Pairs for Cold {
 }
 
 /// An engine snapshot, which retains values that are overwritten meanwhile.
-pub(crate) struct Moment {
+pub(crate) struct HeldSnapshot {
     content: Box<dyn EngineSnapshot>,
     shard: ShardId,
 }
 
-impl Pairs for Moment {
+impl Pairs for HeldSnapshot {
     fn scan(&self, start: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, Fault> {
         let (start, end) = (key::stored(self.shard, start), key::stored(self.shard, end));
         let mut pairs = Vec::new();
@@ -39,7 +39,7 @@ impl Pairs for Moment {
 
 impl Cold {
     /// Takes an engine snapshot, if the engine supports them.
-    pub(crate) fn hold(&self) -> Option<Moment> {
-        Some(Moment { content: self.engine.snapshot()?, shard: self.shard })
+    pub(crate) fn hold(&self) -> Option<HeldSnapshot> {
+        Some(HeldSnapshot { content: self.engine.snapshot()?, shard: self.shard })
     }
 }

@@ -22,7 +22,7 @@ const MIN_PIECE_BYTES: u64 = 4 * 1024 * 1024;
 const PIECES: u64 = 128;
 const MAX_RECORD_BYTES: usize = 1024 * 1024;
 
-/// What has arrived of one transfer. After an error it must be discarded or opened again.
+/// The received part of a transfer. After an error it must be discarded or opened again.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Spool {
@@ -71,7 +71,7 @@ impl Spool {
         })
     }
 
-    /// The transfer that it holds, and how many bytes of it.
+    /// The spooled transfer's ID and length.
     pub fn position(&self) -> Option<(u64, u64)> {
         self.pieces.back().map(|(transfer, _)| (*transfer, self.received))
     }

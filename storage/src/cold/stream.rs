@@ -22,16 +22,16 @@ const MARKS: usize = 256;
 /// A position from which a stream can continue: the offset, the next key, and the encoder.
 type Mark = (u64, Option<Vec<u8>>, Encoder);
 
-/// What is left of a snapshot to read.
+/// The unread remainder of a snapshot.
 pub(crate) enum Stream {
     /// Generated on demand.
-    Made(Box<Making>),
+    Made(Box<Producer>),
     /// Read from a file, which may since have been unlinked.
     File { file: Arc<dyn DiskFile>, at: u64, len: u64 },
 }
 
 /// The state of a snapshot that is generated on demand.
-pub(crate) struct Making {
+pub(crate) struct Producer {
     content: Box<dyn EngineSnapshot>,
     /// The next engine key; `None` at the end.
     next: Option<Vec<u8>>,
@@ -59,7 +59,7 @@ impl Stream {
         let encoder = Encoder::begin(FileKind::Snapshot, Head { shard, base: None, meta })?;
         let next = Some(key::stored(shard, key::LOWEST));
         let end = key::stored(shard, key::END);
-        Ok(Self::Made(Box::new(Making {
+        Ok(Self::Made(Box::new(Producer {
             marks: [(0, next.clone(), encoder.clone())].into(),
             at: 0,
             passed: (0, 0),
@@ -71,27 +71,27 @@ impl Stream {
         })))
     }
 
-    /// How many bytes checkpoints have put since it began, if there was another one since the last call.
+    /// The bytes that checkpoints have written since it began, if one ran since the last call.
     pub(super) fn written_since(&mut self, written: u64) -> Option<u64> {
-        let Self::Made(making) = self else { return None };
-        let (began, looked) = &mut making.written;
+        let Self::Made(producer) = self else { return None };
+        let (began, looked) = &mut producer.written;
         (std::mem::replace(looked, written) != written).then(|| written - *began)
     }
 
     /// Continues at an offset, or at the end if that comes first.
     pub(super) fn seek(&mut self, offset: u64) -> Result<(), Fault> {
         match self {
-            Self::Made(making) => making.seek(offset)?,
+            Self::Made(producer) => producer.seek(offset)?,
             Self::File { at, len, .. } => *at = offset.min(*len),
         }
         Ok(())
     }
 
-    /// About how long it is, if the engine's files take so many bytes.
+    /// Estimates its length from the size of the engine's files.
     pub(crate) fn estimated_len(&self, stored: u64) -> u64 {
         match self {
             Self::File { len, .. } => *len,
-            Self::Made(making) => making.at.max(match making.passed {
+            Self::Made(producer) => producer.at.max(match producer.passed {
                 (0, _) => stored,
                 (passed, at) => (u128::from(stored) * u128::from(at) / u128::from(passed)) as u64,
             }),
@@ -101,7 +101,7 @@ impl Stream {
     /// The next `size` bytes, or what is left; none at the end.
     pub(super) fn next(&mut self, size: usize) -> Result<Vec<u8>, Fault> {
         match self {
-            Self::Made(making) => making.next(size),
+            Self::Made(producer) => producer.next(size),
             Self::File { file, at, len } => {
                 let mut part = vec![0; usize::try_from(*len - *at).unwrap_or(size).min(size)];
                 file.read_at(*at, &mut part)
@@ -113,10 +113,10 @@ impl Stream {
     }
 }
 
-impl Making {
+impl Producer {
     fn next(&mut self, size: usize) -> Result<Vec<u8>, Fault> {
         while self.next.is_some() && self.encoder.ready().len() < size {
-            self.go_on(size)?;
+            self.encode_more(size)?;
             self.mark();
         }
         let ready = self.encoder.ready();
@@ -125,7 +125,7 @@ impl Making {
         Ok(std::mem::replace(ready, rest))
     }
 
-    /// Remembers the end of what is ready.
+    /// Records the end of the encoded data.
     fn mark(&mut self) {
         let ready = std::mem::take(self.encoder.ready());
         let end = self.at + ready.len() as u64;
@@ -152,7 +152,7 @@ impl Making {
     }
 
     /// Encodes more pairs until `size` bytes are ready or the content ends.
-    fn go_on(&mut self, size: usize) -> Result<(), Fault> {
+    fn encode_more(&mut self, size: usize) -> Result<(), Fault> {
         let Self { content, next, end, encoder, .. } = self;
         let Some(start) = next.take() else { return Ok(()) };
         let mut pushed = Ok(());

@@ -14,9 +14,9 @@ use crate::fs::{Disk, DiskFile, OpenMode};
 use crate::limits::{MAX_FRAME_BYTES, TARGET_FRAME_BYTES};
 use crate::{Fault, codec};
 
-/// What [`Frame::Changes`] starts with.
+/// The variant tag of [`Frame::Changes`].
 const CHANGES_VARIANT: u32 = 1;
-/// Most changes in a frame; it bounds what the encoding adds to keys and values.
+/// Maximum changes in a frame; it bounds what the encoding adds to keys and values.
 const MAX_FRAME_CHANGES: usize = 4_096;
 
 /// Encodes a file sequentially.

@@ -1,4 +1,4 @@
-//! Compare-and-set: a command that takes effect only if what its proposer read is still there.
+//! Compare-and-set: a command that takes effect only if the state that its proposer read is unchanged.
 
 use std::cell::Cell;
 
@@ -13,7 +13,7 @@ use crate::store::MetadataKey;
 use crate::version;
 use crate::webhooks::{FeedKept, WebhookSettings};
 
-/// What a [`Command::If`] expects of the state.
+/// The precondition of a [`Command::If`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
     /// No [setting](MetadataKey::Setting) has changed, nobody was signed out or suspended, and no name was reused, since this
@@ -90,8 +90,10 @@ impl Guarded {
     /// The state machine version that this value needs.
     pub(crate) fn version(&self) -> u32 {
         match &*self.0 {
-            nested @ Command::If { .. } => nested.rules().max(version::SECOND_CONDITIONS),
-            command => command.rules(),
+            nested @ Command::If { .. } => {
+                nested.required_version().max(version::SECOND_CONDITIONS)
+            }
+            command => command.required_version(),
         }
     }
 }

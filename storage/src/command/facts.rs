@@ -25,7 +25,7 @@ use crate::version;
 /// Whose queues a command writes to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach<'a> {
-    /// Those of so many users at most.
+    /// Those of at most this many users.
     Users(usize),
     /// Those of a conversation's members.
     Members(&'a ConversationId),
@@ -77,16 +77,21 @@ macro_rules! commands {
 
         #[allow(unused_variables, reason = "every column sees all fields")]
         impl Command {
-            /// How many bytes it takes in a log entry.
+            /// Its encoded size in a log entry.
             pub fn encoded_len(&self) -> usize {
                 $crate::codec::encoded_len(self)
             }
 
             /// The oldest state machine version that has it. An older node could not even decode it.
-            pub fn rules(&self) -> u32 {
+            pub fn required_version(&self) -> u32 {
                 match self {
                     $(Self::$name $({ $($field),* })? $(($value))? => version::$version $(.max($values))?,)*
                 }
+            }
+
+            /// The released name of [`Self::required_version`].
+            pub fn rules(&self) -> u32 {
+                self.required_version()
             }
 
             /// Whose queues it writes to.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::model::UserId;
 
-/// Who asks for a change of a conversation.
+/// The requester of a conversation change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Actor {
     /// A user, with a user's rights.
@@ -58,7 +58,7 @@ pub(crate) fn maybe_copied<'de, D: Deserializer<'de>>(from: D) -> Result<Option<
     Ok(Option::deserialize(from)?.map(|Held(bytes)| bytes))
 }
 
-/// What tells one request from another of the same name: the first half of a SHA-256.
+/// Distinguishes requests with the same client ID: the first half of a SHA-256.
 pub type Fingerprint = [u8; 16];
 
 /// Identifies one attempt of a command, to distinguish a node's retry from a client's.

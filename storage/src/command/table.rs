@@ -99,7 +99,7 @@ commands! { |tx|
         retry: Fingerprinted(revision_fingerprint(conversation, *seq, revision.body())),
         apply: revise::revise(tx, &user, MessageRef { conversation, seq }, &client_id, attempt, revision, None),
     }
-    /// Moves a member's read position forward, and tells the others where they are few.
+    /// Moves a member's read position forward, and notifies the other members of a small conversation.
     Read { user: UserId, conversation: ConversationId, seq: u64 } => {
         version: INITIAL, reach: Users(receipts::MAX_MEMBERS_TOLD_OF_READS), adds: false, retry: Repeats,
         apply: read::read(tx, &user, &conversation, seq, read::Audience::All),
@@ -123,7 +123,7 @@ commands! { |tx|
     /// Internal: whether a majority shares the leader's time, and the monotonic time since its last such command.
     Clock { shared: bool, ran_ms: u64 } => {
         version: INITIAL, reach: Users(0), adds: false, retry: Repeats,
-        apply: Ok(tx.ledger.state.hear_clock(tx.ledger.stamped.at_ms, shared, ran_ms)?),
+        apply: Ok(tx.ledger.state.apply_clock_report(tx.ledger.stamped.at_ms, shared, ran_ms)?),
     }
     /// Internal: begins an epoch, with a random ID, when a process leads for the first time.
     Life { id: u64 } => {
@@ -299,7 +299,7 @@ commands! { |tx|
         version: BOT_REPLIES, reach: Users(0), adds: false, retry: Repeats,
         apply: feed::shorten(tx, &id, next, to),
     }
-    /// [`Command::Read`], of which users whom the reader blocks are not told.
+    /// [`Command::Read`], of which users whom the reader blocks are not notified.
     ReadPrivately { user: UserId, conversation: ConversationId, seq: u64 } => {
         version: PERMISSIONS, reach: Users(receipts::MAX_MEMBERS_TOLD_OF_READS), adds: false, retry: Repeats,
         apply: read::read(tx, &user, &conversation, seq, read::Audience::NotBlocked),

@@ -41,12 +41,12 @@ pub struct Activity {
 
 /// Conversations in their order, each once.
 #[derive(Debug, Default)]
-struct Places {
+struct Positions {
     order: BTreeSet<Activity>,
     times: BTreeMap<ConversationId, u64>,
 }
 
-impl Places {
+impl Positions {
     fn insert(&mut self, id: ConversationId, at_ms: u64) {
         self.remove(&id);
         self.times.insert(id.clone(), at_ms);
@@ -75,12 +75,12 @@ pub(crate) struct ActivityOrder {
     journal: u64,
     /// The references that the search has yet to read: above the first, up to the second.
     left: (u64, u64),
-    /// The conversations that the queue names in what was read.
-    named: Places,
-    /// The imported ones among what was read, as long as nothing has happened in them.
-    imported: Places,
+    /// The conversations referenced by the scanned part of the queue.
+    named: Positions,
+    /// The scanned conversations that were imported and have had no activity since.
+    imported: Positions,
     /// All others, with their own times, once the search has ended.
-    others: Option<Places>,
+    others: Option<Positions>,
     /// Whether a conversation took the time of the one before it, because a clock was ahead. Such an order is not updated:
     /// it would keep that time after the other has moved, and disagree with a new scan between two pages.
     is_clamped: bool,
@@ -89,39 +89,41 @@ pub(crate) struct ActivityOrder {
 impl ActivityOrder {
     /// An upper bound on the activity time of conversations not yet seen.
     fn rest_ms(&self) -> u64 {
-        self.named.order.last().map_or(u64::MAX, |place| place.at_ms.0)
+        self.named.order.last().map_or(u64::MAX, |position| position.at_ms.0)
     }
 
-    /// Up to `wanted` positions after `after`; `None` if the scan must continue first.
-    fn page(&self, after: Option<&Activity>, wanted: usize) -> Option<Vec<Activity>> {
-        let mut page = self.page_without_imported(after, wanted)?;
-        page.extend(self.imported.after(after).take(wanted).cloned());
+    /// Up to `limit` positions after `after`; `None` if the scan must continue first.
+    fn page(&self, after: Option<&Activity>, limit: usize) -> Option<Vec<Activity>> {
+        let mut page = self.page_without_imported(after, limit)?;
+        page.extend(self.imported.after(after).take(limit).cloned());
         page.sort();
-        page.truncate(wanted);
+        page.truncate(limit);
         Some(page)
     }
 
     fn page_without_imported(
         &self,
         after: Option<&Activity>,
-        wanted: usize,
+        limit: usize,
     ) -> Option<Vec<Activity>> {
         let rest_ms = self.rest_ms();
-        let certain = self.named.after(after).take_while(|place| place.at_ms.0 > rest_ms);
-        let mut page: Vec<Activity> = certain.take(wanted).cloned().collect();
-        if page.len() == wanted {
+        let certain = self.named.after(after).take_while(|position| position.at_ms.0 > rest_ms);
+        let mut page: Vec<Activity> = certain.take(limit).cloned().collect();
+        if page.len() == limit {
             return Some(page);
         }
         let others = self.others.as_ref()?;
-        let is_last = |place: &&Activity| place.at_ms.0 >= rest_ms;
-        let named = self.named.order.iter().rev().take_while(|place| place.at_ms.0 == rest_ms);
+        let is_last = |position: &&Activity| position.at_ms.0 >= rest_ms;
+        let named =
+            self.named.order.iter().rev().take_while(|position| position.at_ms.0 == rest_ms);
         let tied = named.chain(others.order.iter().take_while(is_last));
-        let tied = tied.map(|place| Activity { at_ms: Reverse(rest_ms), id: place.id.clone() });
+        let tied =
+            tied.map(|position| Activity { at_ms: Reverse(rest_ms), id: position.id.clone() });
         let mut tied: Vec<_> =
-            tied.filter(|place| after.is_none_or(|after| place > after)).collect();
+            tied.filter(|position| after.is_none_or(|after| position > after)).collect();
         tied.sort_unstable();
         let older = others.after(after).skip_while(is_last).cloned();
-        page.extend(tied.into_iter().chain(older).take(wanted - page.len()));
+        page.extend(tied.into_iter().chain(older).take(limit - page.len()));
         Some(page)
     }
 
@@ -164,8 +166,8 @@ impl View<'_> {
             let updated =
                 known.map(|known| self.update_order(user, known, limit + 1)).transpose()?;
             let mut order = updated.flatten().map_or_else(|| self.begin_order(user), Ok)?;
-            let places = self.places(user, &mut order, after, limit + 1)?;
-            Ok((order, places))
+            let positions = self.positions(user, &mut order, after, limit + 1)?;
+            Ok((order, positions))
         };
         let size = |order: &ActivityOrder| {
             // Nor is a long search for few conversations repeated.
@@ -173,13 +175,13 @@ impl View<'_> {
             (order.len() >= self.thresholds().summary_conversations || has_searched_long)
                 .then(|| order.len() * ENTRY_BYTES)
         };
-        let mut places = self.summaries.activity.with(user, work, size)?;
-        let more = places.len() > limit;
-        places.truncate(limit);
-        let mut found = Vec::with_capacity(places.len());
-        for (place, membership) in places {
-            if let Some(summary) = self.summary(&place.id, user, membership, now_ms)? {
-                found.push((place, summary));
+        let mut positions = self.summaries.activity.with(user, work, size)?;
+        let more = positions.len() > limit;
+        positions.truncate(limit);
+        let mut found = Vec::with_capacity(positions.len());
+        for (position, membership) in positions {
+            if let Some(summary) = self.summary(&position.id, user, membership, now_ms)? {
+                found.push((position, summary));
             }
         }
         Ok((found, more))
@@ -198,35 +200,35 @@ impl View<'_> {
     }
 
     fn begin_order(&self, user: &UserId) -> Result<ActivityOrder, Fault> {
-        let journal = self.in_hot(|hot| hot.journals.untold_joins.end);
+        let journal = self.in_hot(|hot| hot.journals.silent_joins.end);
         let bounds = self.queue_bounds(user)?;
         let left = (bounds.tail.saturating_sub(MAX_REFERENCES).max(bounds.head - 1), bounds.tail);
         Ok(ActivityOrder { tail: bounds.tail, journal, left, ..ActivityOrder::default() })
     }
 
-    /// Up to `wanted` positions after `after`.
-    fn places(
+    /// Up to `limit` positions after `after`.
+    fn positions(
         &self,
         user: &UserId,
         order: &mut ActivityOrder,
         after: Option<&Activity>,
-        wanted: usize,
+        limit: usize,
     ) -> Result<Vec<(Activity, MembershipRecord)>, Fault> {
         loop {
             self.drop_ended_last(user, order)?;
-            let Some(page) = order.page(after, wanted) else {
-                self.search(user, order, wanted)?;
+            let Some(page) = order.page(after, limit) else {
+                self.search(user, order, limit)?;
                 continue;
             };
-            let (count, mut places) = (page.len(), Vec::with_capacity(page.len()));
-            for place in page {
-                match self.membership(user, &place.id)? {
-                    Some(membership) => places.push((place, membership)),
-                    None => order.remove(&place.id),
+            let (count, mut positions) = (page.len(), Vec::with_capacity(page.len()));
+            for position in page {
+                match self.membership(user, &position.id)? {
+                    Some(membership) => positions.push((position, membership)),
+                    None => order.remove(&position.id),
                 }
             }
-            if places.len() == count {
-                return Ok(places);
+            if positions.len() == count {
+                return Ok(positions);
             }
         }
     }
@@ -234,7 +236,7 @@ impl View<'_> {
     /// Removes conversations that the user is no longer in from the end of the named ones. The last one gives the others
     /// their time, which must be the same for each page and at each node.
     fn drop_ended_last(&self, user: &UserId, order: &mut ActivityOrder) -> Result<(), Fault> {
-        while let Some(id) = order.named.order.last().map(|place| place.id.clone())
+        while let Some(id) = order.named.order.last().map(|position| position.id.clone())
             && self.membership(user, &id)?.is_none()
         {
             order.remove(&id);
@@ -258,7 +260,7 @@ impl View<'_> {
         let spans =
             if from.max(head) <= to { self.kept_spans(user, from.max(head), to)? } else { None };
         let Some(spans) = spans else {
-            let mut others = Places::default();
+            let mut others = Positions::default();
             for (id, membership) in self.memberships(user, None, usize::MAX)? {
                 if !order.has_found(&id) {
                     let at_ms = self.activity_ms(&id, &membership)?;
@@ -301,10 +303,10 @@ impl View<'_> {
         &self,
         user: &UserId,
         mut order: ActivityOrder,
-        wanted: usize,
+        limit: usize,
     ) -> Result<Option<ActivityOrder>, Fault> {
-        let (untold, journal) = self.in_hot(|hot| {
-            let journal = &hot.journals.untold_joins;
+        let (unreported, journal) = self.in_hot(|hot| {
+            let journal = &hot.journals.silent_joins;
             let own = journal.after(order.journal).map(|new| {
                 new.filter(|(member, _)| member == user)
                     .map(|(_, id)| id.clone())
@@ -322,12 +324,12 @@ impl View<'_> {
                 span.content.active_in(user).filter(|id| seen.insert((*id).clone())).cloned(),
             );
         })?;
-        let Some(untold) =
-            untold.filter(|_| is_whole && active.len() <= wanted.max(order.len() / 2))
+        let Some(unreported) =
+            unreported.filter(|_| is_whole && active.len() <= limit.max(order.len() / 2))
         else {
             return Ok(None);
         };
-        for id in &untold {
+        for id in &unreported {
             if self.import(id)?.is_some() {
                 return Ok(None);
             }
@@ -346,9 +348,9 @@ impl View<'_> {
             return Ok(None);
         }
         front.into_iter().for_each(|(id, at_ms)| order.named.insert(id, at_ms));
-        for id in untold.into_iter().filter(|id| !order.named.times.contains_key(id)) {
+        for id in unreported.into_iter().filter(|id| !order.named.times.contains_key(id)) {
             order.imported.remove(&id);
-            // The queue may name one that began anew.
+            // The queue may refer to a conversation that was recreated.
             if Lookup::conversation(self, &id)?.is_some_and(|record| record.tail > 0) {
                 return Ok(None);
             }

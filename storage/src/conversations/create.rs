@@ -15,7 +15,7 @@ use crate::imports::record::check_not_held;
 use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Role};
 use crate::messages::send::check_ttl;
 use crate::model::{ClientId, ConversationId, UserId};
-use crate::relations::{check_welcome, judged};
+use crate::relations::{check_welcome, with_blocks};
 use crate::retention::release::check_member_count;
 use crate::retention::{Released, Retention};
 use crate::store::apply::check_size;
@@ -87,11 +87,11 @@ impl NewConversation {
 pub(crate) fn create(
     tx: &mut Tx<'_>,
     owner: &UserId,
-    wanted: NewConversation,
+    request: NewConversation,
     client_id: &ClientId,
     attempt: Attempt,
 ) -> Result<Reply, Refusal> {
-    let NewConversation { kind, members, name, retention, .. } = &wanted;
+    let NewConversation { kind, members, name, retention, .. } = &request;
     let pair: Vec<UserId> =
         members.keys().filter(|_| *kind == ConversationKind::Direct).cloned().collect();
     let fingerprint = dedup::create_fingerprint(*kind, members, name.as_deref(), *retention);
@@ -101,16 +101,16 @@ pub(crate) fn create(
         Admission::New(ticket) => ticket,
     };
     let (conversation, existed) = match kind {
-        ConversationKind::Direct => direct(tx, owner, wanted)?,
+        ConversationKind::Direct => direct(tx, owner, request)?,
         ConversationKind::Group | ConversationKind::Channel => {
-            check_not_deleted(tx, wanted.members.keys())?;
-            check_welcome(tx, owner, wanted.members.keys())?;
-            (assigned(tx, wanted)?, false)
+            check_not_deleted(tx, request.members.keys())?;
+            check_welcome(tx, owner, request.members.keys())?;
+            (assigned(tx, request)?, false)
         }
     };
     tx.write(|to| {
         for user in pair.into_iter().filter(|_| !existed) {
-            to.journals.untold_joins.push((user, conversation.clone()), to.thresholds);
+            to.journals.silent_joins.push((user, conversation.clone()), to.thresholds);
         }
         let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
         to.remember(ticket, outcome);
@@ -128,12 +128,12 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
         retention,
         client_id,
         attempt,
-        by_back_end,
+        by_back_end: by_backend,
         details,
     } = creation;
-    let wanted = NewConversation::new(&owner, kind, members, name, retention)?;
+    let params = NewConversation::new(&owner, kind, members, name, retention)?;
     check_details(kind, &details)?;
-    let plain = dedup::create_fingerprint(kind, &wanted.members, wanted.name.as_deref(), retention);
+    let plain = dedup::create_fingerprint(kind, &params.members, params.name.as_deref(), retention);
     let fingerprint = dedup::fields_fingerprint(b"details", &(plain, &details));
     let request = DedupKeyRef { sender: &owner, client_id: &client_id };
     let ticket = match tx.admit(request, fingerprint, attempt)? {
@@ -148,11 +148,11 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
             (conversation, true)
         }
         None => {
-            check_not_deleted(tx, wanted.members.keys())?;
-            check_welcome(tx, &owner, wanted.members.keys())?;
+            check_not_deleted(tx, params.members.keys())?;
+            check_welcome(tx, &owner, params.members.keys())?;
             let (id, file) = (next_id(tx, kind)?, picture.as_deref().and_then(FileId::of_picture));
             let holder = files::keys::conversation_picture(&id);
-            holders::check_picture(tx, (!by_back_end).then_some(&owner), &holder, file)?;
+            holders::check_picture(tx, (!by_backend).then_some(&owner), &holder, file)?;
             holders::set_picture(tx, holder, file)?;
             // Before the conversation, so that no reader finds it without them.
             let card =
@@ -163,7 +163,7 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
                 Some(&card).filter(|it| **it != Card::default()),
             )?;
             key.map_or(Ok(()), |key| index::set_key(tx, &id, &key))?;
-            (assigned(tx, NewConversation { terms, ..wanted })?, false)
+            (assigned(tx, NewConversation { terms, ..params })?, false)
         }
     };
     let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
@@ -191,16 +191,16 @@ fn check_details(kind: ConversationKind, details: &Details) -> Result<(), Reject
 fn direct(
     tx: &mut Tx<'_>,
     owner: &UserId,
-    wanted: NewConversation,
+    request: NewConversation,
 ) -> Result<(ConversationId, bool), Refusal> {
-    let peer = wanted.members.keys().find(|member| *member != owner).unwrap_or(owner).clone();
+    let peer = request.members.keys().find(|member| *member != owner).unwrap_or(owner).clone();
     let id = direct_id(tx, ConversationId::direct(owner, &peer), [owner, &peer])?;
     if let Some(head) = tx.head(&id)? {
         if head.deleted && tx.ledger.state.since(version::DIRECT_RESTART)
             || was_left(tx, &id, owner, &peer)?
         {
-            let wanted = judged(tx, owner, &peer, wanted)?;
-            renew(tx, &id, wanted)?;
+            let request = with_blocks(tx, owner, &peer, request)?;
+            renew(tx, &id, request)?;
             return Ok((id, false));
         }
         tx.live(&id)?;
@@ -209,8 +209,8 @@ fn direct(
         }
         return Ok((id, true));
     }
-    let wanted = judged(tx, owner, &peer, wanted)?;
-    make(tx, &id, wanted)?;
+    let request = with_blocks(tx, owner, &peer, request)?;
+    make(tx, &id, request)?;
     Ok((id, false))
 }
 
@@ -232,16 +232,16 @@ fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault>
 }
 
 /// Makes a group or channel under the next id, and tells its members.
-pub(crate) fn assigned(tx: &mut Tx<'_>, wanted: NewConversation) -> Result<ConversationId, Fault> {
-    let id = next_id(tx, wanted.kind)?;
-    index::rename(tx, (Names::Conversations, id.as_str()), None, wanted.name.as_deref())?;
-    let place = make(tx, &id, wanted)?;
-    tx.load_members(place)?;
+pub(crate) fn assigned(tx: &mut Tx<'_>, request: NewConversation) -> Result<ConversationId, Fault> {
+    let id = next_id(tx, request.kind)?;
+    index::rename(tx, (Names::Conversations, id.as_str()), None, request.name.as_deref())?;
+    let slot = make(tx, &id, request)?;
+    tx.load_members(slot)?;
     tx.write(|to| {
         to.ledger.state.assigned += 1;
-        for member in to.active.conversations[place].fan_out.clone() {
+        for member in to.active.conversations[slot].fan_out.clone() {
             let user = member.user as usize;
-            to.tell(user, place, user, MemberChange::Joined);
+            to.notify_membership(user, slot, user, MemberChange::Joined);
         }
     });
     Ok(id)
@@ -267,35 +267,35 @@ pub(crate) fn was_left(
 pub(crate) fn renew(
     tx: &mut Tx<'_>,
     id: &ConversationId,
-    wanted: NewConversation,
+    request: NewConversation,
 ) -> Result<usize, Refusal> {
     if !tx.head(id)?.is_none_or(|head| head.deleted) {
         check_not_held(tx, id)?;
         delete(tx, id)?;
     }
-    let place = tx.conversation_slot(id)?;
-    tx.load_member_set(place)?;
-    let NewConversation { members, name, retention, .. } = wanted;
+    let slot = tx.conversation_slot(id)?;
+    tx.load_member_set(slot)?;
+    let NewConversation { members, name, retention, .. } = request;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.load_membership(user, id)?, member.role));
     }
     tx.write(|to| {
-        to.renew_conversation(place, name, retention);
+        to.renew_conversation(slot, name, retention);
         for (id, user, role) in joining {
-            to.join(place, (id, user), role);
+            to.join(slot, (id, user), role);
         }
     });
-    Ok(place)
+    Ok(slot)
 }
 
 /// Makes a conversation whose id is free, with its members; returns its slot.
 pub(crate) fn make(
     tx: &mut Tx<'_>,
     id: &ConversationId,
-    wanted: NewConversation,
+    request: NewConversation,
 ) -> Result<usize, Fault> {
-    let NewConversation { kind, members, name, retention, terms } = wanted;
+    let NewConversation { kind, members, name, retention, terms } = request;
     let mut joining = Vec::with_capacity(members.len());
     for (user, member) in &members {
         joining.push((user, tx.user_slot(user)?, member.role));
@@ -311,10 +311,10 @@ pub(crate) fn make(
         let_go: Released::default(),
     };
     Ok(tx.write(|to| {
-        let place = to.create_conversation(id, record);
+        let slot = to.create_conversation(id, record);
         for (id, user, role) in joining {
-            to.join(place, (id, user), role);
+            to.join(slot, (id, user), role);
         }
-        place
+        slot
     }))
 }

@@ -24,11 +24,11 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     imports::corrections::note_deletion(tx, id)?;
     index::forget_conversation(tx, id)?;
     imports::record::forget(tx, id)?;
-    let place = tx.conversation_slot(id)?;
-    if tx.load_member_set(place)? > tx.thresholds().stream_members
+    let slot = tx.conversation_slot(id)?;
+    if tx.load_member_set(slot)? > tx.thresholds().stream_members
         && tx.ledger.state.since(version::STREAMS)
     {
-        begin_steps(tx, id, place)?;
+        begin_steps(tx, id, slot)?;
         return Ok(Reply::Deleted);
     }
     // The list is copied on its change only if somebody else holds it.
@@ -40,15 +40,15 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
         leaving.push((user, tx.load_membership(user, id)?));
     }
     tx.write(|to| {
-        to.active.conversations[place].fan_out.clear();
-        to.pass_over(place, leaving.iter().copied());
+        to.active.conversations[slot].fan_out.clear();
+        to.exclude_recipients(slot, leaving.iter().copied());
         for (name, user) in leaving {
-            to.part(place, (name, user), MemberChange::Removed);
-            to.tell(user, place, user, MemberChange::Removed);
+            to.part(slot, (name, user), MemberChange::Removed);
+            to.notify_membership(user, slot, user, MemberChange::Removed);
             to.emit(Effect::Parted { user: name.clone() });
         }
-        to.delete_conversation(place);
-        to.report_conversation(place, ConversationChange::Deleted);
+        to.delete_conversation(slot);
+        to.report_conversation(slot, ConversationChange::Deleted);
         if to.streams.record(id).is_some() {
             to.set_stage(id, Stage::Deleted);
         }
@@ -56,20 +56,20 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     Ok(Reply::Deleted)
 }
 
-/// Tells each member that it was removed. From then on its stored membership counts as ended.
-fn begin_steps(tx: &mut Tx<'_>, id: &ConversationId, place: usize) -> Result<(), Fault> {
-    tx.load_members(place)?;
+/// Notifies each member that it was removed. From then on its stored membership counts as ended.
+fn begin_steps(tx: &mut Tx<'_>, id: &ConversationId, index: usize) -> Result<(), Fault> {
+    tx.load_members(index)?;
     metadata::put(tx, keys::card(id), None)?;
     metadata::put(tx, members::keys::banned(id), None)?;
     tx.write(|to| {
         let change = MemberChange::Removed;
-        for member in std::mem::take(&mut to.active.conversations[place].fan_out) {
-            to.tell(member.user as usize, place, member.user as usize, change);
+        for member in std::mem::take(&mut to.active.conversations[index].fan_out) {
+            to.notify_membership(member.user as usize, index, member.user as usize, change);
         }
         to.create_stream(id);
         to.append_event(id, SpanContent::Member { conversation: (), user: None, change });
         to.set_stage(id, Stage::RemovingMembers(None));
-        to.delete_conversation(place);
+        to.delete_conversation(index);
         to.emit(Effect::AllParted);
     });
     Ok(())
@@ -90,15 +90,15 @@ pub(crate) fn clear(tx: &mut Tx<'_>, id: &ConversationId, members: u32) -> Resul
     Ok(Reply::Done)
 }
 
-/// The feed hears of each member now, and of the deletion after the last one.
+/// The feed gets an event for each member, and the deletion event after the last.
 fn remove_members(
     tx: &mut Tx<'_>,
     id: &ConversationId,
     after: Option<&UserId>,
     count: usize,
 ) -> Result<Stage, Fault> {
-    let place = tx.conversation_slot(id)?;
-    let is_last = tx.load_member_set(place)? <= count;
+    let slot = tx.conversation_slot(id)?;
+    let is_last = tx.load_member_set(slot)? <= count;
     let next = tx.members_of(&tx.stored_member_set(id)?, id, after, count)?;
     let mut leaving = Vec::with_capacity(next.len());
     for (user, _) in &next {
@@ -106,13 +106,13 @@ fn remove_members(
         leaving.push((user, tx.load_membership(user, id)?));
     }
     tx.write(|to| {
-        to.pass_over(place, leaving.iter().copied());
+        to.exclude_recipients(slot, leaving.iter().copied());
         for (name, user) in leaving {
-            to.part(place, (name, user), MemberChange::Removed);
+            to.part(slot, (name, user), MemberChange::Removed);
             to.emit(Effect::Parted { user: name.clone() });
         }
         if is_last {
-            to.report_conversation(place, ConversationChange::Deleted);
+            to.report_conversation(slot, ConversationChange::Deleted);
         }
     });
     Ok(match is_last {
@@ -148,7 +148,7 @@ fn remove_metadata(
     Ok(Stage::Deleted)
 }
 
-/// Removes what is recorded about a conversation that ends, and about who was in it.
+/// Removes the metadata of a deleted conversation and its members.
 fn forget_metadata(tx: &mut Tx<'_>, conversation: &ConversationId) -> Result<(), Fault> {
     if !tx.ledger.state.since(version::METADATA) {
         return Ok(());
@@ -156,7 +156,7 @@ fn forget_metadata(tx: &mut Tx<'_>, conversation: &ConversationId) -> Result<(),
     metadata::put(tx, keys::card(conversation), None)?;
     metadata::put(tx, members::keys::banned(conversation), None)?;
     let former = Garbage::FormerMembers(conversation.clone());
-    // A direct conversation may begin anew.
+    // A direct conversation can be recreated.
     if conversation.is_direct() {
         garbage::remove_at_once(tx, &former)
     } else {

@@ -90,8 +90,8 @@ impl View<'_> {
         Ok(self.are_in(&id, [user, other])?.then_some(id))
     }
 
-    /// Up to when this name was that of a user who was deleted, in milliseconds since the Unix epoch: [`u64::MAX`] as
-    /// long as nobody else has it.
+    /// The time until which this name belonged to a deleted user, in milliseconds since the Unix epoch; [`u64::MAX`]
+    /// until it is reused.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

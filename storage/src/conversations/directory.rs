@@ -37,7 +37,7 @@ pub enum Prefix<'a> {
 pub struct Listing<T> {
     /// The IDs.
     pub ids: Vec<T>,
-    /// What the next page comes after, with the same prefix; `None` at the end.
+    /// The cursor of the next page with the same prefix; `None` at the end.
     pub next: Option<Vec<u8>>,
 }
 
@@ -137,7 +137,7 @@ impl View<'_> {
         entries.into_iter().map(|(_, id)| store::keys::id(id.as_bytes())).collect()
     }
 
-    /// For a key that is not wanted, `skip` says where to go on, after the prefix.
+    /// For an unwanted key, `skip` returns the suffix at which to resume.
     fn list<T: FromStr>(
         &self,
         prefix: &[u8],
@@ -147,23 +147,23 @@ impl View<'_> {
         is_listed: impl Fn(&T) -> Result<bool, Fault>,
     ) -> Result<Listing<T>, Fault> {
         let (limit, mut after) = (limit.clamp(1, MAX_PAGE), after.to_vec());
-        let (mut ids, mut looked_at, mut wanted) = (Vec::new(), 0, limit + 1);
+        let (mut ids, mut scanned, mut count) = (Vec::new(), 0, limit + 1);
         loop {
-            let entries = self.entries(prefix, &after, wanted)?;
-            let is_last = entries.len() < wanted;
+            let entries = self.entries(prefix, &after, count)?;
+            let is_last = entries.len() < count;
             for (key, id) in entries {
                 if key <= after {
                     continue;
                 }
                 let jump = skip(&key, &id).map(|to| [prefix, to.as_bytes()].concat());
-                wanted = if jump.is_some() { READ_AFTER_JUMP } else { limit + 1 };
+                count = if jump.is_some() { READ_AFTER_JUMP } else { limit + 1 };
                 let id = store::keys::id(id.as_bytes())?;
                 let is_listed = jump.is_none() && is_listed(&id)?;
-                if is_listed && ids.len() == limit || looked_at == LISTED_PER_PAGE {
+                if is_listed && ids.len() == limit || scanned == LISTED_PER_PAGE {
                     return Ok(Listing { ids, next: Some(after) });
                 }
                 ids.extend(is_listed.then_some(id));
-                (after, looked_at) = (key.max(jump.unwrap_or_default()), looked_at + 1);
+                (after, scanned) = (key.max(jump.unwrap_or_default()), scanned + 1);
             }
             if is_last {
                 return Ok(Listing { ids, next: None });

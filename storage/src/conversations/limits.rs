@@ -6,7 +6,7 @@ use crate::limits::MAX_PAGE;
 pub const MAX_NAME_BYTES: usize = 256;
 /// Longest address of a conversation's picture, in bytes.
 pub const MAX_PICTURE_BYTES: usize = 1_024;
-/// Most pinned messages of a conversation.
+/// Maximum pinned messages of a conversation.
 pub const MAX_PINNED: usize = 32;
 /// Longest key of a conversation, in bytes.
 pub const MAX_CONVERSATION_KEY_BYTES: usize = 256;

@@ -90,7 +90,7 @@ impl ConversationRecord {
     }
 }
 
-/// What happened to a conversation as a whole.
+/// A change to a conversation as a whole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ConversationChange {
     /// It was created, or a deleted direct conversation restarted.
@@ -104,7 +104,7 @@ pub enum ConversationChange {
 /// A conversation's description, apart from its name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
-    /// How often it was changed, name included.
+    /// The number of changes, including renames.
     pub version: u64,
     /// The picture's address.
     pub picture: Option<CompactString>,

@@ -18,8 +18,8 @@ use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
 use crate::store::query::lists::Listed as _;
 
-/// Memberships that are read at a time, at least, once some were found to have ended.
-pub(crate) const PASSED_OVER: usize = 64;
+/// The minimum batch of memberships to read once ended ones were found.
+pub(crate) const MIN_SCAN_BATCH: usize = 64;
 /// Memberships of each user that the search for a shared conversation reads first; it doubles that each round.
 const FIRST_COMPARED: usize = 8;
 /// The year 10000. Later times stand for "never".

@@ -11,8 +11,8 @@ use super::query::CardLookup as _;
 use super::{index, keys};
 use crate::command::{Actor, Rejection, Reply};
 use crate::files::{FileId, holders};
-use crate::members::apply::tell_members;
-use crate::members::rights::{Act, check_visible, permit};
+use crate::members::apply::notify_members;
+use crate::members::rights::{Action, check_visible, permit};
 use crate::messages::MAX_DATA_BYTES;
 use crate::messages::revise::shown;
 use crate::model::ConversationId;
@@ -29,9 +29,9 @@ pub(crate) fn describe(
     actor: &Actor,
     conversation: &ConversationId,
     version: Option<u64>,
-    wanted: ConversationUpdate,
+    update: ConversationUpdate,
 ) -> Result<Reply, Refusal> {
-    let ConversationUpdate { name, picture, data, terms } = wanted;
+    let ConversationUpdate { name, picture, data, terms } = update;
     check_size("bytes of the name", name.as_ref().map_or(0, |text| text.len()), MAX_NAME_BYTES)?;
     check_size(
         "bytes of `picture`",
@@ -39,7 +39,7 @@ pub(crate) fn describe(
         MAX_PICTURE_BYTES,
     )?;
     data.as_ref().map_or(Ok(()), check_data)?;
-    let act = if terms == Terms::default() { Act::Describe } else { Act::SetTerms };
+    let act = if terms == Terms::default() { Action::Describe } else { Action::SetTerms };
     permit(tx, actor.user(), conversation, act)?;
     let known = tx.card(conversation)?;
     let mut shown = Card { version: known.version + 1, ..known.clone() };
@@ -55,26 +55,26 @@ pub(crate) fn describe(
     if let Some(data) = data {
         shown.data = data;
     }
-    let place = tx.conversation_slot(conversation)?;
-    let old = tx.hot.active.conversations[place].record.clone();
+    let slot = tx.conversation_slot(conversation)?;
+    let old = tx.hot.active.conversations[slot].record.clone();
     let mut new = ConversationRecord { terms: terms.or(old.terms), ..old.clone() };
     if let Some(name) = name {
         new.name = Some(String::from(name)).filter(|name| !name.is_empty());
     }
     if let Some(version) = version.filter(|version| *version != known.version) {
         // A retry after a lost reply finds the change already made.
-        let is_there = shown == Card { version: shown.version, ..known.clone() } && new == old;
-        let done = is_there && version.checked_add(1) == Some(known.version);
+        let exists = shown == Card { version: shown.version, ..known.clone() } && new == old;
+        let done = exists && version.checked_add(1) == Some(known.version);
         return Ok(Reply::Described { version: known.version, done });
     }
     let named = (Names::Conversations, conversation.as_str());
     index::rename(tx, named, old.name.as_deref(), new.name.as_deref())?;
     file.map_or(Ok(()), |file| holders::set_picture(tx, key, file))?;
     metadata::put(tx, keys::card(conversation), Some(codec::encode(&shown).into()))?;
-    tx.load_members(place)?;
+    tx.load_members(slot)?;
     tx.write(|to| {
-        to.change_conversation(place, |record| *record = new);
-        tell(to, place);
+        to.change_conversation(slot, |record| *record = new);
+        notify_changed(to, slot);
     });
     Ok(Reply::Described { version: shown.version, done: true })
 }
@@ -92,7 +92,7 @@ pub(crate) fn pin(
     seq: u64,
     on: bool,
 ) -> Result<Reply, Refusal> {
-    let (head, _) = permit(tx, actor.user(), conversation, Act::Pin)?;
+    let (head, _) = permit(tx, actor.user(), conversation, Action::Pin)?;
     check_visible(tx, actor.user(), (conversation, &head), seq)?;
     let mut card = tx.card(conversation)?;
     if on {
@@ -115,15 +115,15 @@ pub(crate) fn pin(
         card.pinned.retain(|known| *known != seq);
     }
     metadata::put(tx, keys::card(conversation), Some(codec::encode(&card).into()))?;
-    let place = tx.conversation_slot(conversation)?;
-    tx.load_members(place)?;
-    tx.write(|to| tell(to, place));
+    let slot = tx.conversation_slot(conversation)?;
+    tx.load_members(slot)?;
+    tx.write(|to| notify_changed(to, slot));
     Ok(Reply::Done)
 }
 
 /// Notifies all members and the feed that a conversation has changed.
-pub(crate) fn tell(to: &mut Writer<'_>, place: usize) {
-    tell_members(to, place);
-    let (conversation, change) = (slot(place), ConversationChange::Changed);
+pub(crate) fn notify_changed(to: &mut Writer<'_>, index: usize) {
+    notify_members(to, index);
+    let (conversation, change) = (slot(index), ConversationChange::Changed);
     to.report(HotContent::Conversation { conversation, change });
 }

@@ -7,7 +7,7 @@
 //! - Large batches use excessive memory, so writes are split.
 //! - Its small thread pool both writes segments and truncates the file. A writer can wait for a truncation while holding
 //!   a lock that segment writes need, so one that gets too far ahead deadlocks the engine. Hence
-//!   [`SledEngine::keep_close`].
+//!   [`SledEngine::apply_backpressure`].
 //! - A failed write of a large value leaves a hole in its log, and closing then hangs while holding a process-wide lock.
 //!   Such a database is never closed: another process has to open it.
 //! - Transactions take a process-wide lock, and are not used.
@@ -58,7 +58,7 @@ struct Files {
 impl Files {
     fn open(folder: &Path) -> io::Result<Self> {
         let db = File::options().read(true).write(true).open(folder.join("db"))?;
-        // What a crash left may be durable or not: it is synced at the first flush.
+        // Data recovered after a crash may not be durable, so the first flush syncs it.
         Ok(Self { folder: folder.to_owned(), db, blobs: Mutex::default() })
     }
 
@@ -71,7 +71,7 @@ impl Files {
             let name = entry.file_name();
             if !durable.contains(&name) {
                 match File::open(entry.path()) {
-                    // sled removes what nothing points to any more.
+                    // sled deletes unreferenced blobs.
                     Err(error) if error.kind() == ErrorKind::NotFound => continue,
                     file => file?.sync_all()?,
                 }
@@ -113,11 +113,11 @@ impl SledEngine {
             }
         }
         self.db.apply_batch(batch)?;
-        self.keep_close(bytes)
+        self.apply_backpressure(bytes)
     }
 
     /// Applies backpressure: waits for sled's threads once enough is pending.
-    fn keep_close(&self, bytes: usize) -> sled::Result<()> {
+    fn apply_backpressure(&self, bytes: usize) -> sled::Result<()> {
         if self.ahead.fetch_add(bytes, Ordering::Relaxed) + bytes >= AHEAD_BYTES {
             self.ahead.store(0, Ordering::Relaxed);
             self.db.flush()?;
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_finds_no_place_for_a_large_value_holds_up_no_other() {
+    fn a_store_that_cannot_write_a_large_value_blocks_no_other() {
         let put = |byte| vec![Change::Put(vec![1], vec![byte; 1_000_000])];
         ends(move || {
             let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];

@@ -26,7 +26,7 @@ use crate::{Fault, version};
 /// The ID of the hold for the entries that the schedule's log backups have yet to save.
 pub const LOG_HOLD: u64 = 0;
 
-/// What one backup needs.
+/// The files that one backup protects from deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BackupHold {
@@ -58,7 +58,7 @@ impl Kept {
     }
 }
 
-/// What a backup has to do about a part that it names.
+/// The action that a backup must take for a listed part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum BackupNeed {
@@ -160,7 +160,7 @@ impl View<'_> {
         holds(self)
     }
 
-    /// At most so many kept files above `after`.
+    /// A page of kept files above `after`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

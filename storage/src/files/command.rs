@@ -26,7 +26,7 @@ pub enum FileCommand {
     },
     /// Lets an attempt commit parts. Its number is never used again.
     Admit { id: FileId, attempt: u64 },
-    /// Says that an attempt's request still runs.
+    /// Renews an attempt whose request is still running.
     Renew { id: FileId, attempt: u64 },
     /// Ends an attempt. The last one takes along an incomplete upload that cannot be resumed.
     Abandon { id: FileId, attempt: u64 },

@@ -10,7 +10,7 @@ use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
 use crate::imports::corrections;
 use crate::members::Role;
-use crate::members::rights::{Act, check_visible, permit_revision};
+use crate::members::rights::{Action, check_visible, permit_revision};
 use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
 use crate::retention::Retention;
@@ -210,7 +210,7 @@ pub(crate) fn recall_delivered(
         permit_revision(
             member,
             &delivered.sender.clone().unwrap_or_else(UserId::feed),
-            Act::Recall,
+            Action::Recall,
         )?;
     }
     remove_delivered(tx, &key, &delivered)?;

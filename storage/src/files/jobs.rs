@@ -16,7 +16,7 @@ use crate::{Fault, store, version};
 
 /// Most elements that one search takes from an index.
 const DUE_PER_SEARCH: usize = 4 * FILES_PER_STEP;
-/// One of so many searches reads the indexes from their start, for what a change of the clock has put there.
+/// Every nth scan reads the indexes from the start, to find entries that a clock change put there.
 const FROM_START_EVERY: u32 = 60;
 
 /// The progress of one scan.
@@ -29,7 +29,7 @@ pub struct FileSearch {
     clear: Clear,
 }
 
-/// Where earlier searches found nothing. The engine would step over every deleted key there again.
+/// Ranges that earlier scans found empty. Scanning them again would step over every tombstone.
 #[derive(Debug, Default)]
 struct Clear {
     searches: u32,

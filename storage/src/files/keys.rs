@@ -57,7 +57,7 @@ pub(super) fn all_unheld() -> Vec<u8> {
     key_for(Kind::UnheldFile, "", "")
 }
 
-/// That a user uploaded a file.
+/// Records that a user uploaded a file.
 pub(super) fn owned(owner: &UserId, id: FileId) -> Vec<u8> {
     with_id(owned_by(owner), id)
 }
@@ -98,7 +98,7 @@ pub(super) fn delivered_message(key: &[u8]) -> Result<(ConversationId, u64), Fau
     Ok((parts.id()?, parts.last_number()?))
 }
 
-/// That a user sent a delivered message; `message` is the key of its files.
+/// Records that a user sent a delivered message; `message` is the key of its files.
 pub(super) fn sent_delivered(sender: &UserId, message: &[u8]) -> Vec<u8> {
     [&delivered_of(sender), message].concat()
 }

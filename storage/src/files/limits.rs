@@ -1,16 +1,16 @@
 //! The limits of files.
 
-/// Most files of one message.
+/// Maximum files of one message.
 pub const MAX_FILES_PER_MESSAGE: usize = 10;
 /// Longest name of a file, in bytes.
 pub const MAX_FILE_NAME_BYTES: usize = 255;
 /// Longest part of a file, in bytes.
 pub const MAX_PART_BYTES: u32 = 1024 * 1024;
-/// Most parts of a file, which makes 4 GiB.
+/// Maximum parts of a file, which makes 4 GiB.
 pub const MAX_PARTS: u32 = 4_096;
-/// Most parts that one command commits.
+/// Maximum parts that one command commits.
 pub const MAX_PARTS_PER_COMMAND: usize = 8;
-/// What each file counts in a quota besides its length, in bytes.
+/// Quota overhead per file, in bytes.
 pub const FILE_OVERHEAD_BYTES: u64 = 4_096;
 /// How long a file that was never sent is kept after its last progress, in milliseconds (a day).
 pub const UNSENT_FILE_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -24,11 +24,11 @@ pub const FILES_PER_STEP: usize = 500;
 pub const DROPPED_PARTS: u32 = 2_048;
 /// How long an upload that cannot be resumed outlasts the last sign of its request, in milliseconds.
 pub const UPLOAD_LEASE_MS: u64 = 40_000;
-/// Most attempts that may add to one upload at a time. A further one replaces the oldest.
+/// Maximum attempts that may add to one upload at a time. A further one replaces the oldest.
 pub const MAX_UPLOAD_ATTEMPTS: usize = 3;
 /// Longest text that a client keeps with an upload, in bytes.
 pub const MAX_UPLOAD_METADATA_BYTES: usize = 4_096;
 /// How long after its last progress an unsent file is safe from eviction, in milliseconds.
 pub const UNSENT_GRACE_MS: u64 = 60_000;
-/// Most backups that hold files at a time, besides the schedule's log.
+/// Maximum backups that hold files at a time, besides the schedule's log.
 pub const MAX_BACKUP_HOLDS: usize = 16;

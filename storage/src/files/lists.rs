@@ -38,7 +38,7 @@ pub struct FileSpace {
 }
 
 impl View<'_> {
-    /// At most so many of the files in a user's quota above `after`, in the order of their IDs.
+    /// A page of the files in a user's quota above `after`, in the order of their IDs.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -67,7 +67,7 @@ pub struct Attachment {
     pub thumbnail: Option<FileId>,
 }
 
-/// What holds a file, and so decides who may read it.
+/// A reference to a file, which decides who may read it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Holder {
     /// A message, by its sequence.
@@ -82,7 +82,7 @@ pub enum Holder {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileRef {
     pub id: FileId,
-    /// Where the sender sees it, unless the sender uploaded it.
+    /// The reference through which the sender can read it, unless the sender uploaded it.
     pub from: Option<Holder>,
 }
 
@@ -92,7 +92,7 @@ pub enum Files {
     /// It has none.
     #[default]
     None,
-    /// In a command: those that the sender asks for.
+    /// In a command: the files that the sender attaches.
     Asked(Vec<FileRef>),
     /// In a stored message: those that it holds.
     Attached(Vec<Attachment>),
@@ -114,7 +114,7 @@ pub struct Upload {
     pub file: Attachment,
     /// The length of each of its parts but the last.
     pub part_bytes: u32,
-    /// Whether it may pause, and go on in another request.
+    /// Whether it can be resumed in another request.
     pub is_resumable: bool,
     /// The idempotency key: a retry with it finds the same upload.
     pub client_id: Option<ClientId>,
@@ -136,7 +136,7 @@ pub enum Keeping {
 pub struct FileRecord {
     /// The upload request.
     pub upload: Upload,
-    /// Who uploaded it, and whose quota it takes; nobody once that user was deleted.
+    /// The uploader, whose quota is charged; `None` once that user is deleted.
     pub owner: Option<UserId>,
     /// How many of its bytes are stored.
     pub received: u64,
@@ -164,7 +164,7 @@ pub struct FileDetails {
     pub attempts: Option<Vec<u64>>,
     /// The index of the log entry that committed its last part; 0 if none has since version 13.
     pub completed: u64,
-    /// What the client asked to keep with the upload.
+    /// The client's upload metadata.
     pub metadata: CompactString,
 }
 

@@ -263,7 +263,7 @@ impl View<'_> {
         entries.iter().map(|(_, bytes)| decode(bytes)).collect()
     }
 
-    /// At most so many files above `after`, in the order of their IDs.
+    /// A page of files above `after`, in the order of their IDs.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

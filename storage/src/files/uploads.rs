@@ -1,4 +1,4 @@
-//! Uploads: a file is begun, gets its parts, and is deleted once nothing holds it.
+//! Upload commands: beginning a file, adding its parts, and deleting it once it is unreferenced.
 
 use super::limits::{
     DROPPED_PARTS, FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_FILE_NAME_BYTES, MAX_PART_BYTES,
@@ -202,7 +202,7 @@ pub(crate) fn cancel(tx: &mut Tx<'_>, owner: &UserId, id: FileId) -> Result<Repl
     Ok(Reply::Deleted)
 }
 
-/// Deletes those of these files that nothing holds and whose time is up, as far as one command goes.
+/// Deletes those of these files that are unreferenced and due, within one command's work limit.
 pub(crate) fn drop_files(tx: &mut Tx<'_>, files: &[FileId]) -> Result<Reply, Refusal> {
     check_size("files in one command", files.len(), FILES_PER_STEP)?;
     let (now_ms, mut parts) = (tx.ledger.state.settled_ms(), 0);
@@ -261,7 +261,7 @@ fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     count(tx, Some(owner), size, false)
 }
 
-/// Takes a deleted user's name off so many of its files, and ends those that it never sent; returns how many there were.
+/// Anonymizes up to `max` of a deleted user's files, and deletes the unsent ones. Returns the count.
 pub(super) fn disown_some(tx: &mut Tx<'_>, user: &UserId, max: usize) -> Result<usize, Fault> {
     let owned = tx.metadata_after(keys::owned_by(user), &[], max)?;
     for (key, _) in &owned {

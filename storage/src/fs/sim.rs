@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use self::change::{ContentChange, Fate, FileState, NameChange, Random};
+use self::change::{ContentChange, CrashOutcome, FileState, NameChange, Random};
 use super::real::check_relative;
 use super::{Disk, DiskFile, OpenMode};
 use crate::Gather as _;
@@ -169,7 +169,7 @@ impl SimDisk {
         state.trap = None;
         match policy {
             CrashPolicy::KeepAll => {}
-            CrashPolicy::LoseUnsynced => state.lose_power(|_| Fate::Lost),
+            CrashPolicy::LoseUnsynced => state.lose_power(|_| CrashOutcome::Lost),
             CrashPolicy::Torn { seed } => {
                 let mut random = Random(seed);
                 state.lose_power(|len| random.fate(len));
@@ -261,9 +261,9 @@ impl State {
         Ok(file)
     }
 
-    fn lose_power(&mut self, mut fate: impl FnMut(usize) -> Fate) {
+    fn lose_power(&mut self, mut fate: impl FnMut(usize) -> CrashOutcome) {
         for change in std::mem::take(&mut self.pending_names) {
-            if fate(0) == Fate::Kept {
+            if fate(0) == CrashOutcome::Kept {
                 change.apply(&mut self.durable_names);
             }
         }

@@ -111,11 +111,11 @@ pub(super) fn name_users(
     id: &ConversationId,
     users: &[UserId],
 ) -> Result<(), Fault> {
-    let place = tx.conversation_slot(id)?;
+    let slot = tx.conversation_slot(id)?;
     for user in users {
         match check_users(tx, [user], u64::MAX) {
             Ok(()) => {
-                record_outsider(tx, user, (id, place))?;
+                record_outsider(tx, user, (id, slot))?;
                 stays::put_stay(tx, id, user, Stay { after: 0, to: Some(0) })?;
             }
             Err(Refusal::Rejected(_)) => {}

@@ -13,7 +13,7 @@ use crate::conversations::{
     Card, ConversationChange, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED, Terms, index,
 };
 use crate::files::{FileId, holders};
-use crate::members::apply::make_room;
+use crate::members::apply::ensure_capacity;
 use crate::members::query::MemberLookup as _;
 use crate::members::{MAX_BANNED, MembershipRecord, Role, Stay, moderation, stays};
 use crate::messages::send::check_ttl;
@@ -77,9 +77,9 @@ pub(super) fn open(
     if !id.is_direct() {
         index::rename(tx, (Names::Conversations, id.as_str()), None, name.as_deref())?;
     }
-    let place = tx.conversation_slot(id)?;
+    let slot = tx.conversation_slot(id)?;
     tx.write(|to| {
-        to.change_conversation(place, |it| {
+        to.change_conversation(slot, |it| {
             (it.created_at_ms, it.name, it.terms, it.retention) =
                 (created_at_ms, name, terms, retention);
             // A message's own lifetime must never be taken for the conversation's.
@@ -125,7 +125,7 @@ fn admit<'a>(
     check_size("members in one step", members.len(), MAX_STEP_MEMBERS)?;
     let (mut new, mut users, is_opening) =
         (Vec::new(), BTreeSet::new(), record.stage == Stage::Held);
-    for (place, member) in members.iter().enumerate() {
+    for (index, member) in members.iter().enumerate() {
         let user = &member.user;
         check_member(member, record.position.messages, tx.now_ms())?;
         check_users(tx, [user], record.began_ms)?;
@@ -147,7 +147,7 @@ fn admit<'a>(
                 }
                 _ => Role::Member,
             },
-            Role::Owner if is_opening && place == 0 => Role::Owner,
+            Role::Owner if is_opening && index == 0 => Role::Owner,
             Role::Owner | Role::Admin => Role::Admin,
             _ if member.muted_until_ms > tx.now_ms() => Role::Muted,
             _ => Role::Member,
@@ -156,7 +156,7 @@ fn admit<'a>(
     }
     if !id.is_direct() {
         let head = tx.live(id)?;
-        make_room(tx, (id, &head), &users)?;
+        ensure_capacity(tx, (id, &head), &users)?;
     }
     Ok(new)
 }
@@ -181,8 +181,8 @@ fn join(
     new: &[(&ImportedMember, Role)],
     unread: &BTreeSet<UserId>,
 ) -> Result<(), Fault> {
-    let place = tx.conversation_slot(id)?;
-    tx.load_member_set(place)?;
+    let slot_index = tx.conversation_slot(id)?;
+    tx.load_member_set(slot_index)?;
     let mut users = Vec::with_capacity(new.len());
     for &(member, role) in new {
         put_metadata(tx, (id, record), member, role, unread.contains(&member.user))?;
@@ -192,9 +192,14 @@ fn join(
         for (&(member, role), user) in new.iter().zip(users) {
             let (joined_at_ms, read) = (member.joined_at_ms, record.base + member.read);
             let membership = MembershipRecord { role, joined_at_ms, read };
-            to.join_as(place, (&member.user, user), membership, record.base + member.joined_after);
-            to.journals.untold_joins.push((member.user.clone(), id.clone()), to.thresholds);
-            let (conversation, change) = (slot(place), ConversationChange::Created);
+            to.join_as(
+                slot_index,
+                (&member.user, user),
+                membership,
+                record.base + member.joined_after,
+            );
+            to.journals.silent_joins.push((member.user.clone(), id.clone()), to.thresholds);
+            let (conversation, change) = (slot(slot_index), ConversationChange::Created);
             to.refer(user, HotContent::Conversation { conversation, change });
         }
     });

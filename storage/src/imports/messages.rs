@@ -52,9 +52,9 @@ pub(super) fn append(
     users.iter().try_for_each(|(user, since_ms)| check_users(tx, [user], *since_ms))?;
     let head = tx.live(id)?;
 
-    let place = tx.conversation_slot(id)?;
+    let slot = tx.conversation_slot(id)?;
     for user in users.keys() {
-        record_outsider(tx, user, (id, place))?;
+        record_outsider(tx, user, (id, slot))?;
     }
     let mut new = Vec::with_capacity(messages.len());
     for (seq, mut message) in (head.tail + 1..).zip(messages) {
@@ -68,18 +68,18 @@ pub(super) fn append(
         {
             metadata::put_value(tx, crate::messages::keys::stopped(id, seq), Some(&()))?;
         }
-        new.push(prepare(tx, (id, place), seq, message)?);
+        new.push(prepare(tx, (id, slot), seq, message)?);
     }
     let replies: Vec<_> = new.iter().filter_map(IndexEntries::of).collect();
     let tail = head.tail + new.len() as u64;
     tx.write(|to| {
-        to.change_conversation(place, |record| record.tail = tail);
-        to.note_messages(place, head.tail + 1, tail, false);
-        let (_, hash) = to.conversation(place);
+        to.change_conversation(slot, |record| record.tail = tail);
+        to.record_messages(slot, head.tail + 1, tail, false);
+        let (_, hash) = to.conversation(slot);
         for message in new {
             to.ledger.state.digest.add(digest::message(hash, &message));
             to.ledger.state.counts.messages += 1;
-            to.active.push_message(place, message);
+            to.active.push_message(slot, message);
         }
     });
     for reply in replies {
@@ -97,9 +97,9 @@ fn check(
     let ImportedMessage { at_ms, body, content_type, ttl_ms, extras, reactions, .. } = message;
     check_content(body, content_type.as_deref(), *ttl_ms, extras)?;
     check_size("different reactions", reactions.len(), MAX_REACTIONS)?;
-    for (place, (text, users)) in reactions.iter().enumerate() {
+    for (index, (text, users)) in reactions.iter().enumerate() {
         check_size("bytes of the reaction", text.len(), MAX_REACTION_BYTES)?;
-        let is_new = reactions[..place].iter().all(|(earlier, _)| earlier != text);
+        let is_new = reactions[..index].iter().all(|(earlier, _)| earlier != text);
         require(
             is_new && !text.is_empty() && !users.is_empty(),
             "a reaction is empty or repeated",
@@ -119,8 +119,8 @@ fn starts_thread(
     new: &[Message],
     seq: u64,
 ) -> Result<bool, Fault> {
-    if let Some(place) = seq.checked_sub(head.tail + 1) {
-        let root = &new[place as usize];
+    if let Some(index) = seq.checked_sub(head.tail + 1) {
+        let root = &new[index as usize];
         return Ok(root.thread().is_none() && root.is_shown(tx.ledger.state.shown_ms()));
     }
     match shown(tx, id, head, seq) {
@@ -133,7 +133,7 @@ fn starts_thread(
 /// Writes the records of a message's files, reactions and end, and returns its stored form.
 fn prepare(
     tx: &mut Tx<'_>,
-    (id, place): (&ConversationId, usize),
+    (id, index): (&ConversationId, usize),
     seq: u64,
     message: ImportedMessage,
 ) -> Result<Message, Fault> {
@@ -175,7 +175,7 @@ fn prepare(
     let ending = if message.counts() { expires_at_ms } else { Some(never_counted(expires_at_ms)) };
     if let Some(ending) = ending {
         tx.load_endings(id, seq)?;
-        tx.write(|to| to.set_ending(place, seq, ending));
+        tx.write(|to| to.set_ending(index, seq, ending));
     }
     Ok(message)
 }

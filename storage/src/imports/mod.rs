@@ -21,9 +21,9 @@ pub use self::model::{
 };
 pub use self::record::{ImportRecord, Stage};
 
-/// Most messages in one step.
+/// Maximum messages in one step.
 pub const MAX_STEP_MESSAGES: usize = 500;
-/// Most members in one step.
+/// Maximum members in one step.
 pub const MAX_STEP_MEMBERS: usize = 250;
-/// Most reactions in one step, counting each user's.
+/// Maximum reactions in one step, counting each user's.
 pub const MAX_STEP_REACTIONS: usize = 5_000;

@@ -126,8 +126,8 @@ pub(super) fn add_former(
         if tx.membership(user, id)?.is_some() || tx.stay(id, user)?.to.is_some() {
             continue;
         }
-        let place = tx.conversation_slot(id)?;
-        record_outsider(tx, user, (id, place))?;
+        let slot = tx.conversation_slot(id)?;
+        record_outsider(tx, user, (id, slot))?;
         if *muted_until_ms > tx.now_ms() {
             metadata::put_value(tx, members::keys::muted(id, user), Some(muted_until_ms))?;
         }

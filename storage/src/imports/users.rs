@@ -11,7 +11,9 @@ use crate::conversations::direct::Direct as _;
 use crate::files::FileId;
 use crate::limits::MAX_NOTE_BYTES;
 use crate::model::UserId;
-use crate::relations::{MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate_telling};
+use crate::relations::{
+    MAX_GREETING_BYTES, RelationLookup as _, RelationUpdate, relate_and_notify,
+};
 use crate::store::apply::check_size;
 use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
@@ -40,9 +42,9 @@ pub(super) fn user(
     check_size("bytes of the profile", profile.as_ref().map_or(0, Bytes::len), MAX_NOTE_BYTES)?;
     check_not_deleted(tx, [user])?;
     if let Some(profile) = profile {
-        let (fact, about) = (keys::fact(user, user, PROFILE), MetadataKey::User(user.clone()));
+        let (fact, key) = (keys::fact(user, user, PROFILE), MetadataKey::User(user.clone()));
         if tx.metadata_at(&fact)?.is_none()
-            && tx.metadata_at(&store::keys::metadata(&about))?.is_none()
+            && tx.metadata_at(&store::keys::metadata(&key))?.is_none()
         {
             set_profile(tx, user, Some(profile), picture)?;
         }
@@ -142,9 +144,9 @@ pub(super) fn relation(
                 tx.ledger.state.feed.webhooks().all(|hook| hook.settings.user.as_ref() != Some(id)),
             )
         });
-        relate_telling(tx, user, other, update.clone())?;
+        relate_and_notify(tx, user, other, update.clone())?;
         if which == CONTACT {
-            relate_telling(tx, other, user, update)?;
+            relate_and_notify(tx, other, user, update)?;
         }
         metadata::put_value(tx, fact, Some(&()))?;
     }

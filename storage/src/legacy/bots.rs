@@ -4,7 +4,7 @@ use crate::bots::put_answered;
 use crate::store::tx::Tx;
 use crate::{Fault, version};
 
-/// When version 7 begins, a bot may have replied to all that it has taken.
+/// When version 7 is activated, a bot may have replied to every item that it acknowledged.
 pub(crate) fn migrate(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
     if version < version::BOT_REPLIES || tx.ledger.state.since(version::BOT_REPLIES) {
         return Ok(());

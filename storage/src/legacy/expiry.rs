@@ -6,7 +6,7 @@ use super::keys;
 use crate::command::{Command, Reply};
 use crate::conversations::ConversationRecord;
 use crate::model::ConversationId;
-use crate::retention::expiry::{self, Over};
+use crate::retention::expiry::{self, ExpiryFilter};
 use crate::retention::{EXPIRY_STEP_SEGMENTS, ExpirySearch, MAX_EXPIRED_PER_COMMAND};
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata as _;
@@ -14,7 +14,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, lookup, metadata, records};
 use crate::{Fault, store, version};
 
-/// What reading a conversation's record counts as, in messages.
+/// The cost of reading a conversation's record, counted as messages.
 const CONVERSATION_WORK: u64 = 4;
 
 /// The next message to be indexed.
@@ -101,11 +101,13 @@ impl View<'_> {
             lookup::overlay(self.cold(), &id, first, &mut messages)?;
             // A checkpoint under way may have a new conversation's messages already, and its record not yet.
             let known = self.known(search, &id)?;
-            let mut over = messages.iter().filter(|message| {
-                known.is_some_and(|(head, over)| message.seq >= head && over.takes(message, now_ms))
+            let mut filter = messages.iter().filter(|message| {
+                known.is_some_and(|(head, filter)| {
+                    message.seq >= head && filter.matches(message, now_ms)
+                })
             });
-            if let Some(first) = over.next().map(|message| message.seq) {
-                let last = over.next_back().map_or(first, |message| message.seq);
+            if let Some(first) = filter.next().map(|message| message.seq) {
+                let last = filter.next_back().map_or(first, |message| message.seq);
                 let last = last.min(first + MAX_EXPIRED_PER_COMMAND - 1);
                 found.push(Command::Expire { conversation: id, first, last });
             }
@@ -120,7 +122,7 @@ impl View<'_> {
         &self,
         search: &mut ExpirySearch,
         id: &ConversationId,
-    ) -> Result<Option<(u64, Over)>, Fault> {
+    ) -> Result<Option<(u64, ExpiryFilter)>, Fault> {
         if let Some((_, known)) = search.conversation.as_ref().filter(|(known, _)| known == id) {
             return Ok(*known);
         }
@@ -129,7 +131,7 @@ impl View<'_> {
         let own_alone = self.in_hot(|hot| hot.state.since(version::RETENTION));
         let known = record.map(|record| {
             let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
-            (record.head(), Over { gone_to, lifetimes, own_alone })
+            (record.head(), ExpiryFilter { gone_to, lifetimes, own_alone })
         });
         search.conversation = Some((id.clone(), known));
         Ok(known)

@@ -3,7 +3,7 @@
 use crate::command::Command;
 use crate::planted::Bug;
 use crate::retention::RELEASED_PER_COMMAND;
-use crate::retention::due::{Due, Reasons};
+use crate::retention::due::{DeletionPolicy, Reasons};
 use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::{Fault, planted};
@@ -16,7 +16,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn rechecked(&self, command: Command, now_ms: u64) -> Result<Command, Fault> {
         let state = self.state();
-        let due = Due::new(self, &state, Reasons::Settings, now_ms)?;
+        let due = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
         Ok(match command {
             Command::Release { conversation, to } if !planted::is(Bug::StaleRelease) => {
                 let to = match Lookup::conversation(self, &conversation)? {

@@ -26,15 +26,15 @@ use crate::users::Trace;
 use crate::users::query::DeletionLookup as _;
 use crate::{Fault, codec, members, relations, store, users, version};
 
-/// What looking up a record counts in these.
+/// The cost of one lookup, counted as bytes.
 const LOOKUP_BYTES: usize = 256;
 
-/// How far the search for traces has come.
+/// The progress of the scan for traces.
 #[derive(Debug, Default)]
 pub struct TraceSearch {
     stage: Stage,
     found: Vec<(UserId, Trace)>,
-    /// What the running step has read.
+    /// Bytes read in the current step.
     bytes: usize,
 }
 
@@ -52,7 +52,7 @@ enum Stage {
 }
 
 impl TraceSearch {
-    /// Whether it has seen everything, or had nothing to do.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         matches!(self.stage, Stage::End)
     }
@@ -101,7 +101,7 @@ pub(crate) fn index(
 
 /// Records a trace if it is true; says whether it was.
 fn record(tx: &mut Tx<'_>, user: &UserId, trace: &Trace) -> Result<bool, Fault> {
-    let is_there = match trace {
+    let exists = match trace {
         Trace::Wrote(id) => {
             let is_missing = tx.head(id)?.is_some_and(|head| !head.deleted)
                 && !id.is_direct()
@@ -118,10 +118,10 @@ fn record(tx: &mut Tx<'_>, user: &UserId, trace: &Trace) -> Result<bool, Fault> 
         Trace::Banned(id) => tx.banned(id)?.contains(user),
         Trace::Remarked(by) => tx.relation(by, user)?.remark.is_some(),
     };
-    if is_there {
+    if exists {
         users::traces::set(tx, user, trace, true)?;
     }
-    Ok(is_there)
+    Ok(exists)
 }
 
 impl View<'_> {
@@ -154,7 +154,7 @@ impl View<'_> {
         Ok(found.chunks(MAX_TRACES).map(some).chain(last).collect())
     }
 
-    /// Whether every place that names a user can be found from that user.
+    /// Whether every record that names a user can be found from that user.
     pub(crate) fn has_all_traces(&self) -> Result<bool, Fault> {
         // The record is there before the version shows as active.
         Ok(self.in_hot(|hot| hot.state.since(version::FULL_DELETION))

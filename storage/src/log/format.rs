@@ -72,7 +72,7 @@ const _: () = assert!(MAX_FRAME_BYTES < u32::MAX as usize / 4);
 /// Why decoding failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Invalid {
-    /// Nothing was written, or something else.
+    /// The bytes are unwritten or unrecognized.
     Bytes(&'static str),
     /// Intact, but in another format version.
     Version(u8),
@@ -209,7 +209,7 @@ pub(super) struct SegmentHeader {
     pub(super) first_sequence: u64,
     /// Covered by the checksums of its frames' headers.
     pub(super) salt: u64,
-    /// What the log held when the segment was begun.
+    /// The log's state at the start of the segment.
     pub(super) state: LogState,
 }
 
@@ -404,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn another_version_is_told_from_damage() {
+    fn another_version_is_distinguished_from_damage() {
         let header =
             SegmentHeader { number: 1, first_sequence: 1, salt: 0, state: LogState::default() };
         let mut bytes = header.encode();

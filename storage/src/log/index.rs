@@ -15,7 +15,7 @@ use crate::Fault;
 use crate::limits::MAX_ENTRY_BYTES;
 use crate::model::LogPosition;
 
-/// Where an entry's record lies. Segments stay below 4 GiB.
+/// The location of an entry's record. Segments stay below 4 GiB.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Location {
     pub(super) segment: u32,
@@ -32,7 +32,7 @@ pub(super) enum Found {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Place {
+enum EntryLocation {
     /// Queued for the writer under this ticket. An entry that replaces a truncated one gets a new ticket.
     Waiting(u64),
     Written(Location),
@@ -41,13 +41,13 @@ enum Place {
 #[derive(Debug, Clone, Copy)]
 struct Slot {
     term: u64,
-    place: Place,
+    location: EntryLocation,
 }
 
-// This is what an entry costs until it is purged.
+// The memory per entry until it is purged.
 const _: () = assert!(size_of::<Slot>() == 24);
 
-/// The index. Its state is what all calls so far ask for, durable or not.
+/// The log's index. It reflects all submitted calls, durable or not.
 #[derive(Debug)]
 pub(super) struct Index {
     state: LogState,
@@ -87,7 +87,7 @@ impl Index {
 
     /// The newest entry that lies before a segment.
     pub(super) fn last_before(&self, segment: u32) -> Option<u64> {
-        let older = |slot: &Slot| matches!(slot.place, Place::Written(at) if at.segment < segment);
+        let older = |slot: &Slot| matches!(slot.location, EntryLocation::Written(at) if at.segment < segment);
         let count = self.slots.partition_point(older);
         (count > 0).then(|| self.first + count as u64 - 1)
     }
@@ -123,8 +123,10 @@ impl Index {
         if self.slots.is_empty() {
             self.first = entry.position.index;
         }
-        self.slots
-            .push_back(Slot { term: entry.position.term, place: Place::Waiting(self.next_ticket) });
+        self.slots.push_back(Slot {
+            term: entry.position.term,
+            location: EntryLocation::Waiting(self.next_ticket),
+        });
         self.next_ticket += 1;
         self.cached_bytes += entry.payload.len();
         self.cache.push_back((entry.kind, entry.payload.clone()));
@@ -134,10 +136,10 @@ impl Index {
     /// Records an entry's location, unless it was dropped meanwhile.
     pub(super) fn written(&mut self, index: u64, ticket: u64, location: Location) {
         if let Some(slot) = self.slot_at(index)
-            && let Slot { place: Place::Waiting(waiting), .. } = self.slots[slot]
+            && let Slot { location: EntryLocation::Waiting(waiting), .. } = self.slots[slot]
             && waiting == ticket
         {
-            self.slots[slot].place = Place::Written(location);
+            self.slots[slot].location = EntryLocation::Written(location);
         }
     }
 
@@ -145,7 +147,10 @@ impl Index {
     pub(super) fn evict(&mut self) {
         while self.cached_bytes > self.cache_bytes {
             let oldest = self.slots.len() - self.cache.len();
-            if !matches!(self.slots.get(oldest), Some(Slot { place: Place::Written(_), .. })) {
+            if !matches!(
+                self.slots.get(oldest),
+                Some(Slot { location: EntryLocation::Written(_), .. })
+            ) {
                 break;
             }
             self.uncache_front();
@@ -170,7 +175,7 @@ impl Index {
         here.or(self.state.purged.filter(|purged| purged.index == index))
     }
 
-    /// Whether a truncation may be asked for, and changes something.
+    /// Validates a truncation, and returns whether it changes anything.
     pub(super) fn check_truncate(&self, last: Option<LogPosition>) -> Result<bool, Fault> {
         let known = last.is_none_or(|last| self.position_at(last.index) == Some(last));
         if !known || (last.is_none() && self.state.purged.is_some()) {
@@ -255,21 +260,23 @@ impl Index {
     }
 
     fn found_at(&self, slot: usize, index: u64) -> (Found, usize) {
-        let Slot { term, place } = self.slots[slot];
+        let Slot { term, location: target } = self.slots[slot];
         let position = LogPosition { term, index };
         let uncached = self.slots.len() - self.cache.len();
-        match (slot.checked_sub(uncached), place) {
+        match (slot.checked_sub(uncached), target) {
             (Some(cached), _) => {
                 let (kind, payload) = self.cache[cached].clone();
                 let len = payload.len();
                 (Found::Cached(LogEntry { position, kind, payload }), len)
             }
-            (None, Place::Written(location)) => {
+            (None, EntryLocation::Written(location)) => {
                 // An entry of no bytes at all has no kind either.
                 let len = (location.len as usize).saturating_sub(ENTRY_OVERHEAD_BYTES);
                 (Found::Stored(position, location), len)
             }
-            (None, Place::Waiting(_)) => unreachable!("payloads stay until they are written"),
+            (None, EntryLocation::Waiting(_)) => {
+                unreachable!("payloads stay until they are written")
+            }
         }
     }
 }

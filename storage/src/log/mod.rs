@@ -166,7 +166,7 @@ impl Log {
         if options.zeros_ahead {
             writer.prepare_ahead();
         }
-        log.segments.patience().set(true);
+        log.segments.retry_policy().set(true);
         let thread = std::thread::Builder::new().name("roost-log".into());
         let writer = thread
             .spawn(|| writer.run())
@@ -331,7 +331,7 @@ impl Log {
 
 impl Drop for Log {
     fn drop(&mut self) {
-        self.segments.patience().set(false);
+        self.segments.retry_policy().set(false);
         self.shared.queue.close();
         // The last handle may be dropped by a callback, on the writer's own thread.
         if let Some(writer) =

@@ -1,4 +1,4 @@
-//! A part of the log in a file of its own: what came after a backup.
+//! A range of the log exported to a file, for incremental backups.
 //!
 //! ```text
 //! file  "ROOSTPRT" | version u8 | history | committed: what the part follows | entry | … | committed: its last entry
@@ -85,7 +85,7 @@ fn put(to: &mut dyn Write, bytes: &mut Vec<u8>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Where a part begins and ends.
+/// The start and end positions of a part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartEnds {
     /// The entry that it follows.

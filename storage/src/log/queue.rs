@@ -14,7 +14,6 @@ const MAX_WAITING_BYTES: usize = 32 * 1024 * 1024;
 
 /// A queued call.
 pub(super) struct Call {
-    /// What to write.
     pub(super) records: Vec<Record>,
     /// The ticket of the first entry among the records; the others follow it.
     pub(super) first_ticket: u64,

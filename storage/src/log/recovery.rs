@@ -37,7 +37,7 @@ pub(super) struct Active {
     pub(super) number: u32,
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) salt: u64,
-    /// Where the next frame goes.
+    /// The offset of the next frame.
     pub(super) offset: u64,
     /// The file's length.
     pub(super) len: u64,
@@ -83,14 +83,14 @@ pub(super) fn recover(segments: &Segments, cache_bytes: usize) -> Result<Recover
     replay.finish(active, leftover)
 }
 
-/// What is wrong with the header of a newest file that was never finished.
+/// The invalid header of an incompletely created last segment.
 #[derive(Debug, Clone, Copy)]
 struct Unfinished {
     number: u32,
     what: &'static str,
 }
 
-/// Takes the newest number off the others if its file looks as if it was never finished.
+/// Removes the newest segment number from the list if its file appears incompletely created.
 fn take_unfinished(
     segments: &Segments,
     numbers: &mut Vec<u32>,

@@ -14,7 +14,7 @@ use super::format::{
     SegmentHeader, end_of_write,
 };
 use super::recovery::OpenSegment;
-use super::shortage::{Patience, is_shortage};
+use super::shortage::{RetryPolicy, is_shortage};
 use crate::Fault;
 use crate::fs::real::is_file_shortage;
 use crate::fs::{Disk, DiskFile, OpenMode};
@@ -48,7 +48,7 @@ pub(super) struct Segments {
     zeros_ahead: bool,
     /// How many files of purged segments are kept.
     recycled_segments: usize,
-    patience: Patience,
+    retry_policy: RetryPolicy,
 }
 
 /// A file of the usual length that is to become a segment.
@@ -62,13 +62,13 @@ impl Segments {
     pub(super) fn new(disk: Arc<dyn Disk>, dir: &Path, options: LogOptions) -> Self {
         let LogOptions { segment_bytes, zeros_ahead, recycled_segments, .. } = options;
         let segment_bytes = segment_bytes.clamp(*SEGMENT_BYTES.start(), *SEGMENT_BYTES.end());
-        let (dir, patience) = (dir.to_owned(), Patience::default());
-        Self { disk, dir, segment_bytes, zeros_ahead, recycled_segments, patience }
+        let (dir, retry_policy) = (dir.to_owned(), RetryPolicy::default());
+        Self { disk, dir, segment_bytes, zeros_ahead, recycled_segments, retry_policy }
     }
 
     /// The retry policy for when a segment cannot be created.
-    pub(super) fn patience(&self) -> &Patience {
-        &self.patience
+    pub(super) fn retry_policy(&self) -> &RetryPolicy {
+        &self.retry_policy
     }
 
     /// The length of a usual segment, in bytes.
@@ -118,7 +118,8 @@ impl Segments {
         let len = self.segment_bytes.max(needed(record_len));
         let failed = |source| self.io("create", header.number, source);
         let path = self.path(header.number);
-        let file = self.patience.outlast(is_shortage, || self.make(&path, len)).map_err(failed)?;
+        let file =
+            self.retry_policy.retry_while(is_shortage, || self.make(&path, len)).map_err(failed)?;
         self.begin(header, &*file)?;
         Ok((file, len))
     }
@@ -144,7 +145,7 @@ impl Segments {
         let failed = |source| self.io("create", header.number, source);
         let path = self.path(header.number);
         let rename = || self.disk.rename(&blank.path, &path);
-        self.patience.outlast(is_shortage, rename).map_err(failed)?;
+        self.retry_policy.retry_while(is_shortage, rename).map_err(failed)?;
         self.begin(header, &*blank.file)?;
         Ok((blank.file, self.segment_bytes))
     }
@@ -210,7 +211,7 @@ impl Segments {
         let end = end_of_write(HEADER_BYTES, self.segment_bytes);
         block.resize(usize::try_from(end).expect("two pages"), 0);
         // Nothing depends on the file yet, so the whole write can be retried after a shortage.
-        self.patience.outlast(is_shortage, || file.write_at(0, &block)).map_err(failed)?;
+        self.retry_policy.retry_while(is_shortage, || file.write_at(0, &block)).map_err(failed)?;
         file.sync().map_err(failed)?;
         self.sync_dir()
     }
@@ -284,7 +285,7 @@ impl Segments {
     }
 
     /// How many more files may be recycled, given the number already `kept`.
-    pub(super) fn room_beside(&self, kept: usize) -> usize {
+    pub(super) fn recycle_capacity(&self, kept: usize) -> usize {
         self.recycled_segments.saturating_sub(kept)
     }
 
@@ -315,7 +316,9 @@ impl Segments {
     pub(super) fn sync_dir(&self) -> Result<(), Fault> {
         let failed = |source| Fault::io(format!("sync {}", self.dir.display()), source);
         // Retrying after a lack of file descriptors is safe, since no sync was attempted. After a full disk it is not.
-        self.patience.outlast(is_file_shortage, || self.disk.sync_dir(&self.dir)).map_err(failed)
+        self.retry_policy
+            .retry_while(is_file_shortage, || self.disk.sync_dir(&self.dir))
+            .map_err(failed)
     }
 }
 
@@ -336,16 +339,16 @@ pub(super) struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    /// What can be read from `offset` on: at least `wanted` bytes, or what is left of the file.
-    pub(super) fn at(&mut self, offset: u64, wanted: usize) -> Result<&[u8], Fault> {
+    /// What can be read from `offset` on: at least `limit` bytes, or what is left of the file.
+    pub(super) fn at(&mut self, offset: u64, limit: usize) -> Result<&[u8], Fault> {
         let left = self.len.saturating_sub(offset);
         if left == 0 {
             return Ok(&[]);
         }
-        let wanted = usize::try_from(left).unwrap_or(usize::MAX).min(wanted);
+        let limit = usize::try_from(left).unwrap_or(usize::MAX).min(limit);
         let end = self.start + self.window.len() as u64;
-        if offset < self.start || offset + wanted as u64 > end {
-            let len = usize::try_from(left).unwrap_or(usize::MAX).min(wanted.max(WINDOW_BYTES));
+        if offset < self.start || offset + limit as u64 > end {
+            let len = usize::try_from(left).unwrap_or(usize::MAX).min(limit.max(WINDOW_BYTES));
             self.window.resize(len, 0);
             self.start = offset;
             let failed = |source| self.segments.io("read", self.number, source);

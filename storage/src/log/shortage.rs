@@ -19,16 +19,16 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 ///
 /// It does only while it is open and has its own thread. Waiting would not help during startup or shutdown.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Patience(Arc<AtomicBool>);
+pub(super) struct RetryPolicy(Arc<AtomicBool>);
 
-impl Patience {
+impl RetryPolicy {
     /// Enables or disables waiting.
     pub(super) fn set(&self, waits: bool) {
         self.0.store(waits, Ordering::Relaxed);
     }
 
     /// Retries an operation while its error matches `short`. Such a failed attempt must leave nothing behind.
-    pub(super) fn outlast<T>(
+    pub(super) fn retry_while<T>(
         &self,
         short: fn(&io::Error) -> bool,
         mut attempt: impl FnMut() -> io::Result<T>,
@@ -76,18 +76,18 @@ mod tests {
 
     /// A disk that opens nothing while something is short.
     #[derive(Debug, Clone, Default)]
-    struct Scarce {
+    struct ExhaustedDisk {
         disk: SimDisk,
         short: Arc<Mutex<Option<Errno>>>,
     }
 
-    impl Scarce {
+    impl ExhaustedDisk {
         fn check(&self) -> io::Result<()> {
             self.short.lock().map_or(Ok(()), |errno| Err(errno.into()))
         }
     }
 
-    impl Disk for Scarce {
+    impl Disk for ExhaustedDisk {
         fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
             self.check()?;
             self.disk.open(path, mode)
@@ -113,7 +113,7 @@ mod tests {
         }
     }
 
-    fn open(disk: &Scarce) -> Log {
+    fn open(disk: &ExhaustedDisk) -> Log {
         let options =
             LogOptions { segment_bytes: 16 * 1024, zeros_ahead: false, ..LogOptions::default() };
         Log::open(Arc::new(disk.clone()), Path::new("log"), options).unwrap()
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn a_log_without_a_file_for_its_next_segment_waits_for_one() {
         for errno in [Errno::MFILE, Errno::NFILE, Errno::NOSPC] {
-            let disk = Scarce::default();
+            let disk = ExhaustedDisk::default();
             let log = open(&disk);
             append(&log, 1).recv().unwrap().unwrap();
             *disk.short.lock() = Some(errno);
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn room_that_ends_within_a_file_leaves_nothing_of_it_behind() {
-        let disk = Scarce::default();
+        let disk = ExhaustedDisk::default();
         let log = open(&disk);
         append(&log, 1).recv().unwrap().unwrap();
         // Creating the file succeeds, but allocating it fails.
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_log_that_ends_waits_no_longer() {
-        let disk = Scarce::default();
+        let disk = ExhaustedDisk::default();
         let log = open(&disk);
         append(&log, 1).recv().unwrap().unwrap();
         *disk.short.lock() = Some(Errno::MFILE);

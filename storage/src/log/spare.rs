@@ -18,11 +18,11 @@ const MAX_FILL_TIME: Duration = Duration::from_secs(8);
 
 /// The thread, and the one file that it has ready.
 pub(super) struct Spares {
-    /// Each message asks for one file, and says how much time there is.
-    wanted: SyncSender<Duration>,
+    /// Each message requests one file, with the time available to prepare it.
+    requests: SyncSender<Duration>,
     /// The result; `None` if the disk failed.
     ready: Receiver<Option<Blank>>,
-    /// Whether a file was asked for and not taken yet. A second one would be the same file.
+    /// Whether a spare file was requested and not yet taken. A second request would use the same path.
     asked: bool,
     /// Measures the time between segments.
     laps: Laps,
@@ -33,7 +33,7 @@ pub(super) struct Spares {
 impl Spares {
     /// Starts the thread; `None` if it cannot be spawned.
     pub(super) fn start(segments: Segments, activity: Activity) -> Option<Self> {
-        let (wanted, requests) = sync_channel(1);
+        let (requested, requests) = sync_channel(1);
         let (give, ready) = sync_channel(1);
         let work = move || {
             while let Ok(time) = requests.recv() {
@@ -54,30 +54,36 @@ impl Spares {
         let worker = Worker::start("roost-log-ahead", work)
             .inspect_err(|error| tracing::warn!(%error, "the log continues without spare segments"))
             .ok()?;
-        Some(Self { wanted, ready, asked: false, laps: Laps::begin(), _worker: worker })
+        Some(Self {
+            requests: requested,
+            ready,
+            asked: false,
+            laps: Laps::begin(),
+            _worker: worker,
+        })
     }
 
-    /// The file, if it is ready; the next one is begun once it is asked for again.
+    /// Takes the spare file, if ready. The next one is prepared on request.
     pub(super) fn take(&mut self) -> Option<Blank> {
         let blank = self.ready.try_recv().ok()?;
         self.asked = false;
         blank
     }
 
-    /// Notes that a segment was begun, and asks for the next one's file if it is `wanted`. One that was
-    /// taken must have its new name.
-    pub(super) fn next_segment(&mut self, wanted: bool) {
+    /// Records the start of a segment, and requests the next spare file if `is_needed`. A spare that was taken must
+    /// already be renamed.
+    pub(super) fn next_segment(&mut self, is_needed: bool) {
         let time = self.laps.next() / 2;
-        if wanted {
+        if is_needed {
             self.ask(time);
         }
     }
 
-    /// Asks for a file, if none is asked for.
+    /// Requests a spare file, unless one is pending.
     pub(super) fn ask(&mut self, time: Duration) {
         if !self.asked {
             // A thread that ended gives none.
-            self.asked = self.wanted.try_send(time.min(MAX_FILL_TIME)).is_ok();
+            self.asked = self.requests.try_send(time.min(MAX_FILL_TIME)).is_ok();
         }
     }
 }
@@ -121,10 +127,10 @@ mod tests {
     fn a_file_is_whole_when_its_time_is_over() {
         let (_asking, requests) = sync_channel(1);
         let time = Duration::from_millis(20);
-        let began = Instant::now();
+        let started = Instant::now();
         let segments = segments();
         let blank = prepare(&segments, time, &requests).unwrap();
-        assert!(began.elapsed() >= time);
+        assert!(started.elapsed() >= time);
         assert_eq!(blank.len().unwrap(), segments.usual_bytes());
     }
 

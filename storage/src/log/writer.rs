@@ -38,20 +38,20 @@ pub(super) struct Writer {
     chain: u64,
     /// The frame being built, with space for its header; empty if there is none.
     frame: Vec<u8>,
-    /// Where the frame's entries will lie, with their indexes and tickets.
-    places: Vec<(u64, u64, Location)>,
+    /// The index, ticket and future location of each entry in the frame.
+    locations: Vec<(u64, u64, Location)>,
     /// Callbacks to run once the frame is durable.
     waiting: Vec<Done>,
     /// Whether the frame holds a purge or a truncation, after which old segments may have no entries.
     purging: bool,
-    /// Whether there may be segments that a durable purge allows to go.
+    /// Whether a durable purge may have made segments removable.
     retiring: bool,
     /// Preallocated files, if enabled, for when there are no recycled ones.
     spares: Option<Spares>,
 }
 
 impl Writer {
-    /// A writer that goes on where recovery ended; the rest of what was recovered is the callers'.
+    /// Creates a writer that resumes where recovery ended. The rest of the recovered state goes to the caller.
     pub(super) fn new(
         shared: Arc<Shared>,
         segments: Segments,
@@ -67,7 +67,7 @@ impl Writer {
             next_sequence,
             chain,
             frame: Vec::new(),
-            places: Vec::new(),
+            locations: Vec::new(),
             waiting: Vec::new(),
             purging: false,
             retiring: false,
@@ -75,7 +75,7 @@ impl Writer {
         }
     }
 
-    /// Has the next segments' files prepared by a thread of their own.
+    /// Starts a thread that preallocates segment files.
     pub(super) fn prepare_ahead(&mut self) {
         self.spares = Spares::start(self.segments.clone(), self.shared.preallocation.clone());
         if self.shared.retired_count() == 0
@@ -92,7 +92,7 @@ impl Writer {
         }
     }
 
-    /// Writes what waits now, if any of it must be durable; does not wait for more.
+    /// Writes the queued records if any must be durable, without waiting for more.
     pub(super) fn write_waiting(&mut self) {
         if let Some(calls) = self.shared.queue.try_take() {
             self.write(calls);
@@ -151,7 +151,7 @@ impl Writer {
                 offset: u32::try_from(offset).expect("segments stay below 4 GiB"),
                 len: u32::try_from(len).expect("records stay below 4 GiB"),
             };
-            self.places.push((entry.position.index, ticket, location));
+            self.locations.push((entry.position.index, ticket, location));
         }
         self.purging |= matches!(record, Record::Purge(_) | Record::Truncate(_));
         record.encode(&mut self.frame);
@@ -200,7 +200,7 @@ impl Writer {
         Ok(created)
     }
 
-    /// Makes the frame durable, and tells those who wait.
+    /// Syncs the frame and notifies the waiters.
     fn flush(&mut self) -> Result<(), Fault> {
         if !self.frame.is_empty() {
             self.write_frame()?;
@@ -238,7 +238,7 @@ impl Writer {
         self.next_sequence += 1;
         self.chain = chain(self.chain, &self.frame);
         self.active.offset += self.frame.len() as u64;
-        self.shared.note_written(self.places.drain(..), self.frame.len());
+        self.shared.note_written(self.locations.drain(..), self.frame.len());
         self.frame.clear();
         self.frame.shrink_to(KEPT_BUFFER_BYTES);
         Ok(())
@@ -251,8 +251,11 @@ impl Writer {
         self.retiring = gone.len() == RETIRED_AT_ONCE;
         let sealed_below = self.shared.inner.lock().sealed_below;
         let has_sealed = gone.first().is_some_and(|(number, _)| *number < sealed_below);
-        let max_kept =
-            if has_sealed { 0 } else { self.segments.room_beside(self.shared.retired_count()) };
+        let max_kept = if has_sealed {
+            0
+        } else {
+            self.segments.recycle_capacity(self.shared.retired_count())
+        };
         self.shared.add_retired(self.segments.retire(gone, max_kept)?);
         Ok(())
     }

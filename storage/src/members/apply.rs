@@ -1,11 +1,11 @@
-//! Who is in a conversation: joining, leaving and removal.
+//! Membership commands: joining, leaving and removal.
 
 use std::collections::BTreeSet;
 
 use super::limits::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES};
 use super::model::{MemberChange, Role};
 use super::query::MemberLookup as _;
-use super::rights::{Act, moment, permit, permit_removal};
+use super::rights::{Action, moment, permit, permit_removal};
 use super::stays;
 use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::conversations::direct::Direct as _;
@@ -32,7 +32,7 @@ pub(crate) fn add(
     users: Vec<UserId>,
 ) -> Result<Reply, Refusal> {
     check_size("members in one command", users.len(), MAX_MEMBERS_PER_COMMAND)?;
-    let (head, _) = permit(tx, actor.user(), conversation, Act::Add)?;
+    let (head, _) = permit(tx, actor.user(), conversation, Action::Add)?;
     let mut new = BTreeSet::new();
     for user in users {
         if tx.membership(&user, conversation)?.is_none() {
@@ -76,15 +76,15 @@ fn admit(
     {
         return Err(forbidden(&format!("{user} is banned from this conversation")));
     }
-    let others = make_room(tx, (conversation, head), new)?;
+    let others = ensure_capacity(tx, (conversation, head), new)?;
     // It refuses only under version 1, which has no streams.
-    let told = check_told(tx, others, new.len())?;
-    join(tx, conversation, new, told, first)?;
+    let audience = check_audience(tx, others, new.len())?;
+    join(tx, conversation, new, audience, first)?;
     Ok(members_reply(others + new.len()))
 }
 
 /// Refuses too many new members, or gives the conversation the stream that they need. Returns how many members it has so far.
-pub(crate) fn make_room(
+pub(crate) fn ensure_capacity(
     tx: &mut Tx<'_>,
     (conversation, head): (&ConversationId, &Head),
     new: &BTreeSet<UserId>,
@@ -127,14 +127,14 @@ pub(crate) fn join(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
     new: &BTreeSet<UserId>,
-    told: Told,
+    audience: Audience,
     first: Role,
 ) -> Result<(), Fault> {
     if new.is_empty() {
         return Ok(());
     }
-    let place = tx.conversation_slot(conversation)?;
-    let ownerless = load(tx, place, told)? == 0;
+    let slot = tx.conversation_slot(conversation)?;
+    let ownerless = load(tx, slot, audience)? == 0;
     let mut joining = Vec::with_capacity(new.len());
     for (i, user) in new.iter().enumerate() {
         let role = stays::enter(tx, conversation, user)?;
@@ -143,10 +143,10 @@ pub(crate) fn join(
     }
     tx.write(|to| {
         let users = joining.iter().map(|(_, user, _)| *user);
-        tell_others(to, place, users, MemberChange::Joined, told);
+        notify_others(to, slot, users, MemberChange::Joined, audience);
         for (id, user, role) in joining {
-            to.join(place, (id, user), role);
-            to.tell(user, place, user, MemberChange::Joined);
+            to.join(slot, (id, user), role);
+            to.notify_membership(user, slot, user, MemberChange::Joined);
         }
     });
     Ok(())
@@ -166,7 +166,7 @@ pub(crate) fn remove(
     {
         return leave(tx, user, conversation);
     }
-    let (_, own) = permit(tx, actor.user(), conversation, Act::Remove)?;
+    let (_, own) = permit(tx, actor.user(), conversation, Action::Remove)?;
     let mut gone = BTreeSet::new();
     for user in users {
         if let Some(membership) = tx.membership(&user, conversation)? {
@@ -175,8 +175,8 @@ pub(crate) fn remove(
         }
     }
     let remaining = tx.member_set(conversation)?.len() - gone.len();
-    let told = check_told(tx, remaining, gone.len())?;
-    part(tx, conversation, &gone, MemberChange::Removed, told)?;
+    let audience = check_audience(tx, remaining, gone.len())?;
+    part(tx, conversation, &gone, MemberChange::Removed, audience)?;
     Ok(members_reply(remaining))
 }
 
@@ -196,11 +196,11 @@ pub(crate) fn leave(
     {
         return Ok(members_reply(tx.member_set(conversation)?.len()));
     }
-    permit(tx, Some(user), conversation, Act::Leave)?;
+    permit(tx, Some(user), conversation, Action::Leave)?;
     let remaining = tx.member_set(conversation)?.len().saturating_sub(1);
-    let told = check_told(tx, remaining, 1)?;
+    let audience = check_audience(tx, remaining, 1)?;
     let gone = BTreeSet::from([user.clone()]);
-    part(tx, conversation, &gone, MemberChange::Left, told)?;
+    part(tx, conversation, &gone, MemberChange::Left, audience)?;
     Ok(members_reply(remaining))
 }
 
@@ -210,100 +210,102 @@ pub(crate) fn part(
     conversation: &ConversationId,
     gone: &BTreeSet<UserId>,
     change: MemberChange,
-    told: Told,
+    audience: Audience,
 ) -> Result<(), Fault> {
     if gone.is_empty() {
         return Ok(());
     }
-    let place = tx.conversation_slot(conversation)?;
-    load(tx, place, told)?;
+    let slot = tx.conversation_slot(conversation)?;
+    load(tx, slot, audience)?;
     let mut leaving = Vec::with_capacity(gone.len());
-    let mut heir = None;
+    let mut next_owner = None;
     let now = tx.change();
     for user in gone {
         let left_before = if now.is_some() { tx.departure(user, conversation)? } else { None };
         if tx.membership(user, conversation)?.is_some_and(|one| one.role == Role::Owner) {
-            heir = self::heir(tx, conversation, gone)?;
+            next_owner = self::next_owner(tx, conversation, gone)?;
         }
         stays::leave(tx, conversation, user)?;
         stays::forget_member(tx, conversation, user)?;
         leaving.push((user, tx.load_membership(user, conversation)?, left_before));
     }
-    let heir = match heir {
-        Some(heir) => Some((tx.load_membership(&heir, conversation)?, heir)),
+    let next_owner = match next_owner {
+        Some(next_owner) => Some((tx.load_membership(&next_owner, conversation)?, next_owner)),
         None => None,
     };
     tx.write(|to| {
-        to.pass_over(place, leaving.iter().map(|(id, user, _)| (*id, *user)));
-        tell_others(to, place, leaving.iter().map(|(_, user, _)| *user), change, told);
+        to.exclude_recipients(slot, leaving.iter().map(|(id, user, _)| (*id, *user)));
+        notify_others(to, slot, leaving.iter().map(|(_, user, _)| *user), change, audience);
         for (id, user, left_before) in leaving {
-            to.part(place, (id, user), change);
+            to.part(slot, (id, user), change);
             if let Some(now) = now {
-                to.depart(place, user, left_before, now);
+                to.depart(slot, user, left_before, now);
             }
-            to.tell(user, place, user, change);
+            to.notify_membership(user, slot, user, change);
             to.emit(Effect::Parted { user: id.clone() });
         }
-        if let Some((user, id)) = heir {
-            to.set_role(place, (&id, user), Role::Owner);
+        if let Some((user, id)) = next_owner {
+            to.set_role(slot, (&id, user), Role::Owner);
         }
     });
     Ok(())
 }
 
 /// The next owner: an admin, else an unmuted member, else anyone.
-fn heir(
+fn next_owner(
     tx: &Tx<'_>,
     conversation: &ConversationId,
     gone: &BTreeSet<UserId>,
 ) -> Result<Option<UserId>, Fault> {
     let stays = |user: &UserId| !gone.contains(user);
-    let mut heir = tx.find_with_role(conversation, Role::Admin, stays)?;
-    if heir.is_none() && tx.ledger.state.since(version::PERMISSIONS) {
-        heir = tx.find_member(conversation, |user, member| {
+    let mut next_owner = tx.find_with_role(conversation, Role::Admin, stays)?;
+    if next_owner.is_none() && tx.ledger.state.since(version::PERMISSIONS) {
+        next_owner = tx.find_member(conversation, |user, member| {
             Ok(stays(user)
                 && (member.role != Role::Muted
                     || tx.muted_until_ms(conversation, user)? <= tx.now_ms()))
         })?;
     }
-    if heir.is_none() {
-        heir = tx.find_member(conversation, |user, _| Ok(stays(user)))?;
+    if next_owner.is_none() {
+        next_owner = tx.find_member(conversation, |user, _| Ok(stays(user)))?;
     }
-    Ok(heir)
+    Ok(next_owner)
 }
 
 /// Notifies the remaining members of joins or departures, individually or with a single item.
-fn tell_others(
+fn notify_others(
     to: &mut Writer<'_>,
-    place: usize,
+    slot_index: usize,
     users: impl Iterator<Item = usize>,
     change: MemberChange,
-    told: Told,
+    audience: Audience,
 ) {
-    match told {
-        Told::All => users.for_each(|user| {
-            let (conversation, user) = (slot(place), slot(user));
-            to.broadcast(place, &HotContent::Member { conversation, user, change });
+    match audience {
+        Audience::All => users.for_each(|user| {
+            let (conversation, user) = (slot(slot_index), slot(user));
+            to.broadcast(slot_index, &HotContent::Member { conversation, user, change });
         }),
-        Told::Once if to.ledger.state.since(version::METADATA) => tell_members(to, place),
-        Told::Once | Told::Nobody => {}
+        Audience::Once if to.ledger.state.since(version::METADATA) => {
+            notify_members(to, slot_index);
+        }
+        Audience::Once | Audience::Nobody => {}
     }
 }
 
 /// Notifies all members that the conversation has changed.
-pub(crate) fn tell_members(to: &mut Writer<'_>, place: usize) {
-    let (conversation, change) = (slot(place), ConversationChange::Changed);
-    to.broadcast(place, &HotContent::Conversation { conversation, change });
+pub(crate) fn notify_members(to: &mut Writer<'_>, slot_index: usize) {
+    let (conversation, change) = (slot(slot_index), ConversationChange::Changed);
+    to.broadcast(slot_index, &HotContent::Conversation { conversation, change });
 }
 
 /// Loads what a change of a conversation's members touches; returns how many they are.
-fn load(tx: &mut Tx<'_>, place: usize, told: Told) -> Result<usize, Fault> {
-    if told == Told::Nobody { tx.load_member_set(place) } else { tx.load_members(place) }
+fn load(tx: &mut Tx<'_>, slot: usize, audience: Audience) -> Result<usize, Fault> {
+    if audience == Audience::Nobody { tx.load_member_set(slot) } else { tx.load_members(slot) }
 }
 
 /// Who gets a queue item for a membership change, besides those who join or leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum Audience {
     /// All members, one item per change.
     All,
     /// Individual items would exceed one command's limit and flood the queues. Since version 4 each member gets one
@@ -313,17 +315,21 @@ pub(crate) enum Told {
     Nobody,
 }
 
-/// Who is told where `changed` members join or leave beside so many others.
-pub(crate) fn check_told(tx: &Tx<'_>, others: usize, changed: usize) -> Result<Told, Rejection> {
+/// Decides who is notified when `changed` members join or leave, given the number of other members.
+pub(crate) fn check_audience(
+    tx: &Tx<'_>,
+    others: usize,
+    changed: usize,
+) -> Result<Audience, Rejection> {
     if others > MAX_MEMBERS_TOLD_OF_CHANGES {
-        return Ok(Told::Nobody);
+        return Ok(Audience::Nobody);
     }
     let references = (others + 1).saturating_mul(changed);
     if tx.ledger.state.since(version::EPOCHS) && references > MAX_FAN_OUT {
-        return Ok(Told::Once);
+        return Ok(Audience::Once);
     }
     check_size("references", references, MAX_FAN_OUT)?;
-    Ok(Told::All)
+    Ok(Audience::All)
 }
 
 pub(super) fn forbidden(reason: &str) -> Refusal {

@@ -19,7 +19,7 @@ pub(crate) fn muted_in(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Mute, conversation.as_str(), "")
 }
 
-/// Between which messages a user was in a conversation.
+/// The range of messages during which a user was a member.
 pub(crate) fn stay(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::Stay, conversation.as_str(), user.as_str())
 }

@@ -1,12 +1,12 @@
 //! The limits of members.
 
-/// Most members that one command may name.
+/// Maximum members that one command may name.
 pub const MAX_MEMBERS_PER_COMMAND: usize = 1_000;
-/// Most members that a group or channel may have.
+/// Maximum members that a group or channel may have.
 pub const MAX_MEMBERS: usize = 200_000;
 /// Up to this many members, all are notified of joins and departures. Before version 4 this was the member limit.
 pub const MAX_MEMBERS_TOLD_OF_CHANGES: usize = 5_000;
 /// Members up to which a conversation keeps one list of them; with more, each has a record of its own.
 pub const MAX_LISTED_MEMBERS: usize = 1_024;
-/// Most users that are banned from a conversation.
+/// Maximum users that are banned from a conversation.
 pub const MAX_BANNED: usize = 1_000;

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use super::apply::{check_told, forbidden, part};
+use super::apply::{check_audience, forbidden, part};
 use super::keys;
 use super::limits::MAX_BANNED;
 use super::model::{MemberChange, MuteOrBan, Role};
 use super::query::MemberLookup as _;
-use super::rights::{Act, permit, permit_mute_or_ban};
+use super::rights::{Action, permit, permit_mute_or_ban};
 use crate::command::{Actor, Rejection, Reply};
 use crate::conversations::ConversationChange;
-use crate::conversations::update::tell;
+use crate::conversations::update::notify_changed;
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::store::apply::check_size;
@@ -27,12 +27,12 @@ pub(crate) fn mute_or_ban(
     actor: &Actor,
     conversation: &ConversationId,
     user: &UserId,
-    wanted: MuteOrBan,
+    request: MuteOrBan,
 ) -> Result<Reply, Refusal> {
-    permit(tx, actor.user(), conversation, Act::Restrain)?;
+    permit(tx, actor.user(), conversation, Action::Restrain)?;
     let role = tx.membership(user, conversation)?.map(|membership| membership.role);
     permit_mute_or_ban(role)?;
-    match (wanted, role) {
+    match (request, role) {
         (MuteOrBan::Muted { .. }, None) => return Err(Rejection::NotAMember.into()),
         (MuteOrBan::Muted { until_ms }, Some(role)) => {
             mute(tx, conversation, user, role, until_ms)?;
@@ -56,14 +56,14 @@ fn mute(
     }
     let value = is_muted.then(|| codec::encode(&until_ms).into());
     metadata::put(tx, keys::muted(conversation, user), value)?;
-    let place = tx.conversation_slot(conversation)?;
-    tx.load_member_set(place)?;
+    let slot_index = tx.conversation_slot(conversation)?;
+    tx.load_member_set(slot_index)?;
     let member = tx.load_membership(user, conversation)?;
     tx.write(|to| {
-        let (conversation, change) = (slot(place), ConversationChange::Changed);
+        let (conversation, change) = (slot(slot_index), ConversationChange::Changed);
         to.refer(member, HotContent::Conversation { conversation, change });
         to.report(HotContent::Conversation { conversation, change });
-        to.set_role(place, (user, member), role);
+        to.set_role(slot_index, (user, member), role);
     });
     Ok(())
 }
@@ -85,9 +85,9 @@ fn ban(
     }
     check_size("banned users", banned.len(), MAX_BANNED)?;
     if is_member {
-        let told = check_told(tx, tx.member_set(conversation)?.len() - 1, 1)?;
+        let audience = check_audience(tx, tx.member_set(conversation)?.len() - 1, 1)?;
         let gone = BTreeSet::from([user.clone()]);
-        part(tx, conversation, &gone, MemberChange::Removed, told)?;
+        part(tx, conversation, &gone, MemberChange::Removed, audience)?;
     }
     put_banned(tx, conversation, &banned)?;
     users::traces::set(tx, user, &Trace::Banned(conversation.clone()), on)?;
@@ -113,7 +113,7 @@ pub(crate) fn set_role(
     user: &UserId,
     role: Role,
 ) -> Result<Reply, Refusal> {
-    permit(tx, actor.user(), conversation, Act::SetRole)?;
+    permit(tx, actor.user(), conversation, Action::SetRole)?;
     let known = tx.require_membership(user, conversation)?.role;
     if known == role || (known, role) == (Role::Muted, Role::Member) {
         return Ok(Reply::Done);
@@ -121,8 +121,8 @@ pub(crate) fn set_role(
     if known == Role::Owner {
         return Err(forbidden("an owner hands the conversation over to somebody else"));
     }
-    let place = tx.conversation_slot(conversation)?;
-    tx.load_members(place)?;
+    let slot = tx.conversation_slot(conversation)?;
+    tx.load_members(slot)?;
     let owner =
         if role == Role::Owner { tx.find_with_role(conversation, role, |_| true)? } else { None };
     let mut changes = vec![(user, tx.load_membership(user, conversation)?, role)];
@@ -130,9 +130,9 @@ pub(crate) fn set_role(
         changes.push((owner, tx.load_membership(owner, conversation)?, Role::Admin));
     }
     tx.write(|to| {
-        tell(to, place);
+        notify_changed(to, slot);
         for (id, user, role) in changes {
-            to.set_role(place, (id, user), role);
+            to.set_role(slot, (id, user), role);
         }
     });
     Ok(Reply::Done)

@@ -34,7 +34,7 @@ pub(crate) trait MemberLookup: Metadata {
         self.decoded_or_default("who is banned", &keys::banned(conversation))
     }
 
-    /// At most so many of a conversation's members above `after`, in the order of their ids.
+    /// A page of a conversation's members above `after`, in the order of their ids.
     fn members_after(
         &self,
         id: &ConversationId,
@@ -76,7 +76,7 @@ pub(crate) trait MemberLookup: Metadata {
         self.decoded_or_default("who is muted", &keys::muted(conversation, user))
     }
 
-    /// Between which messages a user was in a conversation.
+    /// The range of messages during which a user was a member.
     fn stay(&self, conversation: &ConversationId, user: &UserId) -> Result<Stay, Fault> {
         self.decoded_or_default("a member's stay", &keys::stay(conversation, user))
     }
@@ -104,7 +104,7 @@ impl View<'_> {
         self.members(id)
     }
 
-    /// At most so many of a conversation's members above `after`, in the order of their ids.
+    /// A page of a conversation's members above `after`, in the order of their ids.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -1,6 +1,6 @@
 //! Authorization within a conversation, for all handlers and queries.
 //!
-//! [`Act::rule`] lists what each action requires: a role, the conversation's permissions, and no mute or block.
+//! [`Action::rule`] lists what each action requires: a role, the conversation's permissions, and no mute or block.
 //! [`Rights::hidden_to`] says which messages are hidden from a member, for every action.
 
 use super::keys;
@@ -20,9 +20,9 @@ use crate::store::tx::{Head, Refusal, Tx};
 use crate::users::query::DeletionLookup as _;
 use crate::{Fault, version};
 
-/// What a member does in a conversation, besides reading it.
+/// A member's action in a conversation, other than reading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum Action {
     /// Sends a message, or shows that it is typing one.
     Write,
     Edit,
@@ -66,7 +66,7 @@ struct Rule {
     only: &'static str,
 }
 
-impl Act {
+impl Action {
     fn rule(self, terms: Terms) -> Rule {
         use Needs::{Admin, Member, Owner, Term};
         let (needs, in_direct, unmuted, only) = match self {
@@ -95,7 +95,7 @@ impl Act {
 
 /// When a decision is made.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moment {
+pub(crate) struct DecisionContext {
     /// In milliseconds since the Unix epoch.
     pub(crate) now_ms: u64,
     /// Whether version 7 is active: before it, an expired mute still held for some acts.
@@ -109,8 +109,8 @@ pub(crate) trait Rights: Metadata + Direct {
         &self,
         actor: Option<&UserId>,
         (id, head): (&ConversationId, &Head),
-        act: Act,
-        at: Moment,
+        act: Action,
+        at: DecisionContext,
     ) -> Result<Role, Refusal> {
         let Some(user) = actor else {
             return check_kind(head, act).map(|()| Role::Owner);
@@ -124,8 +124,8 @@ pub(crate) trait Rights: Metadata + Direct {
         &self,
         (user, mut role): (&UserId, Role),
         (id, head): (&ConversationId, &Head),
-        act: Act,
-        at: Moment,
+        act: Action,
+        at: DecisionContext,
     ) -> Result<Role, Refusal> {
         check_kind(head, act)?;
         let Rule { needs, unmuted, only, .. } = act.rule(head.terms);
@@ -190,8 +190,8 @@ pub(crate) trait Rights: Metadata + Direct {
         let Some(record) = self.conversation(id)?.filter(|record| !record.is_deleted()) else {
             return Ok(Some(Rejection::NotFound("conversation".to_owned())));
         };
-        let at = Moment { now_ms, checks_all_permissions: true };
-        match self.permit(Some(user), (id, &Head::from(&record)), Act::Write, at) {
+        let at = DecisionContext { now_ms, checks_all_permissions: true };
+        match self.permit(Some(user), (id, &Head::from(&record)), Action::Write, at) {
             Ok(_) => Ok(None),
             Err(Refusal::Rejected(why)) => Ok(Some(why)),
             Err(Refusal::Fault(fault)) => Err(fault),
@@ -220,7 +220,7 @@ fn forbidden(reason: impl Into<String>) -> Refusal {
     Rejection::Forbidden(reason.into()).into()
 }
 
-fn check_kind(head: &Head, act: Act) -> Result<(), Refusal> {
+fn check_kind(head: &Head, act: Action) -> Result<(), Refusal> {
     if head.kind == ConversationKind::Direct && !act.rule(head.terms).in_direct {
         return Err(forbidden("a direct conversation stays as it is"));
     }
@@ -231,7 +231,7 @@ fn check_kind(head: &Head, act: Act) -> Result<(), Refusal> {
 pub(super) fn permit_removal(
     (actor, own): (&Actor, Role),
     (user, role): (&UserId, Role),
-    at: Moment,
+    at: DecisionContext,
 ) -> Result<(), Refusal> {
     let Actor::User(actor) = actor else { return Ok(()) };
     match role {
@@ -255,16 +255,16 @@ pub(super) fn permit_mute_or_ban(role: Option<Role>) -> Result<(), Refusal> {
 pub(crate) fn permit_revision(
     (user, role): (&UserId, Role),
     sender: &UserId,
-    act: Act,
+    act: Action,
 ) -> Result<(), Refusal> {
-    if sender == user || role.runs() && act == Act::Recall {
+    if sender == user || role.runs() && act == Action::Recall {
         return Ok(());
     }
     Err(forbidden("this message is somebody else's"))
 }
 
-pub(crate) fn moment(tx: &Tx<'_>) -> Moment {
-    Moment {
+pub(crate) fn moment(tx: &Tx<'_>) -> DecisionContext {
+    DecisionContext {
         now_ms: tx.now_ms(),
         checks_all_permissions: tx.ledger.state.since(version::PERMISSIONS),
     }
@@ -275,7 +275,7 @@ pub(crate) fn permit(
     tx: &Tx<'_>,
     actor: Option<&UserId>,
     conversation: &ConversationId,
-    act: Act,
+    act: Action,
 ) -> Result<(Head, Role), Refusal> {
     let head = tx.live(conversation)?;
     if actor.is_none() {

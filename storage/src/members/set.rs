@@ -13,13 +13,13 @@ use super::model::{Member, MemberChange, Members, MembershipRecord, Role};
 use crate::receipts::readers::summary::PositionChange;
 use crate::store::digest;
 use crate::store::hot::MEMBER_BYTES;
-use crate::store::writer::{Named, Writer};
+use crate::store::writer::{UserSlot, Writer};
 use crate::{codec, version};
 
 /// A conversation's members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum MemberSet {
-    /// All of them.
+    /// The full member list.
     Few(Arc<Members>),
     /// Only the count. A set never returns to the small form. Since version 4.
     Many(usize),
@@ -32,7 +32,7 @@ impl Default for MemberSet {
 }
 
 impl MemberSet {
-    /// How many they are.
+    /// The number of members.
     pub(crate) fn len(&self) -> usize {
         match self {
             Self::Few(members) => members.len(),
@@ -97,8 +97,8 @@ fn encode(member: &Member) -> Bytes {
 }
 
 impl Writer<'_> {
-    /// Makes a user a member; what was said before counts as read.
-    pub(crate) fn join(&mut self, conversation: usize, named: Named<'_>, role: Role) {
+    /// Adds a member, with all earlier messages marked as read.
+    pub(crate) fn join(&mut self, conversation: usize, named: UserSlot<'_>, role: Role) {
         let joined_at_ms = self.ledger.state.now_ms;
         let read = self.active.conversations[conversation].record.tail;
         // Earlier versions do not store after which message a member joined.
@@ -110,7 +110,7 @@ impl Writer<'_> {
     pub(crate) fn join_as(
         &mut self,
         conversation: usize,
-        (id, user): Named<'_>,
+        (id, user): UserSlot<'_>,
         record: MembershipRecord,
         after: u64,
     ) {
@@ -122,7 +122,7 @@ impl Writer<'_> {
     }
 
     /// Adds somebody to a conversation's members, whose queue is referred to from then on.
-    pub(crate) fn enter(&mut self, conversation: usize, named: Named<'_>, member: Member) {
+    pub(crate) fn enter(&mut self, conversation: usize, named: UserSlot<'_>, member: Member) {
         let count =
             self.active.conversations[conversation].members.as_ref().map_or(0, MemberSet::len);
         self.reach(conversation, named);
@@ -136,7 +136,7 @@ impl Writer<'_> {
     pub(crate) fn set_member(
         &mut self,
         conversation: usize,
-        (id, user): Named<'_>,
+        (id, user): UserSlot<'_>,
         new: Option<Member>,
     ) {
         self.index_roles(conversation, (id, user), new.as_ref().map(|member| member.role));
@@ -163,7 +163,7 @@ impl Writer<'_> {
     }
 
     /// Updates a stream's index of the owner and admins. Call before updating the membership record.
-    fn index_roles(&mut self, conversation: usize, (name, user): Named<'_>, new: Option<Role>) {
+    fn index_roles(&mut self, conversation: usize, (name, user): UserSlot<'_>, new: Option<Role>) {
         if self.streams.is_empty() {
             return;
         }
@@ -178,9 +178,14 @@ impl Writer<'_> {
     }
 
     /// Sets or removes a member's record in a large set.
-    fn store_member(&mut self, conversation: usize, (id, user): Named<'_>, new: Option<&Member>) {
-        let (place, _) = self.conversation(conversation);
-        let known = self.active.membership_slot(user, &place);
+    fn store_member(
+        &mut self,
+        conversation: usize,
+        (id, user): UserSlot<'_>,
+        new: Option<&Member>,
+    ) {
+        let (slot_index, _) = self.conversation(conversation);
+        let known = self.active.membership_slot(user, &slot_index);
         let old = known.and_then(|slot| self.active.membership(slot)).map(|record| {
             let MembershipRecord { role, joined_at_ms, .. } = *record;
             Member { role, joined_at_ms }
@@ -189,7 +194,7 @@ impl Writer<'_> {
             *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
         }
         let old = old.as_ref().map(encode);
-        self.set_metadata(keys::member(&place, id), old.as_ref(), new.map(encode));
+        self.set_metadata(keys::member(&slot_index, id), old.as_ref(), new.map(encode));
     }
 
     /// Gives each member of a list a record of its own.

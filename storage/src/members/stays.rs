@@ -36,7 +36,7 @@ pub(super) fn enter(
     Ok(if is_muted { Role::Muted } else { Role::Member })
 }
 
-/// Records up to which message somebody was a member, and what it had cleared: that outlasts the membership.
+/// Records a departing member's last message and cleared position, which outlive the membership.
 pub(super) fn leave(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -68,7 +68,7 @@ pub(crate) fn put_stay(
     metadata::put(tx, keys::stay(conversation, user), value)
 }
 
-/// Removes what is recorded about a member who goes.
+/// Removes a departing member's metadata.
 pub(crate) fn forget_member(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,

@@ -13,7 +13,7 @@ use super::revise::shown;
 use super::stops::{StreamingEnd, is_stopped, may_stop, was_stopped};
 use crate::command::{Rejection, Reply};
 use crate::conversations::update::check_data;
-use crate::members::rights::{Act, check_visible, permit, permit_revision};
+use crate::members::rights::{Action, check_visible, permit, permit_revision};
 use crate::model::{ConversationId, UserId};
 use crate::store::apply::check_size;
 use crate::store::dedup::{DedupKeyRef, DedupOutcome};
@@ -21,7 +21,7 @@ use crate::store::metadata;
 use crate::store::tx::{Admission, Refusal, Ticket, Tx};
 use crate::{signals, version};
 
-/// What becomes of a message; see [`Amendment`] and [`StreamingEnd`].
+/// A change to a message; see [`Amendment`] and [`StreamingEnd`].
 #[derive(Default)]
 pub(crate) struct Edit {
     pub(crate) body: Option<Bytes>,
@@ -33,11 +33,11 @@ pub(crate) struct Edit {
 
 pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal> {
     let only_stops = end.is_final && end.only_interrupts();
-    let StreamingEnd { edit: wanted, so_far, replaces_shown, is_final } = end;
+    let StreamingEnd { edit: requested, so_far, replaces_shown, is_final } = end;
     check_size("bytes of the body", so_far.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
-    let (requester, fingerprint) = (wanted.requester(), wanted.fingerprint());
+    let (requester, fingerprint) = (requested.requester(), requested.fingerprint());
     let Amendment { actor, conversation, seq, client_id, attempt, body, data, interrupts, .. } =
-        wanted;
+        requested;
     check_size("bytes of the body", body.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
     data.as_ref().map_or(Ok(()), check_data)?;
     if body.is_none() && data.is_none() && !interrupts {
@@ -49,14 +49,14 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
         Admission::New(ticket) => ticket,
     };
     let user = actor.user();
-    let act = if only_stops { Act::Stop } else { Act::Edit };
+    let act = if only_stops { Action::Stop } else { Action::Edit };
     let (head, role) = permit(tx, user, &conversation, act)?;
     let old = shown(tx, &conversation, &head, seq)?;
     check_visible(tx, user, (&conversation, &head), seq)?;
     if let Some(user) = user
         && !(only_stops && may_stop(tx, user, &conversation, &old)?)
     {
-        permit_revision((user, role), &old.sender, Act::Edit)?;
+        permit_revision((user, role), &old.sender, Action::Edit)?;
     }
     let is_streaming = old.progress() == Progress::Streaming;
     // The sender of an interrupted message may still be writing.
@@ -73,7 +73,8 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
     )
 }
 
-/// Carries out an edit that is allowed, unless a stop rules it out. The reply names the item in the queue of the user who edits, if one does.
+/// Applies an authorized edit, unless the message was stopped. The reply names the item in the editor's queue, if a user
+/// edits.
 pub(super) fn edit(
     tx: &mut Tx<'_>,
     (user, ticket): (Option<&UserId>, Ticket),
@@ -113,8 +114,8 @@ pub(super) fn edit(
     if let Some(body) = body {
         new.body = body;
     }
-    let place = tx.conversation_slot(conversation)?;
-    tx.load_members(place)?;
+    let slot = tx.conversation_slot(conversation)?;
+    tx.load_members(slot)?;
     let own = user.map(|user| tx.user_slot(user)).transpose()?;
     if ends {
         metadata::put(tx, signals::keys::streaming(conversation, old.seq), None)?;
@@ -124,9 +125,9 @@ pub(super) fn edit(
     }
     Ok(tx.write(|to| {
         if ends {
-            to.finish(place, old, new);
+            to.finish(slot, old, new);
         } else if !is_repeated_stop {
-            to.revise(place, old, new);
+            to.revise(slot, old, new);
         }
         let seq = own.map_or(0, |own| to.tail(own));
         to.remember(ticket, DedupOutcome::Revised { seq });

@@ -20,7 +20,7 @@ use crate::store::metadata::Metadata as _;
 /// Blocks that a reader takes one by one before it asks for the summaries of all.
 const FEW_BLOCKS: u64 = 2;
 
-/// Which way a reader goes through a conversation.
+/// The direction of a scan through a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direction {
     Older,

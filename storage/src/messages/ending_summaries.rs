@@ -1,6 +1,6 @@
-//! The summaries of a conversation's blocks of [endings](crate::messages::endings).
+//! Cached summaries of a conversation's blocks of [endings](crate::messages::endings) (message end times).
 //!
-//! What is kept here is equal to the cold tier: each checkpoint writes its blocks over it. The hot tier lies on top.
+//! The cache mirrors the cold tier: each checkpoint updates it. The hot tier overrides both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(crate) struct EndingSummaries {
 }
 
 impl EndingSummaries {
-    pub(crate) fn with_room(bytes: usize) -> Self {
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
         Self { kept: bounded(bytes), checkpoints: Mutex::new(0) }
     }
 

@@ -22,11 +22,11 @@ use crate::{Fault, store};
 /// End times by sequence, in milliseconds since the Unix epoch; 0 for a recalled message. See also [`never_counted`].
 pub(crate) type Endings = BTreeMap<u64, u64>;
 
-/// Stands for a message that is shown, and never counted.
+/// Marks a message that is visible but never counted.
 const NEVER_COUNTED: u64 = 1;
 /// Added to the end of a message that is never counted; since version 8.
 const UNCOUNTED: u64 = 1 << 63;
-/// What the end of a message takes in memory.
+/// Memory used by one message's end time.
 const ENDING_BYTES: usize = 32;
 
 /// The entry of a message that is never counted as unread, and that may have an end.
@@ -49,12 +49,12 @@ pub(crate) fn block_of(seq: u64) -> u64 {
     seq - seq % ENDINGS_BLOCK
 }
 
-/// What most readers need to know of a block. Times are in milliseconds since the Unix epoch.
+/// A block's summary, which suffices for most reads. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BlockSummary {
     /// Its entries.
     pub(crate) noted: u64,
-    /// From when on none of their messages is shown.
+    /// The time from which all their messages are hidden.
     pub(super) hidden_ms: u64,
     /// The entries that count as unread until some time, and the first and the last of these times.
     pub(super) timed: u64,

@@ -13,7 +13,7 @@ use crate::{codec, version};
 /// A message's optional fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extras {
-    /// The message of the same conversation that it answers.
+    /// The message in the same conversation that it replies to.
     pub reply_to: Option<u64>,
     pub mentions: Vec<UserId>,
     /// The application's own data.
@@ -30,7 +30,7 @@ pub struct Extras {
 }
 
 impl Extras {
-    /// Whether it has something that came with version 10.
+    /// Whether it uses a field added in version 10.
     pub fn is_extended(&self) -> bool {
         self.tone == Tone::Notice
             || self.thread.is_some()
@@ -55,14 +55,14 @@ impl Extras {
 pub struct Replies {
     /// How many of them still have their content.
     pub count: u64,
-    /// The newest one that was sent, whatever has become of it; 0 for none.
+    /// The newest reply's sequence, even if it was removed; 0 for none.
     pub last: u64,
 }
 
 /// Whether a message's body arrives piece by piece. The pieces are not stored. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Progress {
-    /// It was sent whole.
+    /// It was not streamed.
     #[default]
     Whole,
     /// An edit will bring its body.

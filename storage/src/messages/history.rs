@@ -49,16 +49,16 @@ impl View<'_> {
             return Ok(HistoryPage { messages: Vec::new(), more: false });
         };
         let first = self.first_readable(id, &record, reader, now_ms)?;
-        // One more than asked for tells whether there are more.
-        let wanted = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
+        // Read one extra to detect whether more follow.
+        let count = usize::try_from(page(limit)).unwrap_or(MAX_PAGE) + 1;
         let end = record.tail + 1;
         let (seqs, direction) = match range {
             HistoryRange::Newest => (first..end, Direction::Older),
             HistoryRange::Before(seq) => (first..end.min(seq), Direction::Older),
             HistoryRange::After(seq) => (first.max(seq.saturating_add(1))..end, Direction::Newer),
         };
-        let mut messages = self.shown((id, &record), seqs, direction, wanted, now_ms)?;
-        let more = messages.len() == wanted;
+        let mut messages = self.shown((id, &record), seqs, direction, count, now_ms)?;
+        let more = messages.len() == count;
         if more {
             messages.pop();
         }
@@ -83,19 +83,19 @@ impl View<'_> {
         Ok(self.first_shown(id, record, now_ms)?.max(first))
     }
 
-    /// Up to `wanted` messages of these that are still shown, in the order in which the reader comes to them.
+    /// Up to `limit` visible messages of this range, in scan order.
     fn shown(
         &self,
         (id, record): (&ConversationId, &ConversationRecord),
         mut seqs: Range<u64>,
         direction: Direction,
-        wanted: usize,
+        limit: usize,
         now_ms: u64,
     ) -> Result<Vec<Message>, Fault> {
         let mut ended = Ended::new(self, id, now_ms).exactly(record);
         let (mut shown, mut is_first) = (Vec::new(), true);
-        while !seqs.is_empty() && shown.len() < wanted {
-            let mut count = (wanted - shown.len()) as u64;
+        while !seqs.is_empty() && shown.len() < limit {
+            let mut count = (limit - shown.len()) as u64;
             // Most pages meet no message that has ended. After one did, only the others are read.
             if !std::mem::take(&mut is_first) {
                 let Some(seq) = ended.next_shown(seqs.clone(), direction)? else { break };

@@ -14,7 +14,7 @@ pub(crate) fn own_unread(user: &UserId, conversation: &ConversationId) -> Vec<u8
     key_for(Kind::OwnUnread, user.as_str(), conversation.as_str())
 }
 
-/// That a streamed message was stopped.
+/// Records that a streamed message was stopped.
 pub(crate) fn stopped(conversation: &ConversationId, seq: u64) -> Vec<u8> {
     with_number(key_for(Kind::StoppedMessage, conversation.as_str(), ""), seq)
 }

@@ -6,9 +6,9 @@ pub const MAX_BODY_BYTES: usize = 64 * 1024;
 pub const MAX_CONTENT_TYPE_BYTES: usize = 128;
 /// Longest message lifetime that a sender may ask for, in milliseconds (ten years).
 pub const MAX_TTL_MS: u64 = 10 * 365 * 24 * 60 * 60 * 1_000;
-/// Most users that a message mentions.
+/// Maximum users that a message mentions.
 pub const MAX_MENTIONS: usize = 50;
-/// Most bytes of the application's own data that a message has, names included.
+/// Maximum bytes of the application's own data that a message has, names included.
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
 /// Mentions that are remembered of each member.
 pub const MAX_MENTIONS_KEPT: usize = 100;

@@ -1,4 +1,4 @@
-//! Which messages mention a member.
+//! Tracks the messages that mention each member.
 
 use super::keys;
 use super::limits::MAX_MENTIONS_KEPT;

@@ -128,7 +128,7 @@ impl Message {
     }
 }
 
-/// Where a send goes.
+/// A send's destination.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Target {
     /// A conversation that exists.
@@ -172,7 +172,7 @@ impl Revision {
     }
 }
 
-/// What a `Command::Post` does.
+/// The payload of a `Command::Post`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PostRequest {
     /// A message.
@@ -181,7 +181,7 @@ pub enum PostRequest {
         #[serde(deserialize_with = "copied")]
         body: Bytes,
         content_type: Option<CompactString>,
-        /// How long it is shown, in milliseconds.
+        /// Its lifetime in milliseconds.
         ttl_ms: Option<u64>,
         /// Its optional fields.
         extras: Extras,

@@ -6,7 +6,7 @@ use super::limits::MAX_BODY_BYTES;
 use super::model::{Message, Revision};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::files::holders;
-use crate::members::rights::{Act, check_visible, permit, permit_revision};
+use crate::members::rights::{Action, check_visible, permit, permit_revision};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::retention::expiry;
 use crate::store::apply::check_size;
@@ -16,7 +16,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Admission, Head, Refusal, Tx};
 use crate::{reactions, threads, version};
 
-/// Where a message is.
+/// Identifies a message.
 pub(crate) struct MessageRef {
     pub(crate) conversation: ConversationId,
     pub(crate) seq: u64,
@@ -26,22 +26,22 @@ pub(crate) struct MessageRef {
 pub(crate) fn revise(
     tx: &mut Tx<'_>,
     user: &UserId,
-    place: MessageRef,
+    key: MessageRef,
     client_id: &ClientId,
     attempt: Attempt,
     revision: Revision,
     asked: Option<Fingerprint>,
 ) -> Result<Reply, Refusal> {
-    let by_back_end = revision == Revision::TakeDown;
-    if by_back_end {
+    let by_backend = revision == Revision::TakeDown;
+    if by_backend {
         tx.ledger.state.require(version::PERMISSIONS)?;
     }
     let (act, body) = match &revision {
-        Revision::Edit { body } => (Act::Edit, Some(&body[..])),
-        Revision::Recall | Revision::TakeDown => (Act::Recall, None),
+        Revision::Edit { body } => (Action::Edit, Some(&body[..])),
+        Revision::Recall | Revision::TakeDown => (Action::Recall, None),
     };
     check_size("bytes of the body", body.map_or(0, <[u8]>::len), MAX_BODY_BYTES)?;
-    let MessageRef { conversation, seq } = place;
+    let MessageRef { conversation, seq } = key;
     let fingerprint =
         asked.unwrap_or_else(|| dedup::revision_fingerprint(&conversation, seq, body));
     let ticket = match tx.admit(DedupKeyRef { sender: user, client_id }, fingerprint, attempt)? {
@@ -49,8 +49,9 @@ pub(crate) fn revise(
         Admission::New(ticket) => ticket,
     };
     let (head, role) = permit(tx, Some(user), &conversation, act)?;
-    let member = (!by_back_end).then_some((user, role));
-    if act == Act::Recall && holders::recall_delivered(tx, member, (&conversation, &head), seq)? {
+    let member = (!by_backend).then_some((user, role));
+    if act == Action::Recall && holders::recall_delivered(tx, member, (&conversation, &head), seq)?
+    {
         let (own, at_ms) = (tx.user_slot(user)?, tx.now_ms());
         return Ok(tx.write(|to| {
             let seq = to.tail(own);
@@ -59,7 +60,7 @@ pub(crate) fn revise(
         }));
     }
     let old = shown(tx, &conversation, &head, seq)?;
-    if !by_back_end {
+    if !by_backend {
         check_visible(tx, Some(user), (&conversation, &head), seq)?;
         permit_revision((user, role), &old.sender, act)?;
     }

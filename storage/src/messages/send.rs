@@ -20,9 +20,9 @@ use crate::conversations::update::check_data;
 use crate::files::holders;
 use crate::imports::record::check_not_held;
 use crate::members::Role;
-use crate::members::rights::{Act, Rights as _, moment};
+use crate::members::rights::{Action, Rights as _, moment};
 use crate::model::{ClientId, ConversationId, UserId};
-use crate::relations::judged;
+use crate::relations::with_blocks;
 use crate::retention::Retention;
 use crate::retention::expiry;
 use crate::store::apply::check_size;
@@ -33,7 +33,7 @@ use crate::store::tx::{Admission, Head, Refusal, SenderSlot, Tx};
 use crate::store::{dedup, metadata};
 use crate::{Fault, codec, threads, users, version};
 
-/// What is sent.
+/// The content of a send.
 pub(crate) struct Content {
     pub(crate) body: Bytes,
     pub(crate) content_type: Option<CompactString>,
@@ -154,19 +154,19 @@ pub(crate) fn send(
     let known = tx.known_sender(sender, &conversation);
     // A muted sender's recipient may have been deleted, and the name reused.
     let known = known.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
-    let (place, member, retention) = match known {
-        Some((head, role, place)) => {
-            tx.permit_member((sender, role), (&conversation, &head), Act::Write, moment(tx))?;
+    let (slot, member, retention) = match known {
+        Some((head, role, slot)) => {
+            tx.permit_member((sender, role), (&conversation, &head), Action::Write, moment(tx))?;
             check_answered(tx, sender, (&conversation, &head), answered)?;
-            (place.conversation, Some(place), head.retention)
+            (slot.conversation, Some(slot), head.retention)
         }
         None if announces && tx.membership(sender, &conversation)?.is_none() => {
-            let (place, retention) = load_for_outsider(tx, sender, &conversation, answered)?;
-            (place, None, retention)
+            let (slot, retention) = load_for_outsider(tx, sender, &conversation, answered)?;
+            (slot, None, retention)
         }
         None => {
-            let (place, retention) = load(tx, sender, &conversation, peer, answered)?;
-            (place.conversation, Some(place), retention)
+            let (slot, retention) = load(tx, sender, &conversation, peer, answered)?;
+            (slot.conversation, Some(slot), retention)
         }
     };
     let at_ms = tx.now_ms();
@@ -175,7 +175,7 @@ pub(crate) fn send(
         true => content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms)),
         false => content.expires_at_ms(retention, at_ms),
     };
-    let seq = tx.hot.active.conversations[place].record.tail + 1;
+    let seq = tx.hot.active.conversations[slot].record.tail + 1;
     // A sender's lifetime that equals the conversation's must not be taken for that one, and end with it.
     let same_ms = content.ttl_ms.filter(|ttl_ms| {
         Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(version::EVICTION)
@@ -217,14 +217,14 @@ pub(crate) fn send(
     }
     Ok(tx.write(|to| {
         if let Some(ends_ms) = ends_ms {
-            to.set_ending(place, seq, ends_ms);
+            to.set_ending(slot, seq, ends_ms);
         }
         if let Some(ttl_ms) = same_ms {
-            to.change_conversation(place, |record| {
+            to.change_conversation(slot, |record| {
                 record.let_go.former.get_or_insert((seq - 1, ttl_ms));
             });
         }
-        to.send(place, message);
+        to.send(slot, message);
         if let Some(member) = member.filter(|_| !stays_behind) {
             to.read(member, seq);
         }
@@ -280,19 +280,19 @@ fn load(
     let (slot, retention, found) = match (tx.head(conversation)?, peer) {
         (None, Some(peer)) => {
             check_answers_nothing(answered)?;
-            let wanted = judged(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
-            (create::make(tx, conversation, wanted)?, Retention::Forever, None)
+            let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
+            (create::make(tx, conversation, requested)?, Retention::Forever, None)
         }
-        (Some(head), Some(peer)) if begins_anew(tx, &head, conversation, sender, &peer)? => {
+        (Some(head), Some(peer)) if restarts_direct(tx, &head, conversation, sender, &peer)? => {
             check_answers_nothing(answered)?;
-            let wanted = judged(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
-            (create::renew(tx, conversation, wanted)?, Retention::Forever, None)
+            let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
+            (create::renew(tx, conversation, requested)?, Retention::Forever, None)
         }
         _ => {
             let head = tx.live(conversation)?;
             let membership = tx.require_membership(sender, conversation)?;
             let member = (sender, membership.role);
-            tx.permit_member(member, (conversation, &head), Act::Write, moment(tx))?;
+            tx.permit_member(member, (conversation, &head), Action::Write, moment(tx))?;
             check_answered(tx, sender, (conversation, &head), answered)?;
             (tx.conversation_slot(conversation)?, head.retention, Some(membership))
         }
@@ -311,27 +311,27 @@ fn load_for_outsider(
     check_not_held(tx, conversation)?;
     users::delete::check_not_deleted(tx, [sender])?;
     check_answered(tx, sender, (conversation, &head), answered)?;
-    let place = tx.conversation_slot(conversation)?;
-    record_outsider(tx, sender, (conversation, place))?;
-    tx.load_members(place)?;
-    Ok((place, head.retention))
+    let slot = tx.conversation_slot(conversation)?;
+    record_outsider(tx, sender, (conversation, slot))?;
+    tx.load_members(slot)?;
+    Ok((slot, head.retention))
 }
 
 /// A deletion and an export find a user's messages by its departures. This one is what readers assume without any.
 pub(crate) fn record_outsider(
     tx: &mut Tx<'_>,
     user: &UserId,
-    (conversation, place): (&ConversationId, usize),
+    (conversation, slot): (&ConversationId, usize),
 ) -> Result<(), Fault> {
     if tx.departure(user, conversation)?.is_none() {
         let user = tx.user_slot(user)?;
-        tx.write(|to| to.depart(place, user, None, Change::FIRST));
+        tx.write(|to| to.depart(slot, user, None, Change::FIRST));
     }
     Ok(())
 }
 
 /// Whether this send restarts an existing direct conversation.
-fn begins_anew(
+fn restarts_direct(
     tx: &Tx<'_>,
     head: &Head,
     conversation: &ConversationId,

@@ -1,4 +1,4 @@
-//! The end of a streaming message: who may stop it, and what a stop rules out.
+//! Stopping a streaming message: who may stop it, and which edits are rejected afterwards.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,7 @@ pub struct StreamingEnd {
 }
 
 impl StreamingEnd {
-    /// One that does no more than its edit.
+    /// A plain edit.
     pub fn new(edit: Amendment) -> Self {
         Self { edit, so_far: None, replaces_shown: false, is_final: false }
     }

@@ -28,7 +28,7 @@ pub(crate) fn push_owner(token: &Fingerprint) -> Vec<u8> {
     [&key_for(Kind::PushTokenOwner, "", ""), &token[..]].concat()
 }
 
-/// That a member is notified of mentions only.
+/// Records that a member is notified of mentions only.
 pub(crate) fn mentions_only(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::MentionsOnly, conversation.as_str(), user.as_str())
 }

@@ -17,11 +17,11 @@ pub(crate) fn update(
     tx: &mut Tx<'_>,
     user: &UserId,
     conversation: &ConversationId,
-    wanted: PreferencesUpdate,
+    update: PreferencesUpdate,
 ) -> Result<Reply, Refusal> {
     let head = tx.live(conversation)?;
     tx.require_membership(user, conversation)?;
-    let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = wanted;
+    let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = update;
     if let Some(seq) = cleared_to {
         // A blocked user never learns of a clear, whatever the policy says about read marks.
         let audience = if tx.ledger.state.since(version::PERMISSIONS) {
@@ -67,13 +67,13 @@ pub(crate) fn notify_of_mentions(
     Ok(Reply::Done)
 }
 
-/// Records whether mentions still notify. A change is told to the member's devices, unless they were just told of one.
+/// Records whether mentions still notify. The member's devices are notified of a change, unless they just were.
 fn set_mentions_only(
     tx: &mut Tx<'_>,
     user: &UserId,
     conversation: &ConversationId,
     on: bool,
-    is_told: bool,
+    is_notified: bool,
 ) -> Result<(), Fault> {
     if tx.mentions_only(conversation, user)? == on {
         return Ok(());
@@ -83,7 +83,7 @@ fn set_mentions_only(
         keys::mentions_only(conversation, user),
         on.then(|| codec::encode(&on).into()),
     )?;
-    if is_told { Ok(()) } else { tell(tx, user, conversation) }
+    if is_notified { Ok(()) } else { notify(tx, user, conversation) }
 }
 
 /// Clears the unread mark.
@@ -99,7 +99,7 @@ pub(crate) fn unmark(
     set(tx, user, conversation, &known, &Preferences { unread_at: None, ..known.clone() })
 }
 
-/// Records preferences that are new, and tells the member's devices.
+/// Stores changed preferences, and notifies the member's devices.
 fn set(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -112,13 +112,13 @@ fn set(
     }
     let value = (*preferences != Preferences::default()).then(|| codec::encode(preferences).into());
     metadata::put(tx, keys::preferences(conversation, user), value)?;
-    tell(tx, user, conversation)
+    notify(tx, user, conversation)
 }
 
-fn tell(tx: &mut Tx<'_>, user: &UserId, conversation: &ConversationId) -> Result<(), Fault> {
-    let (place, user) = (tx.conversation_slot(conversation)?, tx.user_slot(user)?);
+fn notify(tx: &mut Tx<'_>, user: &UserId, conversation: &ConversationId) -> Result<(), Fault> {
+    let (slot_index, user) = (tx.conversation_slot(conversation)?, tx.user_slot(user)?);
     tx.write(|to| {
-        let (conversation, change) = (slot(place), ConversationChange::Changed);
+        let (conversation, change) = (slot(slot_index), ConversationChange::Changed);
         to.refer(user, HotContent::Conversation { conversation, change });
     });
     Ok(())

@@ -59,7 +59,7 @@ impl View<'_> {
         value: &[u8],
     ) -> Result<Option<DeviceId>, Fault> {
         let mut best = None;
-        for (device, _) in self.notes_of_devices(user)?.into_iter().filter(|(_, it)| it == value) {
+        for (device, _) in self.device_metadata(user)?.into_iter().filter(|(_, it)| it == value) {
             let is_last = !self.is_push_token_taken(user, &device, value)?;
             let at_ms = self.device(user, &device)?.map(|it| it.registered_at_ms);
             best = best.max(Some((is_last, at_ms, device)));
@@ -130,9 +130,17 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn notes_of_devices(&self, user: &UserId) -> Result<Vec<(DeviceId, Bytes)>, Fault> {
+    pub fn device_metadata(&self, user: &UserId) -> Result<Vec<(DeviceId, Bytes)>, Fault> {
         let entries = self.metadata_after(keys::push_tokens_of(user), &[], MAX_DEVICES_PER_USER)?;
         entries.into_iter().map(metadata::named).collect()
+    }
+
+    /// The released name of [`Self::device_metadata`].
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn notes_of_devices(&self, user: &UserId) -> Result<Vec<(DeviceId, Bytes)>, Fault> {
+        self.device_metadata(user)
     }
 
     /// A page of members' preferences after `after`, in ID order. Omits members with the defaults.

@@ -14,8 +14,12 @@ fn key(user: &UserId, device: &DeviceId) -> Vec<u8> {
 }
 
 /// Keeps the time in step with a record that is set or removed, if that is a push token.
-pub(crate) fn stamp(tx: &mut Tx<'_>, about: &MetadataKey, is_set: bool) -> Result<(), Fault> {
-    match about {
+pub(crate) fn stamp(
+    tx: &mut Tx<'_>,
+    metadata_key: &MetadataKey,
+    is_set: bool,
+) -> Result<(), Fault> {
+    match metadata_key {
         MetadataKey::Device(user, device) if tx.ledger.state.since(version::TOKEN_TIMES) => {
             let now_ms = tx.now_ms();
             metadata::put_value(tx, key(user, device), is_set.then_some(&now_ms))

@@ -1,5 +1,5 @@
-//! Giving all members of a conversation the same reference: each written member in its own queue, and all others by one
-//! event of the conversation's [stream](crate::streams).
+//! Fan-out of a reference to all members of a conversation: into each member's own queue, or for subscribers as one
+//! event in the conversation's [stream](crate::streams).
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::members::set::MemberSet;
 use crate::store::hot::{Recipient, slot};
 use crate::store::lookup::Lookup as _;
 use crate::store::tx::Tx;
-use crate::store::writer::{Named, Writer};
+use crate::store::writer::{UserSlot, Writer};
 use crate::streams::read::StreamLookup as _;
 use crate::{Fault, Gather as _};
 
@@ -77,7 +77,7 @@ impl Writer<'_> {
     }
 
     /// Adds a joining user to the broadcast recipients. Call before adding it to the members.
-    pub(crate) fn reach(&mut self, conversation: usize, (name, user): Named<'_>) {
+    pub(crate) fn reach(&mut self, conversation: usize, (name, user): UserSlot<'_>) {
         let (id, _) = self.conversation(conversation);
         if self.subscribe(&id, (name, user)) {
             return;
@@ -85,22 +85,22 @@ impl Writer<'_> {
         self.index_written(&id, name, true);
         let entry = &mut self.active.conversations[conversation];
         let count = entry.members.as_ref().map_or(0, MemberSet::len);
-        // Else the next send looks for all of them.
+        // Otherwise the next send reloads all recipients.
         if entry.fan_out.len() + self.streams.subscribers(&id) == count {
             let users = &self.active.users;
             let before = |one: &Recipient| {
                 users.get_index(one.user as usize).is_some_and(|(id, _)| id < name)
             };
-            let place = entry.fan_out.partition_point(before);
-            entry.fan_out.insert(place, Recipient { user: slot(user), membership: None });
+            let index = entry.fan_out.partition_point(before);
+            entry.fan_out.insert(index, Recipient { user: slot(user), membership: None });
         }
     }
 
     /// Removes departing users from the broadcast recipients. Call before removing them from the members.
-    pub(crate) fn pass_over<'a>(
+    pub(crate) fn exclude_recipients<'a>(
         &mut self,
         conversation: usize,
-        gone: impl Iterator<Item = Named<'a>>,
+        gone: impl Iterator<Item = UserSlot<'a>>,
     ) {
         let (id, _) = self.conversation(conversation);
         let written = gone.filter_map(|(name, user)| {

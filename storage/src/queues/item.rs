@@ -22,7 +22,7 @@ pub struct Item {
     pub content: ItemContent,
 }
 
-/// What an [`Item`] says.
+/// The payload of an [`Item`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ItemContent {
     /// A message.
@@ -43,7 +43,7 @@ pub enum ItemContent {
     /// A message was recalled. From then on, every reference to it resolves to this.
     Recalled {
         conversation: ConversationId,
-        /// What is left of the message.
+        /// The message's tombstone.
         message: Message,
     },
     /// Somebody has read a conversation's messages.
@@ -81,7 +81,7 @@ pub enum ItemContent {
     },
     /// Somebody made a report; in the feed alone. It may have been closed since.
     Report { id: u64 },
-    /// What it referred to is gone: past its lifetime, or its conversation was deleted.
+    /// The referenced content has expired, or its conversation was deleted.
     Expired,
 }
 
@@ -142,7 +142,7 @@ pub(crate) enum SpanContent<C = ConversationId, U = UserId> {
 }
 
 /// What a span resolves to.
-pub(crate) enum Leads<'a> {
+pub(crate) enum Resolution<'a> {
     /// Messages, which the reader sees in their current state.
     Messages {
         conversation: &'a ConversationId,
@@ -150,7 +150,7 @@ pub(crate) enum Leads<'a> {
         first_seq: u64,
         count: u64,
         /// The kind of event.
-        tells: Tells<'a>,
+        event: MessageEvent<'a>,
     },
     /// A self-contained item.
     Nowhere(ItemContent),
@@ -158,7 +158,7 @@ pub(crate) enum Leads<'a> {
 
 /// The message event that a reference reports.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Tells<'a> {
+pub(crate) enum MessageEvent<'a> {
     /// It was sent.
     New,
     /// That it changed.
@@ -170,7 +170,7 @@ pub(crate) enum Tells<'a> {
 }
 
 impl<C, U> SpanContent<C, U> {
-    /// How many references it stands for.
+    /// The number of references that it covers.
     pub(crate) fn count(&self) -> u64 {
         match self {
             Self::Messages { count, .. } => *count,
@@ -273,54 +273,60 @@ impl<C, U> SpanContent<C, U> {
 }
 
 impl SpanContent {
-    /// The hashes of what it names.
+    /// The content with its IDs replaced by their hashes.
     pub(crate) fn hashes(&self) -> SpanContent<u128, u128> {
         self.as_ref().map(|id| digest::id(id.as_str()), |id| digest::id(id.as_str()))
     }
 
-    /// What its items are made of.
-    pub(crate) fn leads(&self) -> Leads<'_> {
+    /// The source of its items.
+    pub(crate) fn leads(&self) -> Resolution<'_> {
         match self {
-            Self::Messages { conversation, first_seq, count } => Leads::Messages {
+            Self::Messages { conversation, first_seq, count } => Resolution::Messages {
                 conversation,
                 first_seq: *first_seq,
                 count: *count,
-                tells: Tells::New,
+                event: MessageEvent::New,
             },
             Self::Revision { conversation, seq } => {
-                let tells = Tells::Revision;
-                Leads::Messages { conversation, first_seq: *seq, count: 1, tells }
+                let event = MessageEvent::Revision;
+                Resolution::Messages { conversation, first_seq: *seq, count: 1, event }
             }
             Self::Reaction { conversation, user, seq, place, on } => {
-                let tells = Tells::Reaction { user, place: *place, on: *on };
-                Leads::Messages { conversation, first_seq: *seq, count: 1, tells }
+                let event = MessageEvent::Reaction { user, place: *place, on: *on };
+                Resolution::Messages { conversation, first_seq: *seq, count: 1, event }
             }
-            Self::Member { conversation, user, change } => Leads::Nowhere(ItemContent::Member {
-                conversation: conversation.clone(),
-                user: user.clone(),
-                change: *change,
-            }),
-            Self::Read { conversation, user, seq } => Leads::Nowhere(ItemContent::Read {
+            Self::Member { conversation, user, change } => {
+                Resolution::Nowhere(ItemContent::Member {
+                    conversation: conversation.clone(),
+                    user: user.clone(),
+                    change: *change,
+                })
+            }
+            Self::Read { conversation, user, seq } => Resolution::Nowhere(ItemContent::Read {
                 conversation: conversation.clone(),
                 user: user.clone(),
                 seq: *seq,
             }),
             Self::Conversation { conversation, change } => {
-                Leads::Nowhere(ItemContent::Conversation {
+                Resolution::Nowhere(ItemContent::Conversation {
                     conversation: conversation.clone(),
                     change: *change,
                 })
             }
             Self::User { user, change } => {
-                Leads::Nowhere(ItemContent::User { user: user.clone(), change: *change })
+                Resolution::Nowhere(ItemContent::User { user: user.clone(), change: *change })
             }
-            Self::Relation { user, other } => {
-                Leads::Nowhere(ItemContent::Relation { user: user.clone(), other: other.clone() })
-            }
-            Self::Finished { conversation, seq } => {
-                Leads::Messages { conversation, first_seq: *seq, count: 1, tells: Tells::Finished }
-            }
-            Self::Report { id } => Leads::Nowhere(ItemContent::Report { id: *id }),
+            Self::Relation { user, other } => Resolution::Nowhere(ItemContent::Relation {
+                user: user.clone(),
+                other: other.clone(),
+            }),
+            Self::Finished { conversation, seq } => Resolution::Messages {
+                conversation,
+                first_seq: *seq,
+                count: 1,
+                event: MessageEvent::Finished,
+            },
+            Self::Report { id } => Resolution::Nowhere(ItemContent::Report { id: *id }),
             Self::Stretch(_) => unreachable!("a reader's spans are expanded"),
         }
     }

@@ -1,4 +1,4 @@
-//! The newest messages of a queue, read in place: what most pushes in direct chats and small groups consist of.
+//! A fast path that reads a queue's newest messages in place. It serves most pushes in direct chats and small groups.
 
 use arrayvec::ArrayVec;
 
@@ -55,8 +55,8 @@ fn collect<'a>(
     after: u64,
     messages: &mut ArrayVec<PlainMessage<'a>, MAX_MESSAGES>,
 ) -> Option<()> {
-    let wanted = queue.record.tail.checked_sub(after)?;
-    if !(1..=MAX_MESSAGES as u64).contains(&wanted)
+    let max = queue.record.tail.checked_sub(after)?;
+    if !(1..=MAX_MESSAGES as u64).contains(&max)
         || after + 1 < queue.record.head
         || !queue.subscriptions.is_empty()
     {
@@ -84,5 +84,5 @@ fn collect<'a>(
             messages.try_push(PlainMessage { seq, conversation, message, expires_at_ms }).ok()?;
         }
     }
-    (messages.len() as u64 == wanted).then_some(())
+    (messages.len() as u64 == max).then_some(())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::item::{Item, ItemContent, Leads, Tells};
+use super::item::{Item, ItemContent, MessageEvent, Resolution};
 use super::runs::Span;
 use crate::limits::MAX_PAGE;
 use crate::members::rights::Rights as _;
@@ -40,7 +40,7 @@ pub struct QueuePage {
 
 /// How much of a conversation a queue's owner may see; looked up once for a page.
 #[derive(Debug, Clone, Copy, Default)]
-struct Sight {
+struct Visibility {
     /// The newest message that is gone.
     gone_to: u64,
     lifetimes: Lifetimes,
@@ -54,14 +54,15 @@ struct Sight {
     is_settled: bool,
 }
 
-impl Sight {
+impl Visibility {
     /// Whether a message is gone, or its current content was written while the owner was not a member.
-    fn hides(&self, message: &Message, tells: Tells<'_>) -> bool {
+    fn hides(&self, message: &Message, tells: MessageEvent<'_>) -> bool {
         let changed = message.changed.zip(self.left_since(message));
         let changed = changed.is_some_and(|(changed, left)| changed >= left);
         // A recall still reaches devices that have not dropped a cleared message yet.
         let cleared_to = self.cleared_to.filter(|_| !message.is_recalled()).unwrap_or(0);
-        let is_past = message.seq <= self.past.max(cleared_to) && !matches!(tells, Tells::New);
+        let is_past =
+            message.seq <= self.past.max(cleared_to) && !matches!(tells, MessageEvent::New);
         message.seq <= self.gone_to || changed || is_past
     }
 
@@ -92,13 +93,13 @@ fn resolve_in_hot(
     items: &mut Vec<Item>,
 ) -> usize {
     let mut found: Vec<(&ConversationId, HotConversation<'_>)> = Vec::new();
-    for (place, span) in spans.iter().enumerate() {
+    for (index, span) in spans.iter().enumerate() {
         let (conversation, first_seq, count) = match span.content.leads() {
-            Leads::Messages { conversation, first_seq, count, tells: Tells::New } => {
+            Resolution::Messages { conversation, first_seq, count, event: MessageEvent::New } => {
                 (conversation, first_seq, count)
             }
-            Leads::Messages { .. } => return place,
-            Leads::Nowhere(content) => {
+            Resolution::Messages { .. } => return index,
+            Resolution::Nowhere(content) => {
                 items.push(Item { seq: span.first, content });
                 continue;
             }
@@ -111,11 +112,11 @@ fn resolve_in_hot(
             known
         });
         match known.record() {
-            None => return place,
+            None => return index,
             Some(record) if first_seq + (count - 1) <= record.gone_to() => {
                 items.extend(expired(span));
             }
-            Some(record) if known.revised || first_seq <= record.gone_to() => return place,
+            Some(record) if known.revised || first_seq <= record.gone_to() => return index,
             Some(record) => {
                 let lifetimes = record.lifetimes();
                 let before = items.len();
@@ -136,13 +137,13 @@ fn resolve_in_hot(
                     content: content(
                         conversation,
                         lifetimes.shown(message.clone()),
-                        Tells::New,
+                        MessageEvent::New,
                         now_ms,
                     ),
                 }));
                 if (items.len() - before) as u64 != count {
                     items.truncate(before);
-                    return place;
+                    return index;
                 }
             }
         }
@@ -155,23 +156,25 @@ fn expired(span: &Span) -> impl Iterator<Item = Item> {
     (span.first..=span.last()).map(|seq| Item { seq, content: ItemContent::Expired })
 }
 
-/// What a reference to a message says now.
+/// Resolves a message reference to its current content.
 fn content(
     conversation: &ConversationId,
     message: Message,
-    tells: Tells<'_>,
+    tells: MessageEvent<'_>,
     now_ms: u64,
 ) -> ItemContent {
     let conversation = conversation.clone();
     match tells {
-        Tells::New | Tells::Revision | Tells::Finished if message.is_recalled() => {
+        MessageEvent::New | MessageEvent::Revision | MessageEvent::Finished
+            if message.is_recalled() =>
+        {
             ItemContent::Recalled { conversation, message }
         }
         _ if !message.is_shown(now_ms) => ItemContent::Expired,
-        Tells::New => ItemContent::Message { conversation, message },
-        Tells::Revision => ItemContent::Edited { conversation, message },
-        Tells::Finished => ItemContent::Finished { conversation, message },
-        Tells::Reaction { user, place, on } => {
+        MessageEvent::New => ItemContent::Message { conversation, message },
+        MessageEvent::Revision => ItemContent::Edited { conversation, message },
+        MessageEvent::Finished => ItemContent::Finished { conversation, message },
+        MessageEvent::Reaction { user, place, on } => {
             let mut all = message.more.into_iter().flat_map(|more| more.reactions);
             all.nth(usize::from(place)).map_or(ItemContent::Expired, |reaction| {
                 let (message, user) = (message.seq, user.clone());
@@ -222,7 +225,7 @@ impl View<'_> {
             return Ok(QueuePage { items: Vec::new(), bounds, more });
         }
         let spans = match self.spans(user, from, to) {
-            // What was there a moment ago may have been removed.
+            // The items may have been removed concurrently.
             Err(_) if self.queue_bounds(user)?.head > from => {
                 return self.queue_page(user, after, limit, now_ms);
             }
@@ -238,13 +241,13 @@ impl View<'_> {
         let count = spans.iter().map(Span::count).sum::<u64>();
         let mut items =
             Vec::with_capacity(usize::try_from(count).unwrap_or(MAX_PAGE).min(MAX_PAGE));
-        let mut sights = BTreeMap::new();
+        let mut visibilities = BTreeMap::new();
         let mut rest = spans;
         while !rest.is_empty() {
             let known = self.in_hot(|hot| resolve_in_hot(hot, user, rest, now_ms, &mut items));
             rest = &rest[known..];
             if let Some((span, after)) = rest.split_first() {
-                self.resolve_stored(user, span, now_ms, &mut sights, &mut items)?;
+                self.resolve_stored(user, span, now_ms, &mut visibilities, &mut items)?;
                 rest = after;
             }
         }
@@ -256,47 +259,49 @@ impl View<'_> {
         user: &UserId,
         span: &'a Span,
         now_ms: u64,
-        sights: &mut BTreeMap<&'a ConversationId, Sight>,
+        visibilities: &mut BTreeMap<&'a ConversationId, Visibility>,
         items: &mut Vec<Item>,
     ) -> Result<(), Fault> {
-        let (conversation, first_seq, count, tells) = match span.content.leads() {
-            Leads::Messages { conversation, first_seq, count, tells } => {
-                (conversation, first_seq, count, tells)
+        let (conversation, first_seq, count, event) = match span.content.leads() {
+            Resolution::Messages { conversation, first_seq, count, event } => {
+                (conversation, first_seq, count, event)
             }
-            Leads::Nowhere(content) => {
+            Resolution::Nowhere(content) => {
                 items.push(Item { seq: span.first, content });
                 return Ok(());
             }
         };
-        let mut sight = match sights.get(conversation) {
-            Some(sight) => *sight,
-            None => self.sight(user, conversation)?,
+        let mut visibility = match visibilities.get(conversation) {
+            Some(visibility) => *visibility,
+            None => self.visibility(user, conversation)?,
         };
         let last_seq = first_seq + (count - 1);
-        if last_seq <= sight.gone_to {
-            sights.insert(conversation, sight);
+        if last_seq <= visibility.gone_to {
+            visibilities.insert(conversation, visibility);
             items.extend(expired(span));
             return Ok(());
         }
         let messages = self.messages_left(conversation, first_seq, last_seq)?;
-        if !sight.is_settled && messages.iter().any(Message::has_changed) {
-            sight.is_member = user.is_feed() || self.membership(user, conversation)?.is_some();
-            if !sight.is_member || sight.past > 0 {
-                sight.left = Some(self.departure(user, conversation)?.unwrap_or(Change::FIRST));
+        if !visibility.is_settled && messages.iter().any(Message::has_changed) {
+            visibility.is_member = user.is_feed() || self.membership(user, conversation)?.is_some();
+            if !visibility.is_member || visibility.past > 0 {
+                visibility.left =
+                    Some(self.departure(user, conversation)?.unwrap_or(Change::FIRST));
             }
-            sight.is_settled = true;
+            visibility.is_settled = true;
         }
-        if sight.cleared_to.is_none() && !matches!(tells, Tells::New) && !user.is_feed() {
+        if visibility.cleared_to.is_none() && !matches!(event, MessageEvent::New) && !user.is_feed()
+        {
             let cleared_to = self.preferences(conversation, user)?.cleared_to;
-            sight.cleared_to = Some(cleared_to.max(self.left_cleared_to(conversation, user)?));
+            visibility.cleared_to = Some(cleared_to.max(self.left_cleared_to(conversation, user)?));
         }
-        sights.insert(conversation, sight);
+        visibilities.insert(conversation, visibility);
         let mut messages = messages.into_iter().peekable();
         items.extend((span.first..=span.last()).zip(first_seq..).map(|(seq, place)| Item {
             seq,
             content: match messages.next_if(|message| message.seq == place) {
-                Some(message) if !sight.hides(&message, tells) => {
-                    content(conversation, sight.shown(message), tells, now_ms)
+                Some(message) if !visibility.hides(&message, event) => {
+                    content(conversation, visibility.shown(message), event, now_ms)
                 }
                 _ => ItemContent::Expired,
             },
@@ -304,8 +309,8 @@ impl View<'_> {
         Ok(())
     }
 
-    /// What a queue's owner may see of a conversation, as far as that is known without a look at its messages.
-    fn sight(&self, user: &UserId, id: &ConversationId) -> Result<Sight, Fault> {
+    /// A conversation's visibility to a queue's owner, as far as known without reading messages.
+    fn visibility(&self, user: &UserId, id: &ConversationId) -> Result<Visibility, Fault> {
         let record = Lookup::conversation(self, id)?;
         let (gone_to, lifetimes) = match &record {
             Some(record) => (record.gone_to(), record.lifetimes()),
@@ -315,6 +320,6 @@ impl View<'_> {
             Some(record) => self.past(id, record.terms, user)?,
             None => 0,
         };
-        Ok(Sight { gone_to, past, lifetimes, ..Sight::default() })
+        Ok(Visibility { gone_to, past, lifetimes, ..Visibility::default() })
     }
 }

@@ -17,7 +17,7 @@ use crate::{Fault, codec};
 pub(crate) struct Span<C = ConversationId, U = UserId> {
     /// The queue sequence of the first.
     pub(crate) first: u64,
-    /// What they refer to.
+    /// The referenced content.
     pub(crate) content: SpanContent<C, U>,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Span<C = ConversationId, U = UserId> {
 pub(crate) type SpanRef<'a> = Span<&'a ConversationId, &'a UserId>;
 
 impl<C, U> Span<C, U> {
-    /// How many references it stands for.
+    /// The number of references that it covers.
     pub(crate) fn count(&self) -> u64 {
         self.content.count()
     }
@@ -117,12 +117,12 @@ impl<'a> Segment<&'a ConversationId, &'a UserId> {
     pub(crate) fn of(run: &[SpanRef<'a>]) -> Self {
         let mut conversations: IndexSet<&'a ConversationId, ahash::RandomState> =
             IndexSet::default();
-        let mut place = |id: &'a ConversationId| {
-            let (place, _) = conversations.insert_full(id);
-            u32::try_from(place).expect("a segment has few spans")
+        let mut index = |id: &'a ConversationId| {
+            let (index, _) = conversations.insert_full(id);
+            u32::try_from(index).expect("a segment has few spans")
         };
         let spans =
-            run.iter().map(|span| span.content.clone().map(&mut place, |user| user)).collect();
+            run.iter().map(|span| span.content.clone().map(&mut index, |user| user)).collect();
         Self { conversations: conversations.into_iter().collect(), spans }
     }
 }
@@ -134,8 +134,8 @@ impl<'a> Segment<&'a ConversationId, &'a UserId> {
 pub(crate) fn decode(first: u64, bytes: &[u8]) -> Result<Vec<Span>, Fault> {
     let Segment { conversations, spans }: Segment =
         codec::decode("a queue segment", bytes, MAX_VALUE_BYTES)?;
-    let known = |place: u32| {
-        let known = conversations.get(place as usize).cloned();
+    let known = |index: u32| {
+        let known = conversations.get(index as usize).cloned();
         known.ok_or_else(|| impossible("names no conversation"))
     };
     let mut next = first;
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn the_feed_events_of_the_tenth_rules_keep_their_bytes() {
+    fn the_feed_events_of_version_10_keep_their_bytes() {
         let (conversation, user) = ("g-0-1".parse().unwrap(), "al".parse().unwrap());
         let run = [
             Span { first: 1, content: SpanContent::Finished { conversation, seq: 300 } },

@@ -8,7 +8,7 @@ use super::runs::{Span, SpanRef};
 use crate::store::hot::{Generation, UserEntry, slot};
 use crate::streams::model::Stretch;
 
-/// [`Span`], with slots of its generation in the place of ids.
+/// [`Span`], with slots of its generation instead of ids.
 pub(crate) type HotSpan = Span<u32, u32>;
 
 /// [`SpanContent`], with slots.

@@ -14,7 +14,7 @@ use crate::store::tx::{Refusal, Tx};
 /// Up to this many members, read receipts go to everyone. Every member reads every message, so the cost is quadratic.
 pub const MAX_MEMBERS_TOLD_OF_READS: usize = 20;
 
-/// Which of a small conversation's members are told of a read mark.
+/// The members of a small conversation who receive a read marker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Audience {
     All,
@@ -44,7 +44,7 @@ pub(crate) fn read(
     let few = tx.load_member_set(slot)? <= MAX_MEMBERS_TOLD_OF_READS;
     let all = few && head.kind != ConversationKind::Channel;
     // The reader's other devices learn of it in any case.
-    let told = if all {
+    let recipients = if all {
         without_blocked(tx, user, conversation, audience)?
     } else {
         Some(vec![tx.user_slot(user)?])
@@ -57,16 +57,18 @@ pub(crate) fn read(
         to.read(reader, seq);
         let (conversation, user) = (hot::slot(slot), hot::slot(reader.user));
         let content = HotContent::Read { conversation, user, seq };
-        match told {
+        match recipients {
             None => to.broadcast(slot, &content),
-            Some(told) => told.into_iter().for_each(|member| to.refer(member, content.clone())),
+            Some(recipients) => {
+                recipients.into_iter().for_each(|member| to.refer(member, content.clone()));
+            }
         }
         to.report(content);
     });
     Ok(Reply::Read { seq })
 }
 
-/// The slots of the members who are told, unless that is all of them.
+/// The slots of the members to notify, unless all are.
 fn without_blocked(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -77,14 +79,14 @@ fn without_blocked(
         return Ok(None);
     }
     let members = MemberLookup::members(tx, conversation)?;
-    let mut told = Vec::with_capacity(members.len());
+    let mut recipients = Vec::with_capacity(members.len());
     for member in members.keys() {
         if !tx.is_barred(member, user)? {
-            told.push(member);
+            recipients.push(member);
         }
     }
-    if told.len() == members.len() {
+    if recipients.len() == members.len() {
         return Ok(None);
     }
-    told.into_iter().map(|member| tx.user_slot(member)).collect::<Result<_, _>>().map(Some)
+    recipients.into_iter().map(|member| tx.user_slot(member)).collect::<Result<_, _>>().map(Some)
 }

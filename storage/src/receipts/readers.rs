@@ -49,7 +49,7 @@ pub struct ReadersPage {
 }
 
 impl View<'_> {
-    /// Who has or has not read a message, which [`View::message`] has shown to whoever asks.
+    /// The members who have or have not read a message. The caller must have obtained it from [`View::message`].
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

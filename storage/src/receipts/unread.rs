@@ -73,7 +73,7 @@ impl View<'_> {
             return Ok(from <= bounds.tail);
         }
         let spans = match self.spans(user, from, bounds.tail) {
-            // What was there a moment ago may have been trimmed.
+            // The items may have been trimmed concurrently.
             Err(_) if self.queue_bounds(user)?.head > from => {
                 return self.awaits_any(user, device, is_meant);
             }

@@ -75,7 +75,7 @@ impl View<'_> {
         self.summaries.unread.with(user, work, |summary| summary.size(self.thresholds()))
     }
 
-    /// What a user has not read of a conversation; nothing unless it is a member.
+    /// A user's unread count in a conversation; none for a non-member.
     pub(super) fn unread_of(
         &self,
         user: &UserId,

@@ -1,4 +1,4 @@
-//! Who may report a message, and what the report keeps of it.
+//! Authorizes message reports, and copies the message as evidence.
 
 use bytes::Bytes;
 use compact_str::CompactString;
@@ -115,7 +115,7 @@ fn stored_copy(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refusal> 
     })
 }
 
-/// Refuses a message that the reporter cannot have received. Returns since when it is not told of changes to it.
+/// Refuses a message that the reporter cannot have received. Returns since when it is not notified of changes to it.
 fn check_received(
     tx: &Tx<'_>,
     report: &MessageReport,

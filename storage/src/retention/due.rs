@@ -1,6 +1,6 @@
 //! The single definition of what may be deleted, shared by background scans and `apply`.
 //!
-//! A scan proposes a command for what [`Due`] allows. `apply` asks [`Due`] again, so writes in between are taken into
+//! A scan proposes a command for what [`DeletionPolicy`] allows. `apply` asks [`DeletionPolicy`] again, so writes in between are taken into
 //! account.
 
 use std::collections::HashMap;
@@ -16,7 +16,7 @@ use crate::members::query::MemberLookup;
 use crate::messages::Message;
 use crate::model::{ConversationId, DeviceId, UserId};
 use crate::planted::Bug;
-use crate::queues::item::{Leads, SpanContent};
+use crate::queues::item::{Resolution, SpanContent};
 use crate::queues::runs::Span;
 use crate::store::MetadataKey;
 use crate::store::lookup::Lookup;
@@ -25,7 +25,7 @@ use crate::users::UserRecord;
 use crate::webhooks::PAUSED_BY_RESTORE;
 use crate::{Fault, planted, signals, store, version, wechat};
 
-/// Most queues that a [`Backlogs`] cache holds.
+/// Maximum queues that a [`Backlogs`] cache holds.
 const MAX_CACHED: usize = 10_000;
 
 /// Which reasons for deleting count.
@@ -55,7 +55,7 @@ struct Backlog {
 pub(crate) struct Backlogs(HashMap<UserId, Backlog>);
 
 /// Decides what may be deleted at one time.
-pub(crate) struct Due<'a, L> {
+pub(crate) struct DeletionPolicy<'a, L> {
     store: &'a L,
     state: &'a State,
     now_ms: u64,
@@ -64,7 +64,7 @@ pub(crate) struct Due<'a, L> {
     evicted_to_ms: Option<u64>,
 }
 
-impl<'a, L: Lookup> Due<'a, L> {
+impl<'a, L: Lookup> DeletionPolicy<'a, L> {
     pub(crate) fn new(
         store: &'a L,
         state: &'a State,
@@ -119,20 +119,20 @@ impl<'a, L: Lookup> Due<'a, L> {
         Ok(to)
     }
 
-    /// The last message of the run after `to` that `goes` accepts, `last` at most.
+    /// The last message of the run after `to` that `is_due` accepts, `last` at most.
     fn extend(
         &self,
         id: &ConversationId,
         mut to: u64,
         last: u64,
-        goes: impl Fn(&Message) -> bool,
+        is_due: impl Fn(&Message) -> bool,
     ) -> Result<u64, Fault> {
         // The first message usually stays.
         let mut step = 1;
         while to < last {
             let end = last.min(to + step);
             let messages = self.store.messages_left(id, to + 1, end)?;
-            if let Some(kept) = messages.iter().find(|message| !goes(message)) {
+            if let Some(kept) = messages.iter().find(|message| !is_due(message)) {
                 return Ok(kept.seq - 1);
             }
             (to, step) = (end, RELEASED_PER_COMMAND);
@@ -215,7 +215,9 @@ impl<'a, L: Lookup> Due<'a, L> {
         let spans = self.spans_left(owner, from, to)?;
         let mut newest = None;
         for span in &spans {
-            if let Leads::Messages { conversation, first_seq, count, .. } = span.content.leads() {
+            if let Resolution::Messages { conversation, first_seq, count, .. } =
+                span.content.leads()
+            {
                 let first = backlog.first.entry(conversation.clone()).or_insert(first_seq);
                 *first = first_seq.min(*first);
                 if matches!(span.content, SpanContent::Messages { .. }) {
@@ -255,24 +257,24 @@ impl<'a, L: Lookup> Due<'a, L> {
         (head.max(record.head), past_ms.max(self.evicted_to_ms))
     }
 
-    /// The head, `wanted` at most, that a queue may have. Items go for their age only if the last of them is a message
+    /// The head, `target_bytes` at most, that a queue may have. Items go for their age only if the last of them is a message
     /// that is old enough, which takes a single lookup.
-    pub(crate) fn queue_head(&self, user: &UserId, wanted: u64) -> Result<u64, Fault> {
+    pub(crate) fn queue_head(&self, user: &UserId, target_bytes: u64) -> Result<u64, Fault> {
         let Some(record) = self.store.user(user)? else { return Ok(0) };
         if user.is_feed() {
             return Ok(record.head);
         }
-        let wanted = wanted.min(record.tail + 1);
+        let target_bytes = target_bytes.min(record.tail + 1);
         let (head, past_ms) = self.queue_limits(record, kept(self.store, user)?);
-        if wanted > head
+        if target_bytes > head
             && let Some(past_ms) = past_ms
-            && let Some(span) = self.spans_left(user, wanted - 1, wanted - 1)?.pop()
+            && let Some(span) = self.spans_left(user, target_bytes - 1, target_bytes - 1)?.pop()
             && let SpanContent::Messages { conversation, first_seq, .. } = &span.content
             && ages::sent_by(self.store, conversation, *first_seq)?.at_ms <= past_ms
         {
-            return Ok(wanted);
+            return Ok(target_bytes);
         }
-        Ok(head.min(wanted))
+        Ok(head.min(target_bytes))
     }
 }
 

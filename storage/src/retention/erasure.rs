@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::ExpirySearch;
-use super::due::{Backlogs, Due, Reasons};
+use super::due::{Backlogs, DeletionPolicy, Reasons};
 use super::limits::{EXPIRED_KEPT_MS, RELEASE_STEP};
 use super::retained::Retained as _;
 use crate::engine::{Compacted, Goal};
@@ -48,7 +48,7 @@ impl Setting {
     }
 }
 
-/// How far the store's part of a pass has come. It is stored, so a new variant goes last.
+/// The stage of the store's erasure pass. It is persisted, so new variants go last.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
     /// Waits for the leader to finish deleted users and expired messages.
@@ -68,7 +68,7 @@ pub enum Stage {
     Unsupported,
 }
 
-/// Why a pass cannot go on yet.
+/// The reason that a pass is blocked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Obstacle {
     /// A node runs an older version, or older messages are still being indexed.
@@ -175,8 +175,12 @@ impl View<'_> {
         cutoff_ms: u64,
     ) -> Result<bool, Fault> {
         let (state, mut backlogs) = (self.state(), Backlogs::default());
-        let due =
-            Due::new(self, &state, Reasons::Settings, cutoff_ms.saturating_add(EXPIRED_KEPT_MS))?;
+        let due = DeletionPolicy::new(
+            self,
+            &state,
+            Reasons::Settings,
+            cutoff_ms.saturating_add(EXPIRED_KEPT_MS),
+        )?;
         for id in self.stored_conversations(after.as_ref(), RELEASE_STEP)? {
             if let Some(record) = Lookup::conversation(self, &id)? {
                 let next = record.gone_to() + 1;

@@ -43,7 +43,7 @@ pub struct Shortage {
 pub enum EvictStep {
     /// Begins a round. Refused while eviction is disabled or a round runs.
     Begin {
-        /// What was sent before this time goes, in milliseconds since the Unix epoch.
+        /// Messages sent before this time are evicted, in milliseconds since the Unix epoch.
         before_ms: u64,
         /// The node that is short of space.
         node: u64,

@@ -16,14 +16,14 @@ use crate::store::metadata::Metadata;
 use crate::store::{MetadataKey, View, lookup, records};
 use crate::{Fault, files, store};
 
-/// Most time buckets of a survey. With more, they become twice as wide.
+/// Maximum time buckets of a survey. With more, they become twice as wide.
 const MAX_BUCKETS: usize = 16_384;
 
 /// Reads the settings and the state of eviction, for handlers and queries.
 pub(crate) trait Evictions: Metadata {
     fn oldest(&self) -> Result<Oldest, Fault> {
-        let note = self.metadata_at(&store::keys::metadata(&MetadataKey::Oldest))?;
-        Ok(note.map(|note| Oldest::read(&note)).unwrap_or_default())
+        let record = self.metadata_at(&store::keys::metadata(&MetadataKey::Oldest))?;
+        Ok(record.map(|record| Oldest::read(&record)).unwrap_or_default())
     }
 
     fn eviction(&self) -> Result<Eviction, Fault> {
@@ -41,7 +41,7 @@ pub(crate) trait Evictions: Metadata {
 
 impl<L: Lookup> Evictions for L {}
 
-/// What a round would delete.
+/// The deletions planned for one round.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct EvictionPlan {
     /// Its cutoff, in milliseconds since the Unix epoch.
@@ -56,14 +56,14 @@ pub struct EvictionPlan {
 #[derive(Debug)]
 pub struct EvictionSurvey {
     /// Newer messages are left out once older ones take this many bytes.
-    wanted: u64,
+    target_bytes: u64,
     /// The newest send time that still counts.
     newest_ms: u64,
     /// The bytes of the queues seen so far. They are read first, and shared evenly among all messages.
     queue_bytes: u64,
     has_read_queues: bool,
     has_read_messages: bool,
-    /// The key to go on at.
+    /// The key at which to resume.
     next: Option<Vec<u8>>,
     /// The current conversation, with the highest stamp seen in it: a message goes only with all before it.
     current: Option<(ConversationId, u64)>,
@@ -75,10 +75,10 @@ pub struct EvictionSurvey {
 }
 
 impl EvictionSurvey {
-    /// Looks for up to `wanted` bytes among the messages that were sent at or before `newest_ms`.
-    pub fn new(wanted: u64, newest_ms: u64) -> Self {
+    /// Looks for up to `target_bytes` bytes among the messages that were sent at or before `newest_ms`.
+    pub fn new(target_bytes: u64, newest_ms: u64) -> Self {
         Self {
-            wanted,
+            target_bytes,
             newest_ms,
             queue_bytes: 0,
             has_read_queues: false,
@@ -118,9 +118,9 @@ impl EvictionSurvey {
         *bucket = (bucket.0 + 1, bucket.1 + bytes);
         self.bytes += bytes;
         while let Some((&last, &(_, held))) = self.buckets.last_key_value()
-            && self.bytes >= self.wanted
+            && self.bytes >= self.target_bytes
         {
-            if self.bytes - held < self.wanted {
+            if self.bytes - held < self.target_bytes {
                 self.newest_ms = self.end_of(last);
                 break;
             }
@@ -176,8 +176,8 @@ impl View<'_> {
         let after = survey.next.take().unwrap_or_default();
         let entries = self.metadata_after(files::keys::all_delivered(), &after, FILES_PER_STEP)?;
         survey.ended = entries.len() < FILES_PER_STEP;
-        for (key, note) in entries {
-            let Delivered { files, at_ms, .. } = files::query::decode(&note)?;
+        for (key, record) in entries {
+            let Delivered { files, at_ms, .. } = files::query::decode(&record)?;
             if at_ms <= survey.newest_ms {
                 survey.add(
                     at_ms,

@@ -1,6 +1,6 @@
-//! Expiry: finding messages that nobody may see any more, and removing their content. Their slots stay.
+//! Expiry: finds expired messages and removes their content. Their slots remain.
 //!
-//! An index lists the messages with their own lifetime by its end, until their content goes.
+//! An index lists messages with their own lifetime by expiry time, until their content is removed.
 
 use std::collections::BTreeMap;
 
@@ -28,8 +28,8 @@ const MAX_GAP: u64 = 16;
 
 /// Which messages of a conversation lose their content.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Over {
-    /// The newest one that is gone.
+pub(crate) struct ExpiryFilter {
+    /// The newest deleted sequence.
     pub(crate) gone_to: u64,
     pub(crate) lifetimes: Lifetimes,
     /// Whether only a message's own lifetime counts. If so, messages past the conversation's retention are
@@ -37,9 +37,9 @@ pub(crate) struct Over {
     pub(crate) own_alone: bool,
 }
 
-impl Over {
+impl ExpiryFilter {
     /// Whether a message still has content that was deleted or has expired.
-    pub(crate) fn takes(self, message: &Message, now_ms: u64) -> bool {
+    pub(crate) fn matches(self, message: &Message, now_ms: u64) -> bool {
         let ended = |(ends_ms, is_own): (u64, bool)| {
             (is_own || !self.own_alone)
                 && (ends_ms.saturating_add(EXPIRED_KEPT_MS) <= now_ms
@@ -57,8 +57,8 @@ pub struct ExpirySearch {
     after: Vec<u8>,
     /// Before [`version::EXPIRY_INDEX`]: the next key of the scan.
     pub(crate) next: Option<Vec<u8>>,
-    /// The conversation that the scan read last: its first message, and what goes of them.
-    pub(crate) conversation: Option<(ConversationId, Option<(u64, Over)>)>,
+    /// The conversation that the scan read last: its first message, and its expiry filter.
+    pub(crate) conversation: Option<(ConversationId, Option<(u64, ExpiryFilter)>)>,
     pub(crate) ended: bool,
 }
 
@@ -119,24 +119,25 @@ pub(crate) fn expire(
         return Ok(Reply::Deleted);
     }
     let now_ms = tx.ledger.state.settled_ms();
-    let mut over = tx.messages(conversation, first, last)?;
+    let mut expired = tx.messages(conversation, first, last)?;
     let Head { gone_to, lifetimes, .. } = head;
-    let goes = Over { gone_to, lifetimes, own_alone: tx.ledger.state.since(version::RETENTION) };
-    for message in &over {
-        if goes.takes(message, now_ms) || is_settled(lifetimes, message, now_ms) {
+    let filter =
+        ExpiryFilter { gone_to, lifetimes, own_alone: tx.ledger.state.since(version::RETENTION) };
+    for message in &expired {
+        if filter.matches(message, now_ms) || is_settled(lifetimes, message, now_ms) {
             forget(tx, conversation, message)?;
         }
     }
-    over.retain(|message| goes.takes(message, now_ms));
-    if !over.is_empty() {
+    expired.retain(|message| filter.matches(message, now_ms));
+    if !expired.is_empty() {
         let slot = tx.conversation_slot(conversation)?;
-        for old in &over {
+        for old in &expired {
             reactions::forget(tx, conversation, old)?;
             holders::release_all(tx, conversation, old)?;
         }
         let mut early = Vec::new();
         if tx.ledger.state.since(version::SETTLED_TIME) {
-            for old in &over {
+            for old in &expired {
                 if let Some((ends_ms, true)) = lifetimes.end_of(old) {
                     tx.load_endings(conversation, old.seq)?;
                     early.push((old.seq, ends_ms));
@@ -144,10 +145,10 @@ pub(crate) fn expire(
             }
         }
         tx.write(|to| {
-            over.iter().for_each(|old| to.replace(slot, old, old.emptied()));
+            expired.iter().for_each(|old| to.replace(slot, old, old.emptied()));
             early.into_iter().for_each(|(seq, ends_ms)| to.set_ending(slot, seq, ends_ms));
         });
-        over.iter().try_for_each(|old| threads::forget(tx, conversation, old))?;
+        expired.iter().try_for_each(|old| threads::forget(tx, conversation, old))?;
     }
     Ok(Reply::Deleted)
 }
@@ -200,8 +201,9 @@ impl View<'_> {
     ) -> Result<(), Fault> {
         let Some(record) = Lookup::conversation(self, id)? else { return Ok(()) };
         let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
-        let over = Over { gone_to, lifetimes, own_alone: true };
-        let changes = |it: &Message| over.takes(it, now_ms) || is_settled(lifetimes, it, now_ms);
+        let filter = ExpiryFilter { gone_to, lifetimes, own_alone: true };
+        let changes =
+            |it: &Message| filter.matches(it, now_ms) || is_settled(lifetimes, it, now_ms);
         // A send writes its entry before its message.
         seqs.retain(|seq| *seq <= record.tail);
         seqs.sort_unstable();

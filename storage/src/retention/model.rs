@@ -1,4 +1,4 @@
-//! How long messages and queue items are kept.
+//! Retention settings for messages and queue items.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -43,7 +43,7 @@ impl Retention {
     }
 }
 
-/// What a conversation has released: since version 5.
+/// The messages that a conversation has released. Since version 5.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Released {
     /// How many of its oldest messages were removed from the store.
@@ -75,7 +75,7 @@ impl Lifetimes {
                 message.seq <= to && *ends_ms == message.at_ms.saturating_add(ttl_ms)
             })
         };
-        // What lost its content at that end does not come back.
+        // Content that has already expired stays expired.
         let own =
             message.expires_at_ms.filter(|ends_ms| !is_former(ends_ms) || !message.has_content());
         let kept = self.retention.ttl_ms().map(|ttl_ms| message.at_ms.saturating_add(ttl_ms));

@@ -1,17 +1,17 @@
 //! Changing a conversation's retention, and finding and releasing the messages that it no longer keeps.
 
-use super::due::{Backlogs, Due, Reasons};
+use super::due::{Backlogs, DeletionPolicy, Reasons};
 use super::limits::{RELEASE_STEP, RELEASED_PER_COMMAND};
 use super::model::{Released, Retention};
 use super::retained::Retained as _;
 use super::{ages, expiry, keys};
 use crate::command::{Actor, Command, Rejection, Reply};
 use crate::conversations::ConversationRecord;
-use crate::conversations::update::tell;
+use crate::conversations::update::notify_changed;
 use crate::files::holders;
 use crate::limits::MAX_TRIMS;
 use crate::members::MAX_MEMBERS_TOLD_OF_CHANGES;
-use crate::members::rights::{Act, permit};
+use crate::members::rights::{Action, permit};
 use crate::messages::Message;
 use crate::messages::send::check_ttl;
 use crate::model::ConversationId;
@@ -67,7 +67,7 @@ impl ReleaseSearch {
 
 /// The newest message that a conversation no longer needs, as far as one step of the search goes.
 fn needless_to(
-    due: &Due<'_, View<'_>>,
+    due: &DeletionPolicy<'_, View<'_>>,
     cache: &mut Backlogs,
     id: &ConversationId,
     record: &ConversationRecord,
@@ -93,14 +93,14 @@ pub(crate) fn retain(
     retention: Retention,
 ) -> Result<Reply, Refusal> {
     check_ttl(retention.ttl_ms())?;
-    permit(tx, actor.user(), conversation, Act::SetRetention)?;
+    permit(tx, actor.user(), conversation, Action::SetRetention)?;
     check_member_count(retention, tx.member_set(conversation)?.len())?;
-    let place = tx.conversation_slot(conversation)?;
-    let mut record = tx.hot.active.conversations[place].record.clone();
+    let slot = tx.conversation_slot(conversation)?;
+    let mut record = tx.hot.active.conversations[slot].record.clone();
     if record.retention == retention {
         return Ok(Reply::Done);
     }
-    // What has ended does not come back.
+    // Expired messages stay expired.
     let state = &tx.ledger.state;
     let shown_ms = state.shown_ms();
     let past_ms =
@@ -118,10 +118,10 @@ pub(crate) fn retain(
         metadata::put_value(tx, keys::delivered_to(conversation), Some(&record.gone_to()))?;
     }
     record.retention = retention;
-    tx.load_members(place)?;
+    tx.load_members(slot)?;
     tx.write(|to| {
-        to.change_conversation(place, |known| *known = record);
-        tell(to, place);
+        to.change_conversation(slot, |known| *known = record);
+        notify_changed(to, slot);
     });
     Ok(Reply::Done)
 }
@@ -148,7 +148,7 @@ pub(crate) fn release_due(
     let missing = || Rejection::NotFound("conversation".to_owned());
     let record = tx.conversation(conversation)?.ok_or_else(missing)?;
     let last = to.min(record.tail).min(record.head() + (RELEASED_PER_COMMAND - 1));
-    let due = Due::new(&*tx, state, Reasons::All, state.settled_ms())?;
+    let due = DeletionPolicy::new(&*tx, state, Reasons::All, state.settled_ms())?;
     let to = match record.retention {
         Retention::UntilDelivered { .. } if planted::is(Bug::StaleRelease) => last,
         _ => due.messages_to(conversation, &record, last, None)?,
@@ -186,11 +186,11 @@ pub(crate) fn release(
     for seq in [head.first, to] {
         tx.load_endings(conversation, seq)?;
     }
-    let place = tx.conversation_slot(conversation)?;
+    let slot = tx.conversation_slot(conversation)?;
     tx.write(|writer| {
-        writer.release(place, &gone, to);
+        writer.release(slot, &gone, to);
         if let Some(newest) = newest.as_ref().filter(|newest| newest.has_content()) {
-            writer.replace(place, newest, newest.emptied());
+            writer.replace(slot, newest, newest.emptied());
         }
     });
     gone.iter().chain(&newest).try_for_each(|old| threads::forget(tx, conversation, old))?;
@@ -226,7 +226,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn needless(&self, search: &mut ReleaseSearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
         let state = self.state();
-        let due = Due::new(self, &state, search.reasons, now_ms)?;
+        let due = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
         let step = search.step.unwrap_or(RELEASE_STEP);
         let ids = self.stored_conversations(search.after.as_ref(), step)?;
         search.ended = ids.len() < step;
@@ -297,7 +297,7 @@ impl View<'_> {
         let changed =
             ConversationRecord { retention, let_go: Released { to, ..record.let_go }, ..record };
         let state = self.state();
-        let due = Due::new(self, &state, Reasons::Settings, now_ms)?;
+        let due = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
         Ok(Some(due.messages_to(id, &changed, changed.tail, None)? + 1 - first))
     }
 }

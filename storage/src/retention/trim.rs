@@ -1,7 +1,7 @@
 //! Finding queues that exceed their limits, and removing their oldest items.
 
 use super::ages::SentBy;
-use super::due::{Due, Reasons};
+use super::due::{DeletionPolicy, Reasons};
 use super::limits::{TRIM_STEP, TRIM_STEP_USERS};
 use super::model::Kept;
 use super::{ages, due, keys};
@@ -61,7 +61,8 @@ pub(crate) fn trim(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, R
 /// Like [`trim`], but only as far as the queue's limits or the running eviction round now allow.
 pub(crate) fn trim_due(tx: &mut Tx<'_>, user: &UserId, head: u64) -> Result<Reply, Refusal> {
     let state = &tx.ledger.state;
-    let head = Due::new(&*tx, state, Reasons::All, state.settled_ms())?.queue_head(user, head)?;
+    let head = DeletionPolicy::new(&*tx, state, Reasons::All, state.settled_ms())?
+        .queue_head(user, head)?;
     trim(tx, user, head)
 }
 
@@ -77,7 +78,7 @@ pub(crate) fn remove_before(
         tx.write(|to| to.seal(slot));
     }
     let spans = tx.written_spans(owner, head, first - 1)?;
-    tx.write(|to| to.let_go(slot, &spans, first));
+    tx.write(|to| to.trim_queue(slot, &spans, first));
     for span in spans.iter().filter(|span| span.last() < first) {
         if let SpanContent::Stretch(runs) = &span.content {
             streams::apply::release(tx, runs)?;
@@ -87,7 +88,7 @@ pub(crate) fn remove_before(
 }
 
 impl View<'_> {
-    /// How much of a user's queue is kept.
+    /// A user's queue limits.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -101,7 +102,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn overfull(&self, search: &mut TrimSearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
         let state = self.state();
-        let due = Due::new(self, &state, search.reasons, now_ms)?;
+        let due = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
         let after = search.after.as_ref();
         let all = search.reasons == Reasons::Eviction || self.note(&MetadataKey::Queues)?.is_some();
         let users = match all {
@@ -139,7 +140,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn would_trim(&self, user: &UserId, kept: Kept, now_ms: u64) -> Result<u64, Fault> {
         let state = self.state();
-        let due = Due::new(self, &state, Reasons::Settings, now_ms)?;
+        let due = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
         self.surplus(&due, user, kept).map(|(first, head)| head - first)
     }
 
@@ -184,7 +185,12 @@ impl View<'_> {
     }
 
     /// A queue's head, and the one that it may have under these limits.
-    fn surplus(&self, due: &Due<'_, Self>, user: &UserId, kept: Kept) -> Result<(u64, u64), Fault> {
+    fn surplus(
+        &self,
+        due: &DeletionPolicy<'_, Self>,
+        user: &UserId,
+        kept: Kept,
+    ) -> Result<(u64, u64), Fault> {
         let Some(record) = self.user(user)?.filter(|_| !user.is_feed()) else { return Ok((0, 0)) };
         let (mut low, past_ms) = due.queue_limits(record, kept);
         let Some(past_ms) = past_ms else { return Ok((record.head, low)) };
@@ -207,7 +213,7 @@ impl View<'_> {
     /// message: then the items stay until that one is old enough.
     fn next_message(
         &self,
-        due: &Due<'_, Self>,
+        due: &DeletionPolicy<'_, Self>,
         user: &UserId,
         mut from: u64,
         to: u64,

@@ -129,7 +129,7 @@ fn ordered<'a, K, V>(
     let entries: Vec<_> = entries.into_iter().collect();
     let mut ranks: Vec<_> = entries.iter().map(|(id, _)| rank(id)).zip(0_usize..).collect();
     ranks.sort_unstable();
-    ranks.into_iter().map(|(_, place)| entries[place]).collect()
+    ranks.into_iter().map(|(_, index)| entries[index]).collect()
 }
 
 struct Pack<'a, 'b> {
@@ -149,7 +149,7 @@ impl Pack<'_, '_> {
         (self.sink)(ChangeRef::Put(key, &self.value))
     }
 
-    /// Puts a value, or removes what there is.
+    /// Writes or deletes a value.
     fn set<T: Serialize + ?Sized>(&mut self, key: &[u8], value: Option<&T>) -> Result<(), Fault> {
         match value {
             Some(value) => self.put(key, value),
@@ -168,8 +168,8 @@ impl Pack<'_, '_> {
     ) -> Result<(), Fault> {
         let merge_bytes = self.merge_bytes.min(MESSAGE_SEGMENT_BYTES / 2);
         let head = entry.record.head();
-        let has_let_go = head > entry.head;
-        if has_let_go && let Some(mut oldest) = self.remove_messages(id, entry)? {
+        let has_released = head > entry.head;
+        if has_released && let Some(mut oldest) = self.remove_messages(id, entry)? {
             let here = revised.partition_point(|message| message.seq < head + oldest.len() as u64);
             self.let_go += empty(&mut oldest, &revised[..here]);
             revised = &revised[here..];
@@ -179,7 +179,7 @@ impl Pack<'_, '_> {
         let mut run = Cow::Borrowed(new);
         // The segment that would take them in may just have gone.
         if let Some(next) =
-            new.first().filter(|next| !has_let_go && next.body.len() < self.merge_bytes)
+            new.first().filter(|next| !has_released && next.body.len() < self.merge_bytes)
             && let Some((first, bytes)) =
                 self.newest(&keys::messages(id, 0), next.seq, merge_bytes)?
         {
@@ -333,7 +333,7 @@ impl Pack<'_, '_> {
                 changes.push((*hash, None));
             }
         }
-        // What is new is in order already.
+        // New records are already sorted.
         changes.sort();
         for (hash, number) in changes {
             self.set(&keys::dedup(&hash), number.as_ref())?;
@@ -342,14 +342,14 @@ impl Pack<'_, '_> {
     }
 }
 
-/// Takes the content out of those messages of a run that have changed; returns how many bytes it had.
+/// Clears the content of a run's revised messages. Returns the bytes removed.
 fn empty(run: &mut [Message], revised: &[&Message]) -> u64 {
     let mut bytes = 0;
     for message in revised {
-        if let Ok(place) = run.binary_search_by_key(&message.seq, |stored| stored.seq) {
-            let before = codec::encoded_len(&run[place]);
-            run[place] = message.emptied();
-            bytes += before.saturating_sub(codec::encoded_len(&run[place])) as u64;
+        if let Ok(index) = run.binary_search_by_key(&message.seq, |stored| stored.seq) {
+            let before = codec::encoded_len(&run[index]);
+            run[index] = message.emptied();
+            bytes += before.saturating_sub(codec::encoded_len(&run[index])) as u64;
         }
     }
     bytes

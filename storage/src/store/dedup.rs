@@ -62,8 +62,8 @@ impl DedupKeyRef<'_> {
 
     /// Its hash in the index.
     pub(crate) fn hash(self) -> DedupHash {
-        let print = Print(Sha256::new()).field(self.sender.as_str().as_bytes());
-        DedupHash(print.field(self.client_id.as_str().as_bytes()).finish())
+        let hasher = FieldHasher(Sha256::new()).field(self.sender.as_str().as_bytes());
+        DedupHash(hasher.field(self.client_id.as_str().as_bytes()).finish())
     }
 }
 
@@ -163,9 +163,9 @@ impl DedupRecord {
 }
 
 /// Hashes fields so that no two different lists of fields give the same input.
-struct Print(Sha256);
+struct FieldHasher(Sha256);
 
-impl Print {
+impl FieldHasher {
     fn of(request: &[u8]) -> Self {
         Self(Sha256::new()).field(request)
     }
@@ -197,7 +197,7 @@ pub(crate) fn send_fingerprint(
     content_type: Option<&str>,
     ttl_ms: Option<u64>,
 ) -> Fingerprint {
-    Print::of(b"send")
+    FieldHasher::of(b"send")
         .field(conversation.as_str().as_bytes())
         .field(body)
         .optional(content_type.map(str::as_bytes))
@@ -225,12 +225,12 @@ pub(crate) fn blake3_send_fingerprint(
 
 /// Extends a send's `plain` fingerprint with its optional fields.
 pub(crate) fn extras_fingerprint(plain: Fingerprint, extras: &Extras) -> Fingerprint {
-    Print::of(b"extras").field(&plain).field(&codec::encode(extras)).finish()
+    FieldHasher::of(b"extras").field(&plain).field(&codec::encode(extras)).finish()
 }
 
 /// The fingerprint of a request of this kind with these fields.
 pub(crate) fn fields_fingerprint(kind: &[u8], fields: &impl Serialize) -> Fingerprint {
-    Print::of(kind).field(&codec::encode(fields)).finish()
+    FieldHasher::of(kind).field(&codec::encode(fields)).finish()
 }
 
 /// The fingerprint of an edit, or of a recall, which has no body.
@@ -239,7 +239,7 @@ pub(crate) fn revision_fingerprint(
     seq: u64,
     body: Option<&[u8]>,
 ) -> Fingerprint {
-    Print::of(b"revise")
+    FieldHasher::of(b"revise")
         .field(conversation.as_str().as_bytes())
         .field(&seq.to_le_bytes())
         .optional(body)
@@ -248,12 +248,12 @@ pub(crate) fn revision_fingerprint(
 
 /// The fingerprints of a push token, given as its metadata record, and of its device.
 pub(crate) fn push_fingerprints(
-    note: &[u8],
+    record: &[u8],
     user: &UserId,
     device: &DeviceId,
 ) -> (Fingerprint, Fingerprint) {
-    let token = Print::of(b"push token").field(note).finish();
-    let owner = Print::of(b"push owner").field(&token).field(user.as_str().as_bytes());
+    let token = FieldHasher::of(b"push token").field(record).finish();
+    let owner = FieldHasher::of(b"push owner").field(&token).field(user.as_str().as_bytes());
     (token, owner.field(device.as_str().as_bytes()).finish())
 }
 
@@ -274,11 +274,11 @@ pub(crate) fn create_fingerprint(
         Retention::Forever | Retention::Ttl { .. } => b"create",
         Retention::UntilDelivered { .. } => b"create until delivered",
     };
-    let print = Print::of(purpose)
+    let hasher = FieldHasher::of(purpose)
         .field(kind)
         .optional(name.map(str::as_bytes))
         .optional(ttl_ms.as_ref().map(<[u8; 8]>::as_slice));
-    members.keys().fold(print, |print, member| print.field(member.as_str().as_bytes())).finish()
+    members.keys().fold(hasher, |hasher, member| hasher.field(member.as_str().as_bytes())).finish()
 }
 
 #[cfg(test)]
@@ -291,32 +291,33 @@ mod tests {
         let (a, b): (ConversationId, ConversationId) =
             ("g-0-1".parse().unwrap(), "g-0-2".parse().unwrap());
         let prints = [send_fingerprint, blake3_send_fingerprint]
-            .map(|print| {
+            .map(|hasher| {
                 [
-                    print(&a, b"hi", None, None),
-                    print(&b, b"hi", None, None),
-                    print(&a, b"ho", None, None),
-                    print(&a, b"hi", Some(""), None),
-                    print(&a, b"hi", Some("text/plain"), None),
-                    print(&a, b"hi", None, Some(0)),
-                    print(&a, b"hi", None, Some(1)),
-                    print(&a, b"i", Some("h"), None),
+                    hasher(&a, b"hi", None, None),
+                    hasher(&b, b"hi", None, None),
+                    hasher(&a, b"ho", None, None),
+                    hasher(&a, b"hi", Some(""), None),
+                    hasher(&a, b"hi", Some("text/plain"), None),
+                    hasher(&a, b"hi", None, Some(0)),
+                    hasher(&a, b"hi", None, Some(1)),
+                    hasher(&a, b"i", Some("h"), None),
                 ]
             })
             .concat();
-        for (i, print) in prints.iter().enumerate() {
-            assert!(!prints[..i].contains(print));
+        for (i, hasher) in prints.iter().enumerate() {
+            assert!(!prints[..i].contains(hasher));
         }
     }
 
     #[test]
     fn the_blake3_fingerprint_keeps_its_input() {
-        let print = blake3_send_fingerprint(&"g-0-1".parse().unwrap(), b"hi", Some("a/b"), Some(7));
-        assert_eq!(print, blake3::hash(b"\x01\x05g-0-1\x01\x03a/b\x01\x07hi").as_bytes()[..16]);
+        let hasher =
+            blake3_send_fingerprint(&"g-0-1".parse().unwrap(), b"hi", Some("a/b"), Some(7));
+        assert_eq!(hasher, blake3::hash(b"\x01\x05g-0-1\x01\x03a/b\x01\x07hi").as_bytes()[..16]);
     }
 
     #[test]
-    fn a_request_is_told_from_one_that_only_reads_the_same() {
+    fn a_request_is_distinguished_from_one_that_only_reads_the_same() {
         let hash = |sender: &str, client_id: &str| {
             let (sender, client_id) = (sender.parse().unwrap(), client_id.parse().unwrap());
             DedupKeyRef { sender: &sender, client_id: &client_id }.hash()

@@ -46,7 +46,7 @@ pub(crate) fn id(text: &str) -> u128 {
     xxh3_128(text.as_bytes())
 }
 
-/// One record's fields in fixed places, to be hashed in one go.
+/// One record's fields at fixed offsets, hashed in one call.
 pub(crate) struct Fields {
     bytes: [u8; 160],
     len: usize,
@@ -174,7 +174,7 @@ pub(crate) fn message(conversation: u128, message: &Message) -> u128 {
     })
 }
 
-/// When a message ends, as its conversation notes it.
+/// The hash of a message's end time record.
 pub(super) fn ending(conversation: u128, seq: u64, ends_ms: u64) -> u128 {
     Fields::of(Table::Ending, |fields| {
         fields.hash(conversation).number(seq).number(ends_ms);
@@ -189,7 +189,7 @@ pub(super) fn departure(user: u128, conversation: u128, change: Change) -> u128 
 }
 
 /// A metadata record, by its key.
-pub(super) fn note(key: &[u8], value: &[u8]) -> u128 {
+pub(super) fn metadata(key: &[u8], value: &[u8]) -> u128 {
     Fields::of(Table::Metadata, |fields| {
         fields.bytes(key).bytes(value);
     })
@@ -236,7 +236,7 @@ pub(crate) fn reference(user: u128, seq: u64, fill: impl FnOnce(&mut Fields)) ->
     })
 }
 
-/// A reference to a message, at a place of a user's queue.
+/// A reference to a message, at a position of a user's queue.
 #[inline]
 pub(crate) fn message_reference(user: u128, at: u64, conversation: u128, seq: u64) -> u128 {
     reference(user, at, |fields| {
@@ -300,7 +300,7 @@ pub(super) fn globals(numbers: &[u64; 5]) -> u128 {
 }
 
 /// The non-record state added in version 2.
-pub(super) fn rules(rules: &Rules) -> u128 {
+pub(super) fn version_2_fields(rules: &Rules) -> u128 {
     xxh3_128(&codec::encode(rules))
 }
 
@@ -441,7 +441,7 @@ mod tests {
     }
 
     #[test]
-    fn hashes_of_the_feed_events_of_the_tenth_rules_keep_their_values() {
+    fn hashes_of_the_feed_events_of_version_10_keep_their_values() {
         let events = [
             SpanContent::Finished { conversation: id("g-0-1"), seq: 2 },
             SpanContent::Report { id: 2 },

@@ -12,9 +12,13 @@ use crate::limits::{MAX_LIVES, MAX_RETIRED_NODES};
 use crate::version;
 
 /// The state machine version of a new store.
-pub const FIRST_RULES: u32 = version::INITIAL;
+pub const FIRST_VERSION: u32 = version::INITIAL;
 /// The newest state machine version that this build knows.
-pub const NEWEST_RULES: u32 = version::NEWEST;
+pub const NEWEST_VERSION: u32 = version::NEWEST;
+/// The released name of [`FIRST_VERSION`].
+pub const FIRST_RULES: u32 = FIRST_VERSION;
+/// The released name of [`NEWEST_VERSION`].
+pub const NEWEST_RULES: u32 = NEWEST_VERSION;
 
 /// The active version, and the state added in version 2.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +34,7 @@ pub(crate) struct Rules {
 
 impl Default for Rules {
     fn default() -> Self {
-        Self { version: FIRST_RULES, time: Time::default(), written: 0, history: Arc::default() }
+        Self { version: FIRST_VERSION, time: Time::default(), written: 0, history: Arc::default() }
     }
 }
 
@@ -85,30 +89,30 @@ impl State {
     pub(crate) fn begin_epoch(&mut self, id: u64) -> Result<Reply, Rejection> {
         self.require(version::EPOCHS)?;
         if !self.knows_life(id) {
-            let lives = &mut Arc::make_mut(&mut self.rules.history).lives;
-            if lives.len() >= MAX_LIVES {
-                lives.remove(0);
+            let epochs = &mut Arc::make_mut(&mut self.rules.history).lives;
+            if epochs.len() >= MAX_LIVES {
+                epochs.remove(0);
             }
-            lives.push(Epoch { id, first: self.rules.written });
+            epochs.push(Epoch { id, first: self.rules.written });
         }
         Ok(Reply::Done)
     }
 
     /// Whether an epoch has this ID.
     pub(super) fn knows_life(&self, id: u64) -> bool {
-        self.rules.history.lives.iter().rev().any(|life| life.id == id)
+        self.rules.history.lives.iter().rev().any(|epoch| epoch.id == id)
     }
 
     /// Records that a node ID must never be reused.
     pub(crate) fn retire_node(&mut self, node: u64) -> Result<Reply, Rejection> {
         self.require(version::EPOCHS)?;
         let retired = &self.rules.history.retired;
-        if let Err(place) = retired.binary_search(&node) {
+        if let Err(index) = retired.binary_search(&node) {
             if retired.len() >= MAX_RETIRED_NODES {
                 let reason = format!("{MAX_RETIRED_NODES} nodes have left already");
                 return Err(Rejection::TooLarge(reason));
             }
-            Arc::make_mut(&mut self.rules.history).retired.insert(place, node);
+            Arc::make_mut(&mut self.rules.history).retired.insert(index, node);
         }
         Ok(Reply::Done)
     }
@@ -120,21 +124,23 @@ impl State {
 
     /// The current resume token for clients.
     pub(crate) fn mark(&self) -> Option<Mark> {
-        let life = self.rules.history.lives.last()?;
-        Some(Mark { life: life.id, at: self.rules.written })
+        let epoch = self.rules.history.lives.last()?;
+        Some(Mark { life: epoch.id, at: self.rules.written })
     }
 
     /// Whether this state or an ancestor issued that resume token.
     pub(super) fn gave(&self, mark: Mark) -> bool {
-        let lives = &self.rules.history.lives;
-        let Some(place) = lives.iter().position(|life| life.id == mark.life) else { return false };
-        let end = lives.get(place + 1).map_or(self.rules.written, |next| next.first);
+        let epochs = &self.rules.history.lives;
+        let Some(index) = epochs.iter().position(|epoch| epoch.id == mark.life) else {
+            return false;
+        };
+        let end = epochs.get(index + 1).map_or(self.rules.written, |next| next.first);
         mark.at <= end
     }
 
     /// Each epoch's id and first index, the oldest first.
-    pub(crate) fn lives(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.rules.history.lives.iter().map(|life| (life.id, life.first))
+    pub(crate) fn epochs(&self) -> impl Iterator<Item = (u64, u64)> {
+        self.rules.history.lives.iter().map(|epoch| (epoch.id, epoch.first))
     }
 
     /// Frees the IDs of removed nodes.
@@ -203,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_with_later_rules_is_refused_before() {
+    fn commands_of_a_later_version_are_refused_before_it() {
         let mut state = State::default();
         assert!(state.begin_epoch(1).is_err() && state.retire_node(1).is_err());
         assert_eq!(state, State::default());

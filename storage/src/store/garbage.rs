@@ -20,9 +20,9 @@ use crate::{Fault, members, reactions, users, version};
 /// A set of records that is no longer needed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Garbage {
-    /// Who reacted to a message that has lost its content, which never comes back.
+    /// The reactions to a message whose content is permanently gone.
     Reactions(ConversationId, u64),
-    /// What is recorded about all who ever were in a deleted group or channel, whose ID is never used again.
+    /// The former members' records of a deleted group or channel, whose ID is never reused.
     FormerMembers(ConversationId),
     /// The sign-outs of a user's single devices, as far as a sign-out of all devices covers them.
     SignOuts(UserId),

@@ -9,13 +9,13 @@ use crate::Fault;
 /// The first fault, and whether somebody asked to stop.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
-    fault: OnceLock<(String, Blame)>,
+    fault: OnceLock<(String, Diagnosis)>,
     stopped: AtomicBool,
 }
 
 /// What a fault implies about the store's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Blame {
+pub(crate) enum Diagnosis {
     /// They are damaged.
     Damage,
     /// The engine failed without giving a cause.
@@ -32,8 +32,8 @@ impl Health {
         self.fault.get().map(|(what, _)| what.as_str())
     }
 
-    /// What the first fault says of the files.
-    pub(super) fn blame(&self) -> Option<Blame> {
+    /// The diagnosis of the first fault.
+    pub(super) fn diagnosis(&self) -> Option<Diagnosis> {
         self.fault.get().map(|(_, blame)| *blame)
     }
 
@@ -57,20 +57,20 @@ impl Health {
     /// Notes a fault; the first one stays.
     pub(super) fn fail(&self, fault: &Fault) {
         let blame = match fault {
-            fault if fault.is_damage() => Blame::Damage,
-            Fault::Engine(_) => Blame::Engine,
-            Fault::Invariant(_) => Blame::Invariant,
-            _ => Blame::Other,
+            fault if fault.is_damage() => Diagnosis::Damage,
+            Fault::Engine(_) => Diagnosis::Engine,
+            Fault::Invariant(_) => Diagnosis::Invariant,
+            _ => Diagnosis::Other,
         };
         self.note(fault.to_string(), blame);
     }
 
     /// Records that a panic interrupted an operation.
     pub(super) fn panicked(&self, when: &str) {
-        self.note(format!("a panic {when}"), Blame::Other);
+        self.note(format!("a panic {when}"), Diagnosis::Other);
     }
 
-    fn note(&self, what: String, blame: Blame) {
+    fn note(&self, what: String, blame: Diagnosis) {
         if self.fault.set((what, blame)).is_ok() {
             tracing::error!(fault = self.fault(), "the store is stopping");
         }
@@ -84,11 +84,11 @@ impl Health {
 
 /// A drop guard for an all-or-nothing change. It runs its callback, also during a panic, unless the change has
 /// completed.
-pub(crate) struct HalfDone<F: Fn()>(F);
+pub(crate) struct AbortGuard<F: Fn()>(F);
 
-impl<F: Fn()> HalfDone<F> {
+impl<F: Fn()> AbortGuard<F> {
     /// Arms the guard.
-    pub(super) fn unless_told(broken_off: F) -> Self {
+    pub(super) fn arm(broken_off: F) -> Self {
         Self(broken_off)
     }
 
@@ -98,7 +98,7 @@ impl<F: Fn()> HalfDone<F> {
     }
 }
 
-impl<F: Fn()> Drop for HalfDone<F> {
+impl<F: Fn()> Drop for AbortGuard<F> {
     fn drop(&mut self) {
         (self.0)();
     }

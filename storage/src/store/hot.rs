@@ -61,7 +61,7 @@ pub(crate) struct Hot {
 
 impl Hot {
     /// A tier that holds nothing, over a cold tier in this state.
-    pub(crate) fn over(state: State, streams: Streams, thresholds: Thresholds) -> Self {
+    pub(crate) fn from_cold(state: State, streams: Streams, thresholds: Thresholds) -> Self {
         let active = Generation::after(&state);
         Self { state, active, streams, thresholds, ..Self::default() }
     }
@@ -73,8 +73,8 @@ impl Hot {
     }
 
     /// The first result of the lookup, from the newest generation to the oldest.
-    pub(crate) fn find<T>(&self, look: impl Fn(&Generation) -> Option<T>) -> Option<T> {
-        self.generations().find_map(look)
+    pub(crate) fn find<T>(&self, read: impl Fn(&Generation) -> Option<T>) -> Option<T> {
+        self.generations().find_map(read)
     }
 
     /// Bytes that no checkpoint has written yet.
@@ -82,7 +82,7 @@ impl Hot {
         self.active.bytes + self.frozen.as_ref().map_or(0, |frozen| frozen.bytes)
     }
 
-    /// What is in memory of a conversation.
+    /// The in-memory part of a conversation.
     pub(crate) fn conversation(&self, id: &ConversationId) -> HotConversation<'_> {
         let mut newest_first =
             self.generations().map(|generation| generation.conversations.get(id));
@@ -113,7 +113,7 @@ impl Hot {
         (spans, complete_from)
     }
 
-    /// What is in memory of a conversation's messages in `from..=to`.
+    /// The in-memory messages of a conversation in `from..=to`.
     pub(crate) fn messages(
         &self,
         conversation: &ConversationId,
@@ -261,7 +261,7 @@ const MAP_ENTRY_BYTES: usize = 48;
 pub(crate) const TREE_RECORD_BYTES: usize = 128;
 /// Overhead of a message: its vector may have just doubled, and its body is a separate allocation.
 const MESSAGE_BYTES: usize = 2 * size_of::<Message>() + 64;
-/// What a member of a conversation takes in memory, with its slot.
+/// Memory per conversation member, including its slot.
 pub(crate) const MEMBER_BYTES: usize = 120;
 
 impl Generation {
@@ -371,10 +371,10 @@ impl Generation {
                 *known.get()
             }
             Entry::Vacant(new) => {
-                let place = slot(self.memberships.len());
+                let slot_index = slot(self.memberships.len());
                 self.memberships.push(record);
                 self.bytes += TREE_RECORD_BYTES + conversation.as_str().len();
-                *new.insert(place)
+                *new.insert(slot_index)
             }
         }
     }
@@ -427,7 +427,7 @@ impl Generation {
         let known = self.conversations.get_index_mut(conversation);
         let (id, entry) = known.expect("a slot is of the active generation");
         let replaced = match entry.messages.binary_search_by_key(&message.seq, |known| known.seq) {
-            Ok(place) => Some(std::mem::replace(&mut entry.messages[place], message)),
+            Ok(index) => Some(std::mem::replace(&mut entry.messages[index], message)),
             Err(_) => self.revised.entry(id.clone()).or_default().insert(message.seq, message),
         };
         self.bytes -= replaced.as_ref().map_or(0, memory_of);
@@ -435,7 +435,7 @@ impl Generation {
 }
 
 impl UserEntry {
-    /// What a checkpoint stores of it.
+    /// Its checkpointed form.
     pub(crate) fn stored(&self) -> StoredUser {
         StoredUser { record: self.record, subscriptions: self.subscriptions.clone() }
     }
@@ -461,8 +461,8 @@ pub(crate) fn memory_of(message: &Message) -> usize {
 }
 
 /// Slots fit 32 bits: a generation's memory is bounded far below that many entries.
-pub(crate) fn slot(place: usize) -> u32 {
-    u32::try_from(place).expect("a generation has fewer than 2^32 entries")
+pub(crate) fn slot(slot: usize) -> u32 {
+    u32::try_from(slot).expect("a generation has fewer than 2^32 entries")
 }
 
 #[cfg(test)]
@@ -471,7 +471,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_generation_begins_with_room_for_as_many_records_as_the_last_one_had() {
+    fn a_generation_starts_with_the_capacity_of_the_previous_one() {
         let state = State::default();
         let mut last = Generation::after(&state);
         for n in 0..1_000 {

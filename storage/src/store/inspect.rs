@@ -15,7 +15,7 @@ use crate::model::{ConversationId, LogPosition, UserId};
 /// How many of the largest conversations and queues are named.
 const NAMED: usize = 20;
 
-/// What a store holds at one moment.
+/// A point-in-time summary of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inspection {
     /// The newest entry of the log that is in it.

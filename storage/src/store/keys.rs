@@ -16,7 +16,7 @@ use crate::limits::{MAX_ID_BYTES, MAX_KEY_BYTES};
 use crate::model::{ConversationId, DeviceId, UserId};
 use crate::{Fault, notifications};
 
-/// What a key's first byte says. Never renumbered: the bytes are on disk.
+/// A key's first byte. The values are persisted, so they never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub(crate) enum Table {
@@ -70,13 +70,13 @@ impl Table {
 }
 
 /// Longest key here: a table byte, a kind, a length-prefixed id, a number, and another id.
-const LONGEST: usize = 3 + 2 * MAX_ID_BYTES + 8;
+const MAX_KEY_LEN: usize = 3 + 2 * MAX_ID_BYTES + 8;
 
-const _: () = assert!(LONGEST <= MAX_KEY_BYTES);
+const _: () = assert!(MAX_KEY_LEN <= MAX_KEY_BYTES);
 const _: () = assert!(MAX_ID_BYTES <= u8::MAX as usize, "an id's length fits its byte");
 
 fn start(table: Table) -> Vec<u8> {
-    let mut key = Vec::with_capacity(LONGEST);
+    let mut key = Vec::with_capacity(MAX_KEY_LEN);
     key.push(table as u8);
     key
 }
@@ -127,8 +127,8 @@ pub(super) fn departure(user: &UserId, conversation: &ConversationId) -> Vec<u8>
 }
 
 /// A metadata record.
-pub(crate) fn metadata(about: &MetadataKey) -> Vec<u8> {
-    match about {
+pub(crate) fn metadata(key: &MetadataKey) -> Vec<u8> {
+    match key {
         MetadataKey::Setting(setting) => key_for(Kind::Setting, "", setting.as_str()),
         MetadataKey::Device(user, device) => {
             key_for(Kind::PushToken, user.as_str(), device.as_str())

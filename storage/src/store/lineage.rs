@@ -30,7 +30,7 @@ impl Lineage {
         Self {
             applied: state.applied,
             written: state.rules.written,
-            lives: state.lives().collect(),
+            lives: state.epochs().collect(),
         }
     }
 
@@ -53,12 +53,12 @@ impl Lineage {
 
     /// The state's resume token; `None` before the first epoch.
     pub fn mark(&self) -> Option<Mark> {
-        self.lives.last().map(|(life, _)| Mark { life: *life, at: self.written })
+        self.lives.last().map(|(epoch, _)| Mark { life: *epoch, at: self.written })
     }
 
     /// The ID of the oldest recorded epoch.
     pub fn first_life(&self) -> Option<u64> {
-        self.lives.first().map(|(life, _)| *life)
+        self.lives.first().map(|(epoch, _)| *epoch)
     }
 
     /// Whether this state is `earlier` or descends from it. `None` if `earlier` predates the first epoch.
@@ -68,10 +68,10 @@ impl Lineage {
 
     /// Whether this state or an ancestor issued that resume token.
     pub fn gave(&self, mark: Mark) -> bool {
-        let Some(place) = self.lives.iter().position(|(id, _)| *id == mark.life) else {
+        let Some(index) = self.lives.iter().position(|(id, _)| *id == mark.life) else {
             return false;
         };
-        mark.at <= self.lives.get(place + 1).map_or(self.written, |(_, first)| *first)
+        mark.at <= self.lives.get(index + 1).map_or(self.written, |(_, first)| *first)
     }
 
     /// Encodes it with only the epochs that can apply from entry `index` on.
@@ -111,9 +111,9 @@ mod tests {
 
     use super::*;
 
-    fn lineage(written: u64, lives: &[(u64, u64)]) -> Lineage {
+    fn lineage(written: u64, epochs: &[(u64, u64)]) -> Lineage {
         let applied = Some(LogPosition { term: 2, index: written });
-        Lineage { applied, written, lives: lives.to_vec() }
+        Lineage { applied, written, lives: epochs.to_vec() }
     }
 
     #[test]
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_keeps_the_lives_that_it_can_follow() {
+    fn a_part_keeps_the_epochs_that_it_can_follow() {
         // Epoch 4 was recorded in entry 32, after entries without commands.
         let bytes = lineage(50, &[(1, 0), (2, 10), (3, 20), (4, 30), (5, 40)]).encode_from(31);
         assert_eq!(bytes, [1, 1, 2, 50, 50, 3, 3, 20, 4, 30, 5, 40]);

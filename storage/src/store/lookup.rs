@@ -35,7 +35,7 @@ use crate::{Fault, Gather as _};
 /// Reads single records from all tiers.
 pub(crate) trait Lookup {
     /// Runs a brief read of the hot tier.
-    fn in_hot<T>(&self, look: impl FnOnce(&Hot) -> T) -> T;
+    fn in_hot<T>(&self, read: impl FnOnce(&Hot) -> T) -> T;
 
     /// The cache of records that recently left the hot tier.
     fn recent(&self) -> &Recent;
@@ -103,12 +103,12 @@ pub(crate) trait Lookup {
     fn with_user<T>(
         &self,
         id: &UserId,
-        look: impl Fn(&UserRecord, &Subscriptions, &Streams) -> T,
+        read: impl Fn(&UserRecord, &Subscriptions, &Streams) -> T,
     ) -> Result<Option<T>, Fault> {
         self.count_read(1);
         let in_hot = |hot: &Hot| {
             let entry = hot.generations().find_map(|tier| tier.users.get(id))?;
-            Some(look(&entry.record, &entry.subscriptions, &hot.streams))
+            Some(read(&entry.record, &entry.subscriptions, &hot.streams))
         };
         loop {
             let dropped = match self.in_hot(|hot| in_hot(hot).ok_or(hot.dropped)) {
@@ -121,10 +121,10 @@ pub(crate) trait Lookup {
             };
             let Some(StoredUser { record, subscriptions }) = user else { return Ok(None) };
             if subscriptions.is_empty() {
-                return Ok(Some(look(&record, &subscriptions, &Streams::default())));
+                return Ok(Some(read(&record, &subscriptions, &Streams::default())));
             }
             let found = self.in_hot(|hot| {
-                let unchanged = || look(&record, &subscriptions, &hot.streams);
+                let unchanged = || read(&record, &subscriptions, &hot.streams);
                 in_hot(hot).or_else(|| (hot.dropped == dropped).then(unchanged))
             });
             if found.is_some() {
@@ -179,7 +179,7 @@ pub(crate) trait Lookup {
     fn metadata_at(&self, key: &[u8]) -> Result<Option<Bytes>, Fault> {
         self.count_read(1);
         match self.in_hot(|hot| hot.find(|tier| tier.notes.get(key).cloned())) {
-            Some(note) => Ok(note),
+            Some(record) => Ok(record),
             None => stored(self.cold(), "a note", key),
         }
     }
@@ -198,16 +198,16 @@ pub(crate) trait Lookup {
         while there.len() < limit && start < end {
             // Read a page from each tier. The merge is complete up to the earliest page end.
             let mut known_to = end.clone();
-            let mut notes: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
+            let mut records: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
             self.in_hot(|hot| {
                 let range = (Bound::Included(&*start), Bound::Excluded(&*end));
                 for tier in hot.generations().rev() {
-                    for (place, (key, note)) in tier.notes.range::<[u8], _>(range).enumerate() {
-                        if place == step {
+                    for (index, (key, record)) in tier.notes.range::<[u8], _>(range).enumerate() {
+                        if index == step {
                             known_to = known_to.clone().min(key.clone());
                             break;
                         }
-                        notes.insert(key.clone(), note.clone());
+                        records.insert(key.clone(), record.clone());
                     }
                 }
             });
@@ -216,12 +216,12 @@ pub(crate) trait Lookup {
                 known_to = keys::after(last.clone());
             }
             for (key, bytes) in stored {
-                let note = records::record("a note", &bytes)?;
-                notes.entry(key).or_insert(Some(note));
+                let record = records::record("a note", &bytes)?;
+                records.entry(key).or_insert(Some(record));
             }
-            notes.split_off(&known_to);
-            self.count_read(notes.len().max(1));
-            there.extend(notes.into_iter().filter_map(|(key, note)| Some((key, note?))));
+            records.split_off(&known_to);
+            self.count_read(records.len().max(1));
+            there.extend(records.into_iter().filter_map(|(key, record)| Some((key, record?))));
             start = known_to;
         }
         there.truncate(limit);
@@ -240,13 +240,13 @@ pub(crate) trait Lookup {
         while there.len() < limit && start < end.as_slice() {
             // Read a page backwards from each tier. The merge is complete from the latest page start.
             let mut known_from = start.to_vec();
-            let mut notes: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
+            let mut records: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
             self.in_hot(|hot| {
                 let range = (Bound::Included(start), Bound::Excluded(&*end));
                 for tier in hot.generations().rev() {
                     let last = tier.notes.range::<[u8], _>(range).rev().take(step);
-                    for (count, (key, note)) in (1..).zip(last) {
-                        notes.insert(key.clone(), note.clone());
+                    for (count, (key, record)) in (1..).zip(last) {
+                        records.insert(key.clone(), record.clone());
                         if count == step && *key > known_from {
                             known_from.clone_from(key);
                         }
@@ -258,12 +258,13 @@ pub(crate) trait Lookup {
                 known_from.clone_from(first);
             }
             for (key, bytes) in stored {
-                let note = records::record("a note", &bytes)?;
-                notes.entry(key).or_insert(Some(note));
+                let record = records::record("a note", &bytes)?;
+                records.entry(key).or_insert(Some(record));
             }
-            let notes = notes.split_off(&known_from);
-            self.count_read(notes.len().max(1));
-            there.extend(notes.into_iter().rev().filter_map(|(key, note)| Some((key, note?))));
+            let records = records.split_off(&known_from);
+            self.count_read(records.len().max(1));
+            there
+                .extend(records.into_iter().rev().filter_map(|(key, record)| Some((key, record?))));
             end = known_from;
         }
         there.truncate(limit);
@@ -315,9 +316,9 @@ pub(crate) trait Lookup {
         let mut next = from;
         while next < complete_from && next <= to {
             let segment = self.segment(id, next)?;
-            let wanted = next..=to.min(complete_from - 1);
+            let requested = next..=to.min(complete_from - 1);
             messages
-                .extend(segment.iter().filter(|message| wanted.contains(&message.seq)).cloned());
+                .extend(segment.iter().filter(|message| requested.contains(&message.seq)).cloned());
             next = segment.last().map_or(to, |last| last.seq) + 1;
         }
         messages.extend(newest);
@@ -329,8 +330,8 @@ pub(crate) trait Lookup {
         }
         // Read revisions last: since the first read, a checkpoint may have emptied changed messages.
         for message in self.in_hot(|hot| hot.revised(id, from, to)) {
-            let place = usize::try_from(message.seq - from).ok();
-            if let Some(old) = place.and_then(|place| messages.get_mut(place)) {
+            let index = usize::try_from(message.seq - from).ok();
+            if let Some(old) = index.and_then(|index| messages.get_mut(index)) {
                 *old = message;
             }
         }
@@ -433,8 +434,8 @@ pub(crate) fn overlay(
     let next = first + messages.len() as u64;
     let (start, end) = (keys::revision(conversation, first), keys::revision(conversation, next));
     for (key, bytes) in cold.scan(&start, &end, messages.len())? {
-        let place = usize::try_from(number(&key)? - first).ok();
-        let old = place.and_then(|place| messages.get_mut(place));
+        let index = usize::try_from(number(&key)? - first).ok();
+        let old = index.and_then(|index| messages.get_mut(index));
         let old = old.ok_or_else(|| Fault::invariant("a changed message that is not there"))?;
         *old = records::record("a changed message", &bytes)?;
     }

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::health::HalfDone;
+use super::health::AbortGuard;
 use super::hot::Hot;
 use super::inspect::Inspection;
 use super::records::State;
-use super::seen::Learning;
+use super::seen::FilterLoader;
 use super::tx::Ledger;
 use super::{AppliedState, Counts, Digest, SnapshotFile, Store, checkpoint, inspect, recount};
 use crate::background::Pace;
@@ -39,16 +39,16 @@ pub struct OutgoingSnapshot {
 }
 
 impl OutgoingSnapshot {
-    /// About how many bytes it has. The estimate improves as it is read.
+    /// Its estimated size, which improves as it is read.
     pub fn estimated_len(&self) -> u64 {
         self.stream.estimated_len(self.stored)
     }
 }
 
-/// Reads a snapshot file to its end, which may lie anywhere, and says what state it holds.
+/// Verifies a snapshot file at any path, and returns its applied state.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The file is unreadable or invalid.
 pub fn check_snapshot_file(
     disk: &dyn Disk,
     path: &Path,
@@ -69,7 +69,7 @@ impl Store {
     }
 
     /// The caller must hold `maintenance`.
-    fn write_checkpoint(&self, to_learn: &mut Option<Learning>) -> Result<State, Fault> {
+    fn write_checkpoint(&self, to_learn: &mut Option<FilterLoader>) -> Result<State, Fault> {
         let state = {
             let ledger = self.applier.lock();
             self.health.check()?;
@@ -95,7 +95,7 @@ impl Store {
         let (mut pace, mut let_go) = (Pace::here(), 0);
         self.cold.checkpoint(&meta.encode(), |sink| {
             let_go = checkpoint::pack(&self.cold, &frozen, &state, is_burst, &mut |change| {
-                pace.step(|| self.is_pressed());
+                pace.step(|| self.is_checkpoint_urgent());
                 sink(change)
             })?;
             Ok(())
@@ -109,7 +109,7 @@ impl Store {
         // A separate statement, so that the lock is released before the slow part.
         let leaving = self.hot.read().warm.clone();
         if let Some(leaving) = leaving {
-            self.recent.take_in(&leaving, || pace.step(|| self.is_pressed()));
+            self.recent.absorb(&leaving, || pace.step(|| self.is_checkpoint_urgent()));
         }
         let released = {
             let _between_batches = self.applier.lock();
@@ -120,20 +120,20 @@ impl Store {
         };
         self.room.notify_all();
         if let Some(generation) = released.and_then(Arc::into_inner) {
-            generation.free(|| pace.step(|| self.is_pressed()));
+            generation.free(|| pace.step(|| self.is_checkpoint_urgent()));
         }
         self.learn(to_learn, state.dedup_head)?;
         Ok(state)
     }
 
     /// Whether a checkpoint is urgent: memory is nearly full, or the node is stopping.
-    fn is_pressed(&self) -> bool {
+    fn is_checkpoint_urgent(&self) -> bool {
         let bound = self.options.dirty_bytes;
         self.hot.read().dirty_bytes() > bound - bound / 4 || self.health.check_serving().is_err()
     }
 
     /// Continues loading the dedup filter with the records from before the store was opened.
-    fn learn(&self, to_learn: &mut Option<Learning>, head: u64) -> Result<(), Fault> {
+    fn learn(&self, to_learn: &mut Option<FilterLoader>, head: u64) -> Result<(), Fault> {
         if let Some(learning) = to_learn
             && learning.step(&self.cold, head)?
             && let Some(learned) = to_learn.take()
@@ -291,11 +291,11 @@ impl Store {
             install()?;
             let state = State::decode(&self.cold.meta().unwrap_or_default())?;
             let applied_state = state.applied_state();
-            *ledger = Ledger::over(state.clone(), self.options.seen_records);
-            *working = Some(Learning::over(&state, self.options.seen_records));
+            *ledger = Ledger::from_cold(state.clone(), self.options.seen_records);
+            *working = Some(FilterLoader::from_cold(&state, self.options.seen_records));
             *self.checkpointed.write() = state.clone();
             *self.hot.write() =
-                Hot::over(state, Streams::load(&self.cold)?, self.options.thresholds);
+                Hot::from_cold(state, Streams::load(&self.cold)?, self.options.thresholds);
             self.recent.clear();
             self.segments.lock().clear();
             self.summaries.clear();
@@ -345,12 +345,12 @@ impl Store {
 
     /// [`Store::guard`] for what moves state between the tiers: a panic in its middle stops the store too.
     pub(super) fn change<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
-        let half_done = HalfDone::unless_told(|| {
+        let guard = AbortGuard::arm(|| {
             self.health.panicked("while state moved between the tiers");
             self.wake_waiters();
         });
         let done = self.guard(work);
-        half_done.ended();
+        guard.ended();
         done
     }
 

@@ -36,7 +36,7 @@ pub enum MetadataKey {
     Queue(UserId),
     /// The [eviction setting](crate::retention::Oldest). Since version 5.
     Oldest,
-    /// A webhook: settings that its record has no place for. Since version 7, like those below.
+    /// A webhook: settings that its record has no field for. Since version 7, like those below.
     Webhook(WebhookId),
     /// A webhook: the events and replies that it dropped.
     WebhookDrops(WebhookId),
@@ -102,15 +102,15 @@ impl<L: Lookup + ?Sized> Metadata for L {}
 /// Sets or removes the record of an existing subject. A profile set this way has no file as its picture.
 pub(crate) fn set(
     tx: &mut Tx<'_>,
-    about: MetadataKey,
+    metadata_key: MetadataKey,
     value: Option<Bytes>,
 ) -> Result<Reply, Refusal> {
-    let picture = if let MetadataKey::User(user) = &about {
+    let picture = if let MetadataKey::User(user) = &metadata_key {
         Some(files::keys::profile_picture(user))
     } else {
         None
     };
-    let reply = set_value(tx, about, value)?;
+    let reply = set_value(tx, metadata_key, value)?;
     picture.map_or(Ok(()), |key| holders::set_picture(tx, key, None))?;
     Ok(reply)
 }
@@ -174,10 +174,10 @@ pub(crate) fn set_value(
 }
 
 /// Removes the record of a subject that is being deleted.
-pub(crate) fn forget(tx: &mut Tx<'_>, about: &MetadataKey) -> Result<(), Fault> {
+pub(crate) fn forget(tx: &mut Tx<'_>, key: &MetadataKey) -> Result<(), Fault> {
     if tx.ledger.state.since(version::METADATA) {
-        notifications::tokens::stamp(tx, about, false)?;
-        put(tx, keys::metadata(about), None)
+        notifications::tokens::stamp(tx, key, false)?;
+        put(tx, keys::metadata(key), None)
     } else {
         Ok(())
     }
@@ -244,7 +244,15 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn note(&self, about: &MetadataKey) -> Result<Option<Bytes>, Fault> {
-        self.metadata_at(&keys::metadata(about))
+    pub fn metadata(&self, key: &MetadataKey) -> Result<Option<Bytes>, Fault> {
+        self.metadata_at(&keys::metadata(key))
+    }
+
+    /// The released name of [`Self::metadata`].
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn note(&self, key: &MetadataKey) -> Result<Option<Bytes>, Fault> {
+        self.metadata(key)
     }
 }

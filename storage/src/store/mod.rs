@@ -63,8 +63,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 
-pub use self::epochs::{FIRST_RULES, NEWEST_RULES};
-use self::health::{HalfDone, Health};
+pub use self::epochs::{FIRST_RULES, FIRST_VERSION, NEWEST_RULES, NEWEST_VERSION};
+use self::health::{AbortGuard, Health};
 use self::hot::Hot;
 pub use self::inspect::{Inspection, Share};
 pub use self::lineage::Lineage;
@@ -75,7 +75,7 @@ use self::recent::Recent;
 use self::records::State;
 pub use self::schedule::{Chore, LogTail, Schedule};
 pub use self::scrub::Scrub;
-use self::seen::Learning;
+use self::seen::FilterLoader;
 use self::summaries::Summaries;
 pub use self::thresholds::Thresholds;
 use self::tx::{Ledger, Tx};
@@ -106,7 +106,7 @@ pub struct Store {
     health: Health,
     /// Held by whoever moves state between the tiers; knows what is still to be learned of the cold
     /// one.
-    maintenance: Mutex<Option<Learning>>,
+    maintenance: Mutex<Option<FilterLoader>>,
     /// The newest checkpoint's state.
     checkpointed: RwLock<State>,
     /// Held during a batch, and while generations are swapped.
@@ -155,16 +155,16 @@ impl Store {
         Ok(Self {
             cold,
             health: Health::default(),
-            maintenance: Mutex::new(Some(Learning::over(&state, options.seen_records))),
+            maintenance: Mutex::new(Some(FilterLoader::from_cold(&state, options.seen_records))),
             checkpointed: RwLock::new(state.clone()),
-            applier: Mutex::new(Ledger::over(state.clone(), options.seen_records)),
+            applier: Mutex::new(Ledger::from_cold(state.clone(), options.seen_records)),
             room: Condvar::new(),
             pressure: Condvar::new(),
             gate: RwLock::default(),
-            hot: RwLock::new(Hot::over(state, streams, options.thresholds)),
-            recent: Recent::with_room(options.recent_bytes()),
+            hot: RwLock::new(Hot::from_cold(state, streams, options.thresholds)),
+            recent: Recent::with_capacity(options.recent_bytes()),
             segments: Mutex::new(SegmentCache::within(options.segment_cache_bytes)),
-            summaries: Summaries::with_room(options.summary_bytes()),
+            summaries: Summaries::with_capacity(options.summary_bytes()),
             records_read: AtomicU64::new(0),
             records_read_by_jobs: AtomicU64::new(0),
             let_go: AtomicU64::new(0),
@@ -187,7 +187,7 @@ impl Store {
         self.wait_for_room(&mut ledger)?;
         ledger.reports_messages = self.reports_messages.load(Ordering::Relaxed);
         // Before `applier` is let go of, whatever the reason: no checkpoint may take a batch's first half.
-        let half_done = HalfDone::unless_told(|| self.fail_applying());
+        let half_done = AbortGuard::arm(|| self.fail_applying());
         let hot = self.hot.upgradable_read();
         let shard = self.options.shard;
         let (recent, cold) = (&self.recent, &self.cold);

@@ -28,8 +28,8 @@ const PARTS: usize = 64;
 /// Overhead per entry: eviction order, hash table and spare capacity.
 const ENTRY_BYTES: usize = 40;
 /// The share of ghost entries: recently evicted records that are remembered by hash.
-const REMEMBERED: f64 = 0.1;
-/// What a member of a conversation takes in a map that was filled in order.
+const GHOST_SHARE: f64 = 0.1;
+/// Memory per conversation member, in a map that was filled in order.
 const MEMBER_BYTES: usize = 64;
 
 /// The records, by kind.
@@ -44,20 +44,20 @@ pub(crate) struct Recent {
 }
 
 impl Recent {
-    /// One that keeps up to about `bytes`.
-    pub(crate) fn with_room(bytes: usize) -> Self {
+    /// A cache of about `bytes`.
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
         // Users are far more than conversations, and small; lists of members are large.
         Self {
-            users: with_room(bytes / 2),
-            conversations: with_room(bytes / 8),
-            members: with_room(bytes / 4),
-            memberships: with_room(bytes / 8),
-            blocks: with_room(bytes / 16),
+            users: with_capacity(bytes / 2),
+            conversations: with_capacity(bytes / 8),
+            members: with_capacity(bytes / 4),
+            memberships: with_capacity(bytes / 8),
+            blocks: with_capacity(bytes / 16),
         }
     }
 
     /// Adds a checkpointed generation before it leaves the hot tier. Calls `step` for each entry.
-    pub(super) fn take_in(&self, generation: &Generation, mut step: impl FnMut()) {
+    pub(super) fn absorb(&self, generation: &Generation, mut step: impl FnMut()) {
         for (id, entry) in &generation.conversations {
             self.conversations.insert(id.clone(), entry.record.clone());
             if let Some(members) = &entry.members {
@@ -128,7 +128,7 @@ impl Recent {
 /// The records of one kind. One that outgrows its shard is dropped, together with its old value.
 type Records<K, V> = Cache<K, V, Weight, ahash::RandomState>;
 
-fn with_room<K, V>(bytes: usize) -> Records<K, V>
+fn with_capacity<K, V>(bytes: usize) -> Records<K, V>
 where
     K: Weigh + Eq + std::hash::Hash,
     V: Weigh + Clone,
@@ -137,7 +137,7 @@ where
     let options = OptionsBuilder::new()
         .estimated_items_capacity(bytes / smallest)
         .weight_capacity(bytes as u64)
-        .ghost_allocation(REMEMBERED)
+        .ghost_allocation(GHOST_SHARE)
         .shards(PARTS)
         .build()
         .expect("all that it asks for is set");
@@ -255,9 +255,9 @@ mod tests {
 
     #[test]
     fn the_newest_generation_that_left_counts() {
-        let recent = Recent::with_room(1 << 20);
-        recent.take_in(&generation(0..10, 1), || ());
-        recent.take_in(&generation(5..6, 2), || ());
+        let recent = Recent::with_capacity(1 << 20);
+        recent.absorb(&generation(0..10, 1), || ());
+        recent.absorb(&generation(5..6, 2), || ());
         assert_eq!(
             (tail(&recent, 4), tail(&recent, 5), tail(&recent, 10)),
             (Some(1), Some(2), None)
@@ -268,20 +268,20 @@ mod tests {
 
     #[test]
     fn an_ended_membership_is_forgotten() {
-        let recent = Recent::with_room(1 << 20);
+        let recent = Recent::with_capacity(1 << 20);
         let conversation: ConversationId = "g-0-1".parse().unwrap();
         let member = MembershipRecord { role: Role::Member, joined_at_ms: 1, read: 0 };
         for record in [Some(member), None] {
             let mut generation = generation(0..1, 1);
             generation.set_membership(0, &conversation, record.clone());
-            recent.take_in(&generation, || ());
+            recent.absorb(&generation, || ());
             assert_eq!(recent.membership(&user(0), &conversation), record);
         }
     }
 
     #[test]
-    fn what_grew_past_its_room_is_not_found_as_it_was() {
-        let recent = Recent::with_room(1 << 20);
+    fn a_record_that_outgrows_the_cache_leaves_no_stale_copy() {
+        let recent = Recent::with_capacity(1 << 20);
         let id: ConversationId = "g-0-1".parse().unwrap();
         for (members, kept) in [(2, true), (5_000, false)] {
             let member = Member { role: Role::Member, joined_at_ms: 1 };
@@ -299,24 +299,24 @@ mod tests {
             };
             let slot = generation.insert_conversation(id.clone(), record);
             generation.conversations[slot].members = Some(MemberSet::Few(Arc::new(members)));
-            recent.take_in(&generation, || ());
+            recent.absorb(&generation, || ());
             assert_eq!(recent.members(&id).is_some(), kept);
         }
     }
 
     #[test]
     fn it_keeps_to_its_room() {
-        let room = 1 << 20;
-        let recent = Recent::with_room(room);
+        let capacity = 1 << 20;
+        let recent = Recent::with_capacity(capacity);
         let mut steps = 0;
-        recent.take_in(&generation(0..50_000, 1), || steps += 1);
+        recent.absorb(&generation(0..50_000, 1), || steps += 1);
         assert_eq!(steps, 50_000);
         let known = (0..50_000).filter(|n| tail(&recent, *n).is_some()).count();
         // Users get half of the capacity.
-        assert!((2_000..=room / 2 / 48).contains(&known), "{known}");
+        assert!((2_000..=capacity / 2 / 48).contains(&known), "{known}");
         // A zero-capacity cache keeps nothing, and still works.
-        let none = Recent::with_room(0);
-        none.take_in(&generation(0..10, 1), || ());
+        let none = Recent::with_capacity(0);
+        none.absorb(&generation(0..10, 1), || ());
         assert_eq!(tail(&none, 1), None);
     }
 }

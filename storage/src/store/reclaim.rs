@@ -24,7 +24,8 @@ impl Store {
         bytes >= RECLAIM_MIN_BYTES && bytes >= self.cold.disk_bytes().unwrap_or(u64::MAX) / share
     }
 
-    /// Returns the disk space of what checkpoints have deleted. Blocks, perhaps for long; all else goes on.
+    /// Reclaims the disk space of data that checkpoints have deleted. It may block for long, but applies and queries
+    /// continue.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.

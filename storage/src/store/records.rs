@@ -100,7 +100,7 @@ impl State {
         let mut sum = records;
         sum.add(globals);
         if self.since(version::EPOCHS) {
-            sum.add(digest::rules(&self.rules));
+            sum.add(digest::version_2_fields(&self.rules));
         }
         if self.since(version::WEBHOOKS) {
             sum.add(digest::feed(&self.feed));
@@ -239,11 +239,11 @@ mod tests {
     }
 
     /// A sample state under version 2, with some history.
-    fn state_of_second_rules() -> State {
+    fn version_2_state() -> State {
         let mut state = state();
         state.raise_version(version::EPOCHS, 5);
         state.stamp(300);
-        state.hear_clock(300, false, 20).unwrap();
+        state.apply_clock_report(300, false, 20).unwrap();
         state.rules.written = 301;
         state.begin_epoch(u64::MAX).unwrap();
         state.retire_node(3).unwrap();
@@ -276,7 +276,7 @@ mod tests {
         let revised = DedupOutcome::Revised { seq: 4 };
         let found = [
             hex(&state().encode()),
-            hex(&state_of_second_rules().encode()),
+            hex(&version_2_state().encode()),
             hex(&state_with_feed().encode()),
             hex(&codec::encode(&vec![message(1), message(2)])),
             hex(&codec::encode(&vec![dedup(sent), dedup(created)])),
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn the_tables_of_the_third_rules_are_those_without_notes() {
+    fn the_tables_of_version_3_are_those_without_metadata() {
         let mut newer = state_with_feed();
         newer.raise_version(version::METADATA, 5);
         let (older, newer) = (state_with_feed().encode(), newer.encode());
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_the_sixth_rules_ends_with_the_settings_version() {
+    fn the_state_of_version_6_ends_with_the_settings_version() {
         let mut state = State { settings_version: 300, ..state_with_feed() };
         state.raise_version(version::CONDITIONS, 5);
         let golden =
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_the_eighth_rules_ends_with_the_turn() {
+    fn the_state_of_version_8_ends_with_the_turn() {
         let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
         state.raise_version(version::STREAMS, 5);
         let golden = "0a0102fb2c0101010001aa05010203040600000000000805000000000000000106070108090000fb2c0109";
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_of_the_ninth_rules_differs_only_in_its_numbers() {
+    fn the_state_of_version_9_differs_only_in_its_numbers() {
         let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
         state.raise_version(version::FILES, 5);
         let golden = "0b0102fb2c0101010001aa05010203040600000000000905000000000000000106070108090000fb2c0109";
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn so_does_the_state_of_the_tenth_rules() {
+    fn so_does_the_state_of_version_10() {
         let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
         state.raise_version(version::THREADS, 5);
         let golden = "0c0102fb2c0101010001aa05010203040600000000000a05000000000000000106070108090000fb2c0109";
@@ -373,7 +373,7 @@ mod tests {
 
     #[test]
     fn what_is_stored_reads_back() {
-        for state in [state(), state_of_second_rules(), state_with_feed()] {
+        for state in [state(), version_2_state(), state_with_feed()] {
             assert_eq!(State::decode(&state.encode()).unwrap(), state);
         }
         let run = vec![message(4), message(5)];

@@ -106,7 +106,7 @@ struct Scan<'a> {
 /// The first and the last message of each conversation.
 type Ends = BTreeMap<ConversationId, (u64, u64)>;
 
-/// A queue as its user's record says, and how far it was found.
+/// A queue's bounds from its user record, and the scan's progress through it.
 struct Queue {
     head: u64,
     tail: u64,
@@ -173,8 +173,8 @@ impl Scan<'_> {
             let (conversation, user): (ConversationId, UserId) = (key.id()?, key.last_id()?);
             let unknown = || Fault::corrupt("a member of a conversation that does not count it");
             *many.get_mut(&conversation).ok_or_else(unknown)? -= 1;
-            let note: Bytes = records::record("a note", value)?;
-            let member: Member = records::record("a member", &note)?;
+            let metadata: Bytes = records::record("a note", value)?;
+            let member: Member = records::record("a member", &metadata)?;
             roles.insert((user, conversation), member.role);
             Ok(())
         })?;
@@ -345,8 +345,8 @@ impl Scan<'_> {
 
     fn notes(&mut self) -> Result<(), Fault> {
         self.each_between(keys::table(Table::Metadata), |scan, key, value| {
-            let note: Bytes = records::record("a note", value)?;
-            scan.sum.add(digest::note(key, &note));
+            let record: Bytes = records::record("a note", value)?;
+            scan.sum.add(digest::metadata(key, &record));
             Ok(())
         })
     }

@@ -14,11 +14,11 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// A long log or a large deletion makes one due after this long.
 const MIN_INTERVAL: Duration = Duration::from_secs(60);
 /// The least time between two rounds of reclaiming while disk space is scarce.
-const SCARCE_INTERVAL: Duration = Duration::from_secs(10);
+const LOW_SPACE_INTERVAL: Duration = Duration::from_secs(10);
 /// Bytes of log that count as long.
 const LONG_LOG_BYTES: u64 = 32 * 1024 * 1024;
-/// While disk space is scarce, so many make a checkpoint due at once, so that it fits into the reserve.
-const SCARCE_LOG_BYTES: u64 = 8 * 1024 * 1024;
+/// While disk space is scarce, this many log bytes make a checkpoint due at once, so that it fits into the reserve.
+const LOW_SPACE_LOG_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The log since the last scheduled checkpoint.
 #[doc(hidden)]
@@ -30,7 +30,7 @@ pub struct LogTail {
     pub bytes: u64,
 }
 
-/// What is due.
+/// A maintenance task that is due.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Chore {
@@ -49,7 +49,7 @@ pub struct Schedule {
     checkpointed: Duration,
     reclaimed: Duration,
     /// When disk space was last scarce.
-    scarce: Option<Duration>,
+    low_space_at: Option<Duration>,
     /// Whether the garbage that routine reclaiming tolerates is still to be removed for this shortage.
     owes_space: bool,
 }
@@ -70,7 +70,7 @@ impl Schedule {
         self.reclaimed = now;
     }
 
-    /// What the caller must start now.
+    /// The task that the caller must start now.
     pub fn next(
         &mut self,
         store: &Store,
@@ -81,10 +81,10 @@ impl Schedule {
         let since = |then| now.saturating_sub(then);
         if is_scarce {
             self.owes_space |=
-                self.scarce.replace(now).is_none_or(|then| since(then) >= MAX_INTERVAL);
+                self.low_space_at.replace(now).is_none_or(|then| since(then) >= MAX_INTERVAL);
         }
         let (goal, interval, share) = match is_scarce {
-            true => (Goal::Space, SCARCE_INTERVAL, 4 * RECLAIM_SHARE),
+            true => (Goal::Space, LOW_SPACE_INTERVAL, 4 * RECLAIM_SHARE),
             false => (Goal::Routine, MIN_INTERVAL, RECLAIM_SHARE),
         };
         if since(self.reclaimed) >= interval
@@ -95,7 +95,7 @@ impl Schedule {
             return Some(Chore::Reclaim(goal));
         }
         let interval =
-            if log.entries >= self.max_entries || is_scarce && log.bytes >= SCARCE_LOG_BYTES {
+            if log.entries >= self.max_entries || is_scarce && log.bytes >= LOW_SPACE_LOG_BYTES {
                 Duration::ZERO
             } else if log.entries >= self.keep_entries || log.bytes >= LONG_LOG_BYTES {
                 MIN_INTERVAL

@@ -1,14 +1,14 @@
 //! An incremental scrub of the cold tier. The engine verifies checksums as it reads, so silent corruption is found while
 //! other nodes still have intact copies.
 
-use super::health::Blame;
+use super::health::Diagnosis;
 use super::query::View;
 use super::records::State;
 use super::{Store, keys, recount};
 use crate::Fault;
 use crate::cold::Cold;
 
-/// Bytes of one part, about.
+/// Approximate bytes per part.
 const PART_BYTES: usize = 1024 * 1024;
 
 /// A scrub's progress.
@@ -25,7 +25,7 @@ impl Scrub {
         Self { next: position, ended: false }
     }
 
-    /// How far it has read.
+    /// The scan position.
     pub fn position(&self) -> &[u8] {
         &self.next
     }
@@ -48,7 +48,7 @@ impl View<'_> {
     /// Reads the next part.
     ///
     /// # Errors
-    /// A [`Fault`] of the cold tier: [`Fault::Corrupt`] for what is not as it was written.
+    /// A [`Fault`] of the cold tier: [`Fault::Corrupt`] for damaged data.
     pub fn scrub(&self, scrub: &mut Scrub) -> Result<(), Fault> {
         scrub.step(self.cold)
     }
@@ -58,15 +58,15 @@ impl Store {
     /// Describes the corruption that stopped the store, if any. A failed compaction gives no cause, so everything is
     /// then read. A broken invariant counts only if the stored records differ from what the latest checkpoint wrote.
     pub fn damage(&self) -> Option<String> {
-        match self.health.blame()? {
-            Blame::Damage => return self.fault().map(str::to_owned),
-            Blame::Engine => {}
-            Blame::Invariant => {
+        match self.health.diagnosis()? {
+            Diagnosis::Damage => return self.fault().map(str::to_owned),
+            Diagnosis::Engine => {}
+            Diagnosis::Invariant => {
                 if let Some(fault) = self.verify_checkpoint().err().filter(Fault::is_damage) {
                     return Some(fault.to_string());
                 }
             }
-            Blame::Other => return None,
+            Diagnosis::Other => return None,
         }
         let mut scrub = Scrub::default();
         while !scrub.has_ended() {

@@ -4,7 +4,7 @@
 //! as the store grows. The filter needs a few memory reads. It has no false negatives, and positives are looked up.
 //!
 //! It is derived from the records added since the store was opened, and from the cold tier's index, which is loaded in
-//! steps after checkpoints ([`Learning`]). Until that finishes, and while the window exceeds the filter's capacity,
+//! steps after checkpoints ([`FilterLoader`]). Until that finishes, and while the window exceeds the filter's capacity,
 //! every request is looked up.
 //!
 //! The filter consists of parts in log order, growing up to a limit. So a small store pays little, and the oldest part
@@ -36,10 +36,10 @@ const HASHES: u32 = 6;
 /// Keys of the index that are in memory at a time.
 const LEARN_KEYS: usize = 16 * 1024;
 
-/// What may be in the dedup window.
+/// A Bloom filter over the dedup window.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
-    /// Oldest first. The last one takes what is new.
+pub(crate) struct DedupFilter {
+    /// Oldest first. Insertions go to the last.
     parts: VecDeque<Part>,
     /// Every record from this number on is in a part.
     from: u64,
@@ -51,21 +51,21 @@ pub(crate) struct Seen {
 struct Part {
     filter: BloomFilter,
     records: usize,
-    room: usize,
+    capacity: usize,
     /// No record in it has a higher number.
     last: u64,
 }
 
 impl Part {
-    fn new(room: usize, last: u64) -> Self {
+    fn new(capacity: usize, last: u64) -> Self {
         // Only hashes go in: the seed, which is for other things, is not used.
-        let filter = BloomFilter::with_num_bits(room * BITS_PER_RECORD).seed(&0).hashes(HASHES);
-        Self { filter, records: 0, room, last }
+        let filter = BloomFilter::with_num_bits(capacity * BITS_PER_RECORD).seed(&0).hashes(HASHES);
+        Self { filter, records: 0, capacity, last }
     }
 
     /// The capacity of the next part.
-    fn next_room(last: Option<&Self>) -> usize {
-        last.map_or(FIRST_PART_RECORDS, |last| (last.room * GROWTH).min(LARGEST_PART_RECORDS))
+    fn next_capacity(last: Option<&Self>) -> usize {
+        last.map_or(FIRST_PART_RECORDS, |last| (last.capacity * GROWTH).min(LARGEST_PART_RECORDS))
     }
 
     fn add(&mut self, hash: &DedupHash) {
@@ -74,12 +74,12 @@ impl Part {
     }
 
     fn is_full(&self) -> bool {
-        self.records >= self.room
+        self.records >= self.capacity
     }
 }
 
-impl Seen {
-    /// One that knows nothing of the records before this number.
+impl DedupFilter {
+    /// A filter that does not cover the records before `number`.
     pub(crate) fn from(number: u64, max_records: usize) -> Self {
         Self { parts: VecDeque::new(), from: number, max_records }
     }
@@ -93,8 +93,8 @@ impl Seen {
     /// Adds the window's newest record.
     pub(crate) fn add(&mut self, hash: &DedupHash, number: u64, head: u64) {
         if self.parts.back().is_none_or(Part::is_full) {
-            let room = Part::next_room(self.parts.back());
-            self.parts.push_back(Part::new(room, number));
+            let capacity = Part::next_capacity(self.parts.back());
+            self.parts.push_back(Part::new(capacity, number));
             while self.parts.front().is_some_and(|part| part.last < head) {
                 self.parts.pop_front();
             }
@@ -120,11 +120,11 @@ impl Seen {
     }
 
     fn forget_surplus(&mut self) {
-        let mut room = self.parts.iter().map(|part| part.room).sum::<usize>();
-        while room > self.max_records
+        let mut capacity = self.parts.iter().map(|part| part.capacity).sum::<usize>();
+        while capacity > self.max_records
             && let Some(oldest) = self.parts.pop_front()
         {
-            room -= oldest.room;
+            capacity -= oldest.capacity;
             self.from = self.from.max(oldest.last + 1);
         }
     }
@@ -132,10 +132,10 @@ impl Seen {
 
 /// Reads what the window held when the store was opened, or replaced by a snapshot.
 #[derive(Debug)]
-pub(crate) struct Learning {
-    /// Where to go on.
+pub(crate) struct FilterLoader {
+    /// The key at which to resume.
     next: Vec<u8>,
-    /// What was found so far.
+    /// The filter parts built so far.
     parts: Vec<Part>,
     /// The number of the first record that was added since.
     until: u64,
@@ -143,9 +143,9 @@ pub(crate) struct Learning {
     max_records: usize,
 }
 
-impl Learning {
-    /// What is to be learned over a cold tier in this state.
-    pub(crate) fn over(state: &State, max_records: usize) -> Self {
+impl FilterLoader {
+    /// A loader for a cold tier in this state.
+    pub(crate) fn from_cold(state: &State, max_records: usize) -> Self {
         let (next, _) = keys::table(Table::Dedup);
         Self { next, parts: Vec::new(), until: state.dedup_next, max_records }
     }
@@ -171,8 +171,8 @@ impl Learning {
             for key in &found {
                 let hash = keys::Parts::of(key)?.last_hash()?;
                 if self.parts.last().is_none_or(Part::is_full) {
-                    let room = live.clamp(FIRST_PART_RECORDS, LARGEST_PART_RECORDS);
-                    self.parts.push(Part::new(room, self.until.saturating_sub(1)));
+                    let capacity = live.clamp(FIRST_PART_RECORDS, LARGEST_PART_RECORDS);
+                    self.parts.push(Part::new(capacity, self.until.saturating_sub(1)));
                 }
                 if let Some(part) = self.parts.last_mut() {
                     part.add(&hash);
@@ -183,7 +183,7 @@ impl Learning {
     }
 
     /// Merges the loaded parts into `seen`.
-    pub(crate) fn finish(self, seen: &mut Seen) {
+    pub(crate) fn finish(self, seen: &mut DedupFilter) {
         seen.complete(self.parts, self.until);
     }
 }
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn what_was_added_is_never_new_and_most_of_the_rest_is() {
-        let mut seen = Seen::from(0, MAX_SEEN_RECORDS);
+        let mut seen = DedupFilter::from(0, MAX_SEEN_RECORDS);
         let records = FIRST_PART_RECORDS as u64 + 1_000;
         for n in 0..records {
             seen.add(&hash(n), n, 0);
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn nothing_is_new_while_older_records_are_unknown() {
-        let mut seen = Seen::from(10, MAX_SEEN_RECORDS);
+        let mut seen = DedupFilter::from(10, MAX_SEEN_RECORDS);
         seen.add(&hash(10), 10, 3);
         assert!(!seen.is_new(&hash(99), 3));
         assert!(seen.is_new(&hash(99), 10), "the older ones left the window");
@@ -229,17 +229,18 @@ mod tests {
     }
 
     /// A full part, as far as its length goes.
-    fn full(room: usize, last: u64) -> Part {
-        Part { records: room, room, ..Part::new(64, last) }
+    fn full(capacity: usize, last: u64) -> Part {
+        Part { records: capacity, capacity, ..Part::new(64, last) }
     }
 
     #[test]
     fn parts_grow_and_go_with_their_records() {
         let first = full(FIRST_PART_RECORDS, 99);
         let second = full(LARGEST_PART_RECORDS / 2, 199);
-        let mut seen = Seen { parts: [first, second].into(), ..Seen::from(0, MAX_SEEN_RECORDS) };
+        let mut seen =
+            DedupFilter { parts: [first, second].into(), ..DedupFilter::from(0, MAX_SEEN_RECORDS) };
         seen.add(&hash(200), 200, 100);
-        let left = seen.parts.iter().map(|part| (part.room, part.last));
+        let left = seen.parts.iter().map(|part| (part.capacity, part.last));
         let expected = [(LARGEST_PART_RECORDS / 2, 199), (LARGEST_PART_RECORDS, 200)];
         assert_eq!(left.collect::<Vec<_>>(), expected);
         assert_eq!(seen.from, 0, "all that are in the window are known");
@@ -247,9 +248,9 @@ mod tests {
 
     #[test]
     fn the_oldest_are_forgotten_and_looked_up_again_when_there_are_too_many() {
-        let mut seen = Seen {
+        let mut seen = DedupFilter {
             parts: [full(LARGEST_PART_RECORDS, 99)].into(),
-            ..Seen::from(0, LARGEST_PART_RECORDS)
+            ..DedupFilter::from(0, LARGEST_PART_RECORDS)
         };
         assert!(seen.is_new(&hash(7), 0));
         seen.add(&hash(100), 100, 0);

@@ -2,16 +2,21 @@
 
 use std::sync::atomic::Ordering;
 
-use super::epochs::FIRST_RULES;
+use super::epochs::FIRST_VERSION;
 use super::lookup::Lookup as _;
 use super::query::View;
 use super::{Mark, Store, Times};
 use crate::version;
 
 impl Store {
-    /// The active state machine version, from [`FIRST_RULES`] on.
+    /// The active state machine version, from [`FIRST_VERSION`] on.
+    pub fn active_version(&self) -> u32 {
+        self.hot.read().state.rules.version.max(FIRST_VERSION)
+    }
+
+    /// The released name of [`Self::active_version`].
     pub fn rules(&self) -> u32 {
-        self.hot.read().state.rules.version.max(FIRST_RULES)
+        self.active_version()
     }
 
     /// A number that grows with each change of a [setting](crate::store::MetadataKey::Setting); `None` before version 6.

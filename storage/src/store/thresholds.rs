@@ -1,4 +1,4 @@
-//! The sizes at which a store changes how it keeps something, or takes another step.
+//! Size thresholds at which the store changes representation or splits work into steps.
 //!
 //! `apply` reads them, so all stores of one log need the same: nodes that differ refuse each other. Every build of the
 //! program has [`Thresholds::SHIPPED`], and no setting changes that. Tests pass in small ones, to reach with a few users

@@ -55,7 +55,7 @@ impl State {
             && at_ms >= self.rules.time.settled_ms
             && at_ms.saturating_add(CLOCK_SKEW_MS) < self.now_ms;
         if came_back {
-            return self.come_back(at_ms);
+            return self.roll_back(at_ms);
         }
         if self.since(version::SETTLED_TIME) && at_ms > self.now_ms.saturating_add(CLOCK_SKEW_MS) {
             let jumps = &mut Arc::make_mut(&mut self.rules.history).jumped_from_ms;
@@ -69,7 +69,7 @@ impl State {
 
     /// Rolls timestamps back to `clock_ms`, but not to slightly before where they jumped from: tolerated skew must not
     /// reorder anything.
-    fn come_back(&mut self, clock_ms: u64) {
+    fn roll_back(&mut self, clock_ms: u64) {
         let jumps = self.rules.history.jumped_from_ms.iter().copied();
         let known_ms = jumps.filter(|from_ms| *from_ms <= clock_ms.saturating_add(CLOCK_SKEW_MS));
         let at_ms = known_ms.max().unwrap_or(0).max(clock_ms);
@@ -99,7 +99,7 @@ impl State {
 
     /// Applies the leader's clock report at `at_ms`: whether a majority confirms it, and the time elapsed since the last
     /// report.
-    pub(crate) fn hear_clock(
+    pub(crate) fn apply_clock_report(
         &mut self,
         at_ms: u64,
         shared: bool,
@@ -117,7 +117,7 @@ impl State {
             }
         }
         if at_ms.saturating_add(CLOCK_SKEW_MS) < self.now_ms {
-            self.come_back(at_ms);
+            self.roll_back(at_ms);
         }
         self.rules.time.settled_ms = self.now_ms;
         self.rules.time.waited_ms = 0;
@@ -155,7 +155,7 @@ mod tests {
     /// A leader's clock report, timestamped like any entry.
     fn word(state: &mut State, at_ms: u64, shared: bool, ran_ms: u64) {
         state.stamp(at_ms);
-        state.hear_clock(at_ms, shared, ran_ms).unwrap();
+        state.apply_clock_report(at_ms, shared, ran_ms).unwrap();
     }
 
     #[test]
@@ -237,11 +237,11 @@ mod tests {
     }
 
     #[test]
-    fn under_the_first_rules_the_newest_stamp_is_all_there_is() {
+    fn under_version_1_the_newest_stamp_is_all_there_is() {
         let mut state = State { now_ms: BEGAN, ..State::default() };
         state.stamp(BEGAN + 40 * DAY);
         state.stamp(BEGAN);
         assert_eq!((state.now_ms, state.settled_ms()), (BEGAN + 40 * DAY, BEGAN + 40 * DAY));
-        assert!(state.hear_clock(BEGAN, true, 0).is_err());
+        assert!(state.apply_clock_report(BEGAN, true, 0).is_err());
     }
 }

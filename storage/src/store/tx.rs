@@ -17,7 +17,7 @@ use super::hot::Hot;
 use super::lookup::Lookup;
 use super::recent::Recent;
 use super::records::State;
-use super::seen::Seen;
+use super::seen::DedupFilter;
 use super::writer::Writer;
 use super::{dedup, keys, lookup, records};
 use crate::cold::Cold;
@@ -38,7 +38,7 @@ use crate::{Fault, planted, version};
 pub(crate) enum Refusal {
     /// The command is refused, on every node alike.
     Rejected(Rejection),
-    /// This node can't go on.
+    /// A local fault that stops this node.
     Fault(Fault),
 }
 
@@ -54,7 +54,7 @@ impl From<Fault> for Refusal {
     }
 }
 
-/// What the apply path keeps between and during batches.
+/// The apply path's state during and between batches.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     /// The state as the running batch has it so far.
@@ -71,11 +71,11 @@ pub(crate) struct Ledger {
     pub(crate) changed_streams: BTreeMap<ConversationId, bool>,
     /// Records that the running batch has read.
     pub(crate) read: Cell<u64>,
-    /// The last dedup segment read for each [`Look`], so that a retry of an old request does not evict the segment that
+    /// The last dedup segment read for each [`DedupRead`], so that a retry of an old request does not evict the segment that
     /// every command checks for expiry.
     dedup_segments: [Option<DedupSegment>; 2],
     /// Which requests the dedup window may know.
-    pub(crate) seen: Seen,
+    pub(crate) seen: DedupFilter,
     pub(crate) direct_ids: DirectIds,
     /// Whether some user is being deleted, once that was looked up.
     pub(crate) is_deleting: Option<bool>,
@@ -85,8 +85,8 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// One for a store whose newest checkpoint has this state, and nothing came after.
-    pub(crate) fn over(state: State, seen_records: usize) -> Self {
-        Self { seen: Seen::from(state.dedup_next, seen_records), state, ..Self::default() }
+    pub(crate) fn from_cold(state: State, seen_records: usize) -> Self {
+        Self { seen: DedupFilter::from(state.dedup_next, seen_records), state, ..Self::default() }
     }
 }
 
@@ -104,7 +104,7 @@ type DedupSegment = (u64, Vec<DedupRecord>);
 
 /// Why a dedup record is read.
 #[derive(Debug, Clone, Copy)]
-enum Look {
+enum DedupRead {
     /// Whether it has left the window.
     Expiry,
     /// Whether it is the record of a request.
@@ -122,7 +122,7 @@ pub(crate) struct Head {
     pub(crate) first: u64,
     /// The newest one that is gone.
     pub(crate) gone_to: u64,
-    /// The newest one from before the conversation was deleted and began anew.
+    /// The last sequence before the conversation was deleted and recreated.
     pub(crate) renewed_after: u64,
     pub(crate) terms: Terms,
     pub(crate) lifetimes: Lifetimes,
@@ -166,7 +166,7 @@ pub(crate) struct SenderSlot {
     pub(crate) membership: u32,
 }
 
-/// What the dedup window says of a request.
+/// The result of a dedup lookup.
 pub(crate) enum Admission {
     /// It was accepted before: this is its reply.
     Before(Reply),
@@ -184,8 +184,8 @@ pub(crate) struct Tx<'a> {
 }
 
 impl Lookup for Tx<'_> {
-    fn in_hot<T>(&self, look: impl FnOnce(&Hot) -> T) -> T {
-        look(&self.hot)
+    fn in_hot<T>(&self, read: impl FnOnce(&Hot) -> T) -> T {
+        read(&self.hot)
     }
 
     fn recent(&self) -> &Recent {
@@ -259,8 +259,8 @@ impl Tx<'_> {
 
     /// The slot of a conversation that is there.
     pub(crate) fn conversation_slot(&mut self, id: &ConversationId) -> Result<usize, Fault> {
-        if let Some(place) = self.hot.active.conversations.get_index_of(id) {
-            return Ok(place);
+        if let Some(slot) = self.hot.active.conversations.get_index_of(id) {
+            return Ok(slot);
         }
         let missing = || Fault::invariant(format!("conversation {id} has no record"));
         let record = self.conversation(id)?.ok_or_else(missing)?;
@@ -269,8 +269,8 @@ impl Tx<'_> {
 
     /// The slot of a user, who exists from now on. Only for commands that are accepted.
     pub(crate) fn user_slot(&mut self, id: &UserId) -> Result<usize, Fault> {
-        if let Some(place) = self.hot.active.users.get_index_of(id) {
-            return Ok(place);
+        if let Some(slot) = self.hot.active.users.get_index_of(id) {
+            return Ok(slot);
         }
         let record = self.stored_user(id)?;
         Ok(self.write(|to| match record {
@@ -285,16 +285,16 @@ impl Tx<'_> {
         user: &UserId,
         conversation: &ConversationId,
     ) -> Result<usize, Fault> {
-        let place = self.user_slot(user)?;
-        if !self.hot.active.users[place].memberships.contains_key(conversation) {
+        let slot = self.user_slot(user)?;
+        if !self.hot.active.users[slot].memberships.contains_key(conversation) {
             let record = self.stored_membership(user, conversation)?;
-            let _slot = self.write(|to| to.active.set_membership(place, conversation, record));
+            let _slot = self.write(|to| to.active.set_membership(slot, conversation, record));
         }
-        Ok(place)
+        Ok(slot)
     }
 
-    /// A member who sent before, while this generation was active, to a conversation that is there:
-    /// nothing has to be loaded or looked up again.
+    /// Fast path for a member who already sent to this live conversation in the active generation: nothing needs
+    /// loading.
     pub(crate) fn known_sender(
         &self,
         user: &UserId,
@@ -319,15 +319,15 @@ impl Tx<'_> {
         found: Option<MembershipRecord>,
     ) -> Result<SenderSlot, Fault> {
         self.load_members(conversation)?;
-        let place = self.load_reader(conversation, user, id, found)?;
-        let SenderSlot { user, membership, .. } = place;
+        let slot = self.load_reader(conversation, user, id, found)?;
+        let SenderSlot { user, membership, .. } = slot;
         self.write(|to| {
             let fan_out = &mut to.active.conversations[conversation].fan_out;
             if let Some(sender) = fan_out.iter_mut().find(|sender| sender.user as usize == user) {
                 sender.membership = Some(membership);
             }
         });
-        Ok(place)
+        Ok(slot)
     }
 
     /// Like [`Self::load_sender`] for a member who only reads, which touches no other user.
@@ -404,7 +404,7 @@ impl Tx<'_> {
             Some(number) if number >= self.ledger.state.dedup_head => {
                 let named =
                     |record: &DedupRecord| key.names(&record.key).then(|| (number, record.clone()));
-                self.dedup_at(number, Look::Admission, named)
+                self.dedup_at(number, DedupRead::Admission, named)
             }
             _ => Ok(None),
         }
@@ -419,7 +419,7 @@ impl Tx<'_> {
             }
             let has_left = self.has_left(head);
             let left = |record: &DedupRecord| has_left(record).then(|| record.clone());
-            let Some(record) = self.dedup_at(head, Look::Expiry, left)? else { break };
+            let Some(record) = self.dedup_at(head, DedupRead::Expiry, left)? else { break };
             self.write(|to| to.expire_dedup(head, &record));
         }
         Ok(())
@@ -429,15 +429,15 @@ impl Tx<'_> {
     fn dedup_at<T>(
         &mut self,
         number: u64,
-        purpose: Look,
-        look: impl Fn(&DedupRecord) -> T,
+        purpose: DedupRead,
+        read: impl Fn(&DedupRecord) -> T,
     ) -> Result<T, Fault> {
-        if let Some(found) = self.hot.find(|tier| tier.dedup.at(number).map(&look)) {
+        if let Some(found) = self.hot.find(|tier| tier.dedup.at(number).map(&read)) {
             return Ok(found);
         }
         let in_segment = |first: u64, segment: &[DedupRecord]| {
-            let place = usize::try_from(number.checked_sub(first)?).ok()?;
-            segment.get(place).map(&look)
+            let slot = usize::try_from(number.checked_sub(first)?).ok()?;
+            segment.get(slot).map(&read)
         };
         let at_hand = self.ledger.dedup_segments[purpose as usize].as_ref();
         if let Some(found) = at_hand.and_then(|(first, segment)| in_segment(*first, segment)) {

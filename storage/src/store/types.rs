@@ -26,8 +26,8 @@ pub struct StoreOptions {
     /// Whether `apply` runs the checkpoint itself when it would have to wait (simulation, tests),
     /// instead of waiting for the thread that calls [`Store::checkpoint`](crate::store::Store::checkpoint).
     pub inline_checkpoints: bool,
-    /// Whether opening counts everything anew and refuses a cold tier that does not hold what its newest
-    /// checkpoint says. For an engine that may have lost what it had reported durable
+    /// Whether opening recounts all records, and rejects a cold tier that does not match its newest checkpoint. For
+    /// engines that may lose flushed data
     /// ([`EngineKind::may_lose_flushed`](crate::engine::EngineKind::may_lose_flushed)).
     pub verify: bool,
     /// Whether positions may leave indexes out. Raft never does; openraft's storage suite does.
@@ -90,7 +90,7 @@ pub struct Applied {
     pub effects: Vec<Effect>,
 }
 
-/// The newest applied entry and the membership in force.
+/// The newest applied entry and the current membership.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AppliedState {
     /// The newest applied entry.
@@ -128,7 +128,7 @@ pub struct Mark {
     pub at: u64,
 }
 
-/// How much the store holds.
+/// The store's record counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Users that were ever named.
@@ -161,7 +161,7 @@ pub struct TierStats {
 /// A finished snapshot file in the store's folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SnapshotFile {
-    /// Where it is, relative to the disk.
+    /// The path, relative to the disk's root.
     pub path: PathBuf,
     /// Its length in bytes.
     pub len: u64,

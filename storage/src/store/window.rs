@@ -24,17 +24,17 @@ pub(crate) struct Window {
     /// last are full.
     segments: Vec<Vec<DedupRecord>>,
     index: Index,
-    /// What left the window: hashes and numbers.
+    /// The hashes and numbers of expired records.
     pub(crate) expired: Vec<(DedupHash, u64)>,
 }
 
 impl Window {
-    /// A window that goes on at this number.
+    /// An empty window that starts at this number.
     pub(crate) fn from(first: u64) -> Self {
         Self { first, ..Self::default() }
     }
 
-    /// Adds a record under the next number; returns what memory it takes, about.
+    /// Appends a record. Returns its approximate memory use.
     pub(crate) fn push(&mut self, hash: DedupHash, record: DedupRecord) -> usize {
         let ids = [record.key.sender.as_str(), record.key.client_id.as_str()];
         let ids = ids.iter().map(|id| id.len()).filter(|len| *len > INLINE_ID_BYTES).sum::<usize>();
@@ -62,8 +62,8 @@ impl Window {
         firsts.zip(self.segments.iter().map(Vec::as_slice))
     }
 
-    fn place(&self, place: usize) -> Option<&DedupRecord> {
-        self.segments.get(place / DEDUP_SEGMENT_RECORDS)?.get(place % DEDUP_SEGMENT_RECORDS)
+    fn record_at(&self, index: usize) -> Option<&DedupRecord> {
+        self.segments.get(index / DEDUP_SEGMENT_RECORDS)?.get(index % DEDUP_SEGMENT_RECORDS)
     }
 
     /// Records an expiry. Returns its approximate memory use.
@@ -74,7 +74,7 @@ impl Window {
 
     /// The record with this number.
     pub(crate) fn at(&self, number: u64) -> Option<&DedupRecord> {
-        self.place(usize::try_from(number.checked_sub(self.first)?).ok()?)
+        self.record_at(usize::try_from(number.checked_sub(self.first)?).ok()?)
     }
 
     /// The newest record of a request, with its number.
@@ -83,14 +83,14 @@ impl Window {
         hash: &DedupHash,
         key: DedupKeyRef<'_>,
     ) -> Option<(u64, DedupRecord)> {
-        let place = self.index.newest(hash)?;
-        let record = self.place(place as usize)?;
-        key.names(&record.key).then(|| (self.first + u64::from(place), record.clone()))
+        let index = self.index.newest(hash)?;
+        let record = self.record_at(index as usize)?;
+        key.names(&record.key).then(|| (self.first + u64::from(index), record.clone()))
     }
 
     /// The newest number under each hash, in the order of the hashes.
     pub(crate) fn index(&self) -> impl Iterator<Item = (DedupHash, u64)> {
-        self.index.sorted().map(|(hash, place)| (hash, self.first + u64::from(place)))
+        self.index.sorted().map(|(hash, index)| (hash, self.first + u64::from(index)))
     }
 
     /// The number of the newest record under this hash.
@@ -110,23 +110,23 @@ struct Index {
 }
 
 impl Index {
-    fn push(&mut self, hash: DedupHash, place: u32) {
+    fn push(&mut self, hash: DedupHash, index: u32) {
         if self.parts.is_empty() {
             self.parts = vec![HashMap::default(); 1 << PART_BITS];
         }
-        self.parts[hash.first_bits(PART_BITS)].insert(hash, place);
+        self.parts[hash.first_bits(PART_BITS)].insert(hash, index);
     }
 
     fn newest(&self, hash: &DedupHash) -> Option<u32> {
         self.parts.get(hash.first_bits(PART_BITS))?.get(hash).copied()
     }
 
-    /// All places in the order of the hashes.
+    /// All positions, sorted by hash.
     fn sorted(&self) -> impl Iterator<Item = (DedupHash, u32)> {
         self.parts.iter().flat_map(|part| {
-            let mut places: Vec<_> = part.iter().map(|(hash, place)| (*hash, *place)).collect();
-            places.sort_unstable();
-            places
+            let mut indexes: Vec<_> = part.iter().map(|(hash, index)| (*hash, *index)).collect();
+            indexes.sort_unstable();
+            indexes
         })
     }
 }
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_place_under_a_hash_counts_and_hashes_come_in_order() {
+    fn the_newest_position_under_a_hash_counts_and_hashes_come_in_order() {
         let hash = |first: u8, last: u8| {
             let mut bytes = [0; 16];
             (bytes[0], bytes[15]) = (first, last);
@@ -146,8 +146,8 @@ mod tests {
         let mut index = Index::default();
         assert_eq!(index.newest(&hash(0, 0)), None);
         let hashes = [hash(9, 0), hash(0, 2), hash(0, 1), hash(255, 0), hash(0, 2)];
-        for (place, hash) in (0..).zip(hashes) {
-            index.push(hash, place);
+        for (position, hash) in (0..).zip(hashes) {
+            index.push(hash, position);
         }
         assert_eq!(index.newest(&hash(0, 2)), Some(4));
         assert_eq!(index.newest(&hash(0, 3)), None);

@@ -1,7 +1,7 @@
-//! Changes of the state: each keeps digest, counts and generation together, and none can fail.
+//! Infallible state mutations. Each updates the digest, the counts and the active generation together.
 //!
-//! Everything that a method touches was loaded into the active generation before
-//! ([`Tx`](crate::store::tx::Tx) does that); a method that gets a slot trusts it.
+//! Everything that a method touches was loaded into the active generation before ([`Tx`](crate::store::tx::Tx) does
+//! that); a method that gets a slot trusts it.
 
 use bytes::Bytes;
 
@@ -38,7 +38,7 @@ pub(crate) struct Writer<'a> {
 }
 
 /// A user's ID and slot.
-pub(crate) type Named<'a> = (&'a UserId, usize);
+pub(crate) type UserSlot<'a> = (&'a UserId, usize);
 
 impl<'a> Writer<'a> {
     pub(crate) fn new(hot: &'a mut Hot, ledger: &'a mut Ledger) -> Self {
@@ -81,19 +81,19 @@ impl<'a> Writer<'a> {
         self.active.created.insert(key.to_vec());
     }
 
-    /// Tells the feed what became of a conversation.
+    /// Appends a conversation change to the feed.
     pub(crate) fn report_conversation(&mut self, conversation: usize, change: ConversationChange) {
         self.report(HotContent::Conversation { conversation: slot(conversation), change });
     }
 
-    /// Tells the feed, if there is one.
+    /// Appends to the feed, if there is one.
     pub(crate) fn report(&mut self, content: HotContent) {
         if let Some(feed) = self.active.feed {
             self.refer(feed, content);
         }
     }
 
-    /// Ends a conversation. The feed hears of it after its last member.
+    /// Deletes a conversation. Its feed event follows that of its last member.
     pub(crate) fn delete_conversation(&mut self, conversation: usize) {
         let erases_name = self.ledger.state.since(crate::version::ERASURE);
         self.change_conversation(conversation, |record| {
@@ -102,7 +102,7 @@ impl<'a> Writer<'a> {
         });
         self.ledger.state.counts.conversations -= 1;
         let tail = self.active.conversations[conversation].record.tail;
-        self.note_messages(conversation, 1, tail, true);
+        self.record_messages(conversation, 1, tail, true);
     }
 
     /// Restarts a deleted conversation, without members. Its old messages stay deleted.
@@ -159,10 +159,10 @@ impl<'a> Writer<'a> {
     pub(crate) fn set_metadata(&mut self, key: Vec<u8>, old: Option<&Bytes>, new: Option<Bytes>) {
         let digest = &mut self.ledger.state.digest;
         if let Some(old) = old {
-            digest.remove(digest::note(&key, old));
+            digest.remove(digest::metadata(&key, old));
         }
         if let Some(new) = &new {
-            digest.add(digest::note(&key, new));
+            digest.add(digest::metadata(&key, new));
         }
         self.active.set_metadata(key, new);
     }
@@ -172,7 +172,7 @@ impl<'a> Writer<'a> {
     pub(crate) fn send(&mut self, conversation: usize, message: Message) {
         let seq = message.seq;
         self.change_conversation(conversation, |record| record.tail = seq);
-        self.note_messages(conversation, seq, seq, false);
+        self.record_messages(conversation, seq, seq, false);
         let entry = &mut self.active.conversations[conversation];
         let hash = entry.hash;
         let fan_out = std::mem::take(&mut entry.fan_out);
@@ -209,7 +209,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Tells a user, in its queue, that somebody's membership changed.
-    pub(crate) fn tell(
+    pub(crate) fn notify_membership(
         &mut self,
         user: usize,
         conversation: usize,
@@ -231,16 +231,16 @@ impl<'a> Writer<'a> {
 
     /// Like [`Self::revise`], for the version that ends streaming. The feed distinguishes this from an edit.
     pub(crate) fn finish(&mut self, conversation: usize, old: &Message, new: Message) {
-        let (place, seq) = (slot(conversation), new.seq);
+        let (slot_index, seq) = (slot(conversation), new.seq);
         self.replace(conversation, old, new);
-        self.broadcast(conversation, &HotContent::Revision { conversation: place, seq });
-        self.report(HotContent::Finished { conversation: place, seq });
+        self.broadcast(conversation, &HotContent::Revision { conversation: slot_index, seq });
+        self.report(HotContent::Finished { conversation: slot_index, seq });
     }
 
     /// Replaces a message with a new version.
     pub(crate) fn replace(&mut self, conversation: usize, old: &Message, new: Message) {
         if self.ledger.reports_messages && !old.has_same_content(&new) {
-            self.note_messages(conversation, new.seq, new.seq, true);
+            self.record_messages(conversation, new.seq, new.seq, true);
         }
         let hash = self.active.conversations[conversation].hash;
         let digest = &mut self.ledger.state.digest;
@@ -256,7 +256,7 @@ impl<'a> Writer<'a> {
             record.let_go.places += messages.len() as u64;
             record.let_go.to = record.let_go.to.max(to);
         });
-        self.note_messages(conversation, 1, to, true);
+        self.record_messages(conversation, 1, to, true);
         let (id, hash) = self.conversation(conversation);
         let state = &mut self.ledger.state;
         state.counts.messages -= messages.len() as u64;
@@ -272,7 +272,7 @@ impl<'a> Writer<'a> {
 
     /// Removes `spans`, a queue's oldest references, so that it begins at `head`. A stretch counts in the digest until
     /// its last item is removed.
-    pub(crate) fn let_go(&mut self, user: usize, spans: &[Span], head: u64) {
+    pub(crate) fn trim_queue(&mut self, user: usize, spans: &[Span], head: u64) {
         self.touch(user);
         let entry = &mut self.active.users[user];
         let from = std::mem::replace(&mut entry.record.head, head);
@@ -304,7 +304,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Ends a membership.
-    pub(crate) fn part(&mut self, conversation: usize, named: Named<'_>, change: MemberChange) {
+    pub(crate) fn part(&mut self, conversation: usize, named: UserSlot<'_>, change: MemberChange) {
         if planted::is(Bug::RemovedStays) {
             return;
         }
@@ -320,14 +320,14 @@ impl<'a> Writer<'a> {
     }
 
     /// Changes a member's role.
-    pub(crate) fn set_role(&mut self, conversation: usize, (id, user): Named<'_>, role: Role) {
-        let (place, _) = self.conversation(conversation);
-        let Some(membership) = self.active.membership_slot(user, &place) else { return };
+    pub(crate) fn set_role(&mut self, conversation: usize, (id, user): UserSlot<'_>, role: Role) {
+        let (slot, _) = self.conversation(conversation);
+        let Some(membership) = self.active.membership_slot(user, &slot) else { return };
         if let Some(MembershipRecord { joined_at_ms, .. }) = self.active.membership(membership) {
             let member = Member { role, joined_at_ms: *joined_at_ms };
             self.set_member(conversation, (id, user), Some(member));
-            let place = SenderSlot { conversation, user, membership };
-            self.change_membership(place, |record| record.role = role);
+            let slot = SenderSlot { conversation, user, membership };
+            self.change_membership(slot, |record| record.role = role);
         }
     }
 
@@ -337,7 +337,7 @@ impl<'a> Writer<'a> {
         self.index_position(sender.conversation, sender.user, PositionChange::Read(seq));
     }
 
-    /// Sets a device in the place of `old`, or removes it.
+    /// Replaces the device `old`, or removes it.
     pub(crate) fn set_device(
         &mut self,
         user: usize,
@@ -371,7 +371,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Reports that the messages in `first..=last` changed, if that was requested.
-    pub(crate) fn note_messages(
+    pub(crate) fn record_messages(
         &mut self,
         conversation: usize,
         first: u64,
@@ -458,11 +458,11 @@ impl<'a> Writer<'a> {
         digest.add(digest::conversation(entry.hash, &entry.record));
     }
 
-    fn change_membership(&mut self, place: SenderSlot, change: impl FnOnce(&mut MembershipRecord)) {
-        let user = self.active.users[place.user].hash;
-        let conversation = self.active.conversations[place.conversation].hash;
+    fn change_membership(&mut self, slot: SenderSlot, change: impl FnOnce(&mut MembershipRecord)) {
+        let user = self.active.users[slot.user].hash;
+        let conversation = self.active.conversations[slot.conversation].hash;
         let digest = &mut self.ledger.state.digest;
-        if let Some(record) = self.active.membership_mut(place.membership) {
+        if let Some(record) = self.active.membership_mut(slot.membership) {
             digest.remove(digest::membership(user, conversation, record));
             change(record);
             digest.add(digest::membership(user, conversation, record));

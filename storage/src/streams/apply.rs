@@ -1,4 +1,4 @@
-//! The nodes' own work on [streams](crate::streams): converting members, and removing events that no queue needs.
+//! Maintenance commands for [streams](crate::streams): converting members, and removing events that no queue needs.
 
 use super::jobs::{has_unused_block, is_unused};
 use super::keys;
@@ -36,7 +36,7 @@ pub(crate) fn convert(
         Some((last, _)) => Stage::Converting(Some(last.clone())),
         None => Stage::Converted,
     };
-    let place = tx.conversation_slot(id)?;
+    let slot_index = tx.conversation_slot(id)?;
     let mut users = Vec::with_capacity(next.len());
     for (user, member) in &next {
         users.push((user, tx.user_slot(user)?, member.role));
@@ -53,7 +53,7 @@ pub(crate) fn convert(
             is_subscribed.then_some(slot(user))
         });
         let subscribed = subscribed.gather();
-        to.remove_recipients(place, &subscribed);
+        to.remove_recipients(slot_index, &subscribed);
     });
     Ok(Reply::Done)
 }

@@ -15,7 +15,7 @@ use crate::store::records;
 use crate::store::recount::each_pair;
 use crate::{Fault, store};
 
-/// What the scan has found of one stream.
+/// The scan's findings for one stream.
 #[derive(Default)]
 struct Found {
     /// The subscriptions and runs that begin in each block.
@@ -90,9 +90,9 @@ impl StreamCheck {
             let mut check = |events: &[Event]| {
                 events.iter().try_for_each(|event| {
                     let reference = event.reference(id, &UserId::feed());
-                    let is_there = reference.needs().is_some_and(|(_, seq)| seq <= tail);
+                    let exists = reference.needs().is_some_and(|(_, seq)| seq <= tail);
                     let follows = std::mem::replace(&mut turn, event.turn) < event.turn;
-                    let is_valid = is_there && follows && event.turn <= last_turn;
+                    let is_valid = exists && follows && event.turn <= last_turn;
                     if is_valid { Ok(()) } else { Err(wrong(id, "has an impossible event")) }
                 })
             };

@@ -15,13 +15,13 @@ use crate::{Fault, members, planted, store, version};
 /// The progress of a scan of large conversations.
 #[derive(Debug, Default)]
 pub struct StreamSearch {
-    /// After the members of the conversation that was looked at last.
+    /// The resume key: after the last scanned conversation's members.
     after: Vec<u8>,
     ended: bool,
 }
 
 impl StreamSearch {
-    /// Whether it has seen them all.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }

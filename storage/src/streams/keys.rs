@@ -35,7 +35,7 @@ pub(super) fn holders_of_blocks(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::BlockHolders, id.as_str(), "")
 }
 
-/// That a member of a conversation with a stream gets references of its own.
+/// Records that a member of a conversation with a stream gets references of its own.
 pub(super) fn written_member(id: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::WrittenMember, id.as_str(), user.as_str())
 }
@@ -45,7 +45,7 @@ pub(crate) fn written_members(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::WrittenMember, id.as_str(), "")
 }
 
-/// That a member of a conversation with a stream is its owner, or an admin.
+/// Records that a member of a conversation with a stream is its owner, or an admin.
 pub(super) fn member_with_role(id: &ConversationId, role: Role, user: &UserId) -> Vec<u8> {
     [&members_with_role(id, role), user.as_str().as_bytes()].concat()
 }

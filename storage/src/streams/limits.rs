@@ -2,7 +2,7 @@
 
 /// A conversation with more members gets a stream.
 pub const STREAM_MEMBERS: usize = 5_000;
-/// Most streams that a user subscribes to. In further large conversations it gets references of its own.
+/// Maximum streams that a user subscribes to. In further large conversations it gets references of its own.
 pub const MAX_SUBSCRIPTIONS: usize = 64;
 /// Events in one stored block of a new stream.
 pub const STREAM_BLOCK_EVENTS: u64 = 64;

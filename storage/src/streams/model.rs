@@ -25,10 +25,10 @@ use crate::queues::item::SpanContent;
 use crate::store::{records, recount};
 use crate::{Fault, Gather as _, codec, planted, store};
 
-/// What all members of a conversation get.
+/// An event for all members of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Event {
-    /// Its place among the events of all streams.
+    /// Its position among the events of all streams.
     pub(crate) turn: u64,
     /// One reference, without its conversation. `None` stands for the user who reads it.
     pub(crate) content: SpanContent<(), Option<UserId>>,
@@ -46,8 +46,8 @@ impl Event {
 pub(crate) type Block = Arc<Vec<Event>>;
 
 /// Decodes a full block.
-pub(super) fn decode_block(note: &[u8]) -> Result<Block, Fault> {
-    let events: Vec<Event> = records::record("a block of a stream", note)?;
+pub(super) fn decode_block(record: &[u8]) -> Result<Block, Fault> {
+    let events: Vec<Event> = records::record("a block of a stream", record)?;
     let is_single = |event: &Event| {
         !matches!(event.content, SpanContent::Stretch(_)) && event.content.count() == 1
     };
@@ -69,7 +69,7 @@ pub(crate) struct Run {
 /// Consecutive items of a queue: the events of these runs, in the order of their turns.
 pub(crate) type Stretch = Box<[Run]>;
 
-/// What is left to do for a stream's members.
+/// The pending work for a stream's members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Stage {
     /// The members after this one, or all, are still to be subscribed and indexed.
@@ -98,7 +98,7 @@ impl Stage {
     }
 }
 
-/// What is stored of a stream besides its events.
+/// A stream's stored metadata.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StreamRecord {
     /// Events in a full block; fixed when the stream is created.
@@ -136,12 +136,12 @@ impl Stream {
         codec::encode(&(&self.record, &*self.open)).into()
     }
 
-    fn decode(note: Bytes) -> Result<Self, Fault> {
-        let (record, open): (StreamRecord, Vec<Event>) = records::record("a stream", &note)?;
+    fn decode(metadata: Bytes) -> Result<Self, Fault> {
+        let (record, open): (StreamRecord, Vec<Event>) = records::record("a stream", &metadata)?;
         if record.tail.checked_rem(record.block_events) != Some(open.len() as u64) {
             return Err(Fault::corrupt("a stream's newest events do not match its tail"));
         }
-        Ok(Self { record, open: Arc::new(open), stored: Some(note) })
+        Ok(Self { record, open: Arc::new(open), stored: Some(metadata) })
     }
 }
 

@@ -44,7 +44,7 @@ impl<'a> Reader<'a> {
         block.get((number - *first) as usize).ok_or_else(|| missing(self.stream, number))
     }
 
-    /// The turn of the last of its next so many events; `None` at its end.
+    /// The turn of the last of its next `count` events; `None` at its end.
     fn turn(&mut self, store: &(impl Lookup + ?Sized), count: u64) -> Result<Option<u64>, Fault> {
         if self.next == self.end {
             return Ok(None);
@@ -87,13 +87,13 @@ fn by_turn(
     step: u64,
 ) -> Result<BinaryHeap<Reverse<(u64, usize)>>, Fault> {
     let mut heap = BinaryHeap::with_capacity(readers.len());
-    for (place, reader) in readers.iter_mut().enumerate() {
-        heap.extend(reader.turn(store, step)?.map(|turn| Reverse((turn, place))));
+    for (index, reader) in readers.iter_mut().enumerate() {
+        heap.extend(reader.turn(store, step)?.map(|turn| Reverse((turn, index))));
     }
     Ok(heap)
 }
 
-/// Passes the first so many events of all runs together, in ever smaller steps.
+/// Skips a number of events of all runs together, in ever smaller steps.
 ///
 /// Take the run whose next `step` events end first. Each other run has fewer than `step` events before that end, so all
 /// of these events are among the next `runs * (step - 1) + 1`.
@@ -111,11 +111,11 @@ fn skip(
         let step = (count / (2 * runs)).max(1);
         let mut heap = by_turn(store, readers, step)?;
         while count > runs * (step - 1) {
-            let Some(Reverse((_, place))) = heap.pop() else { return Ok(()) };
-            let reader = &mut readers[place];
+            let Some(Reverse((_, index))) = heap.pop() else { return Ok(()) };
+            let reader = &mut readers[index];
             let passed = step.min(reader.end - reader.next);
             (reader.next, count) = (reader.next + passed, count - passed);
-            heap.extend(reader.turn(store, step)?.map(|turn| Reverse((turn, place))));
+            heap.extend(reader.turn(store, step)?.map(|turn| Reverse((turn, index))));
         }
     }
     Ok(())
@@ -159,13 +159,13 @@ pub(crate) trait StreamLookup: Lookup {
         skip(self, &mut readers, from - first)?;
         let mut heap = by_turn(self, &mut readers, 1)?;
         for seq in from..=to {
-            let Some(Reverse((_, place))) = heap.pop() else { break };
-            let reader = &mut readers[place];
+            let Some(Reverse((_, index))) = heap.pop() else { break };
+            let reader = &mut readers[index];
             let stream = reader.stream;
             let content = reader.event(self, reader.next)?.reference(stream, user);
             runs::extend(out, [Span { first: seq, content }]);
             reader.next += 1;
-            heap.extend(reader.turn(self, 1)?.map(|turn| Reverse((turn, place))));
+            heap.extend(reader.turn(self, 1)?.map(|turn| Reverse((turn, index))));
         }
         Ok(())
     }
@@ -251,7 +251,7 @@ pub(crate) trait StreamLookup: Lookup {
 
 impl<L: Lookup + ?Sized> StreamLookup for L {}
 
-/// At most so many users of an index, above `after`.
+/// A page of users of an index, above `after`.
 fn listed(
     store: &(impl Lookup + ?Sized),
     prefix: Vec<u8>,

@@ -40,7 +40,7 @@ impl Subscriptions {
         self.iter().any(|(stream, _)| stream == id)
     }
 
-    /// About how many bytes they take on the heap.
+    /// Their approximate heap size.
     pub(crate) fn memory(&self) -> usize {
         self.0.as_ref().map_or(0, |all| 64 + 2 * size_of_val(all.as_slice()))
     }
@@ -49,11 +49,11 @@ impl Subscriptions {
     pub(crate) fn set(&mut self, id: &ConversationId, written: Option<u64>) {
         let all = Arc::make_mut(self.0.get_or_insert_default());
         match (all.binary_search_by(|(stream, _)| stream.cmp(id)), written) {
-            (Ok(place), Some(written)) => all[place].1 = written,
-            (Ok(place), None) => drop(all.remove(place)),
-            (Err(place), Some(written)) => {
+            (Ok(index), Some(written)) => all[index].1 = written,
+            (Ok(index), None) => drop(all.remove(index)),
+            (Err(index), Some(written)) => {
                 all.reserve_exact(1);
-                all.insert(place, (id.clone(), written));
+                all.insert(index, (id.clone(), written));
             }
             (Err(_), None) => {}
         }

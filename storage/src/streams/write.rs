@@ -11,7 +11,7 @@ use crate::command::Effect;
 use crate::members::Role;
 use crate::model::{ConversationId, UserId};
 use crate::queues::item::SpanContent;
-use crate::store::writer::{Named, Writer};
+use crate::store::writer::{UserSlot, Writer};
 
 /// The value of an index's record, whose key says it all.
 const LISTED: Bytes = Bytes::from_static(&[]);
@@ -49,7 +49,7 @@ impl Writer<'_> {
         &mut self.streams.all.get_mut(id).expect("a stream outlasts its subscriptions").record
     }
 
-    /// Records how far a stream's members have come.
+    /// Sets the stage of a stream's pending member work.
     pub(crate) fn set_stage(&mut self, id: &ConversationId, stage: Stage) {
         if stage.has_ended_members() != self.streams.has_ended(id) {
             let ended = Arc::make_mut(&mut self.streams.ended);
@@ -121,7 +121,7 @@ impl Writer<'_> {
 
     /// Subscribes a member to its conversation's stream, if there is one and the user may have another; says whether the
     /// user is subscribed now.
-    pub(crate) fn subscribe(&mut self, id: &ConversationId, (name, user): Named<'_>) -> bool {
+    pub(crate) fn subscribe(&mut self, id: &ConversationId, (name, user): UserSlot<'_>) -> bool {
         let subscriptions = &self.active.users[user].subscriptions;
         if subscriptions.contains(id) {
             return true;
@@ -144,8 +144,8 @@ impl Writer<'_> {
         true
     }
 
-    /// Ends a member's subscription, and keeps what it has got; says whether there was one.
-    pub(crate) fn unsubscribe(&mut self, id: &ConversationId, (name, user): Named<'_>) -> bool {
+    /// Ends a member's subscription, keeping the events already received. Returns whether there was one.
+    pub(crate) fn unsubscribe(&mut self, id: &ConversationId, (name, user): UserSlot<'_>) -> bool {
         if !self.active.users[user].subscriptions.contains(id) {
             return false;
         }

@@ -1,4 +1,4 @@
-//! The lasting replies of a thread in which many have expired, as a [summary](crate::store::summaries).
+//! The unexpired replies of a thread in which many have expired, as a [summary](crate::store::summaries).
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::store::{View, records};
 
 /// How far a reader's time may be behind another's without a rebuild, in milliseconds.
 const LAG_MS: u64 = 5_000;
-/// What a reply takes in one of the trees, about.
+/// Approximate memory per reply in one of the trees.
 const ENTRY_BYTES: usize = 24;
 
 #[derive(Debug, Default)]
@@ -20,7 +20,7 @@ pub(crate) struct ThreadSummary {
     tail: u64,
     journal: u64,
     /// The replies that have not expired at `at_ms`.
-    lasting: BTreeSet<u64>,
+    unexpired: BTreeSet<u64>,
     at_ms: u64,
     /// The ends after `earliest_ms`, each with its reply. Those in `removed` no longer count.
     ends: BTreeSet<(u64, u64)>,
@@ -33,9 +33,9 @@ impl ThreadSummary {
         let between = (self.at_ms.min(now_ms), u64::MAX)..(self.at_ms.max(now_ms), u64::MAX);
         for (ends_ms, seq) in self.ends.range(between) {
             if *ends_ms <= now_ms {
-                self.lasting.remove(seq);
+                self.unexpired.remove(seq);
             } else if !self.removed.contains(seq) {
-                self.lasting.insert(*seq);
+                self.unexpired.insert(*seq);
             }
         }
         (self.at_ms, self.earliest_ms) =
@@ -44,7 +44,7 @@ impl ThreadSummary {
     }
 
     fn bytes(&self) -> usize {
-        (self.lasting.len() + self.ends.len() + self.removed.len()) * ENTRY_BYTES
+        (self.unexpired.len() + self.ends.len() + self.removed.len()) * ENTRY_BYTES
     }
 }
 
@@ -65,12 +65,12 @@ impl View<'_> {
         Ok((expired < many).then_some(expired as u64))
     }
 
-    /// Looks at the sequences of the replies whose own lifetime has not ended.
-    pub(super) fn with_lasting<T>(
+    /// Calls a closure with the sequences of the replies whose own lifetime has not ended.
+    pub(super) fn with_unexpired<T>(
         &self,
         (id, root): (&ConversationId, u64),
         now_ms: u64,
-        look: impl FnOnce(&BTreeSet<u64>) -> T,
+        read: impl FnOnce(&BTreeSet<u64>) -> T,
     ) -> Result<T, Fault> {
         let work = |known: Option<ThreadSummary>| {
             let mut summary = self.without_removed(id, known.filter(|it| it.earliest_ms <= now_ms));
@@ -81,13 +81,13 @@ impl View<'_> {
                     self.stored_replies((id, root), &(summary.tail + 1..tail + 1), true, MAX_PAGE)?;
                 summary.tail = new.get(MAX_PAGE - 1).map_or(tail, |(seq, _)| *seq);
                 for (seq, ends_ms) in new {
-                    summary.lasting.extend(ends_ms.is_none_or(|ms| now_ms < ms).then_some(seq));
+                    summary.unexpired.extend(ends_ms.is_none_or(|ms| now_ms < ms).then_some(seq));
                     summary
                         .ends
                         .extend(ends_ms.filter(|ms| *ms > summary.earliest_ms).map(|ms| (ms, seq)));
                 }
             }
-            let answer = look(&summary.lasting);
+            let answer = read(&summary.unexpired);
             Ok((summary, answer))
         };
         self.summaries.threads.with_large(&(id.clone(), root), work, ThreadSummary::bytes)
@@ -97,10 +97,10 @@ impl View<'_> {
     fn without_removed(&self, id: &ConversationId, known: Option<ThreadSummary>) -> ThreadSummary {
         self.in_hot(|hot| {
             let journal = &hot.journals.removed_replies;
-            let known = known.filter(|it| it.removed.len() <= it.lasting.len() + MAX_PAGE);
+            let known = known.filter(|it| it.removed.len() <= it.unexpired.len() + MAX_PAGE);
             let updated = known.and_then(|mut summary| {
                 for (_, seq) in journal.after(summary.journal)?.filter(|(of, _)| of == id) {
-                    summary.lasting.remove(seq);
+                    summary.unexpired.remove(seq);
                     summary.removed.insert(*seq);
                 }
                 Some(summary)

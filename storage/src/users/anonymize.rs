@@ -21,7 +21,7 @@ pub(super) fn next_messages(
 ) -> Result<(u64, usize), Fault> {
     let first = seq.max(head.first);
     let last = head.tail.min(first + ERASED_PER_COMMAND - 1);
-    let place = tx.conversation_slot(conversation)?;
+    let slot = tx.conversation_slot(conversation)?;
     let shown_ms = tx.ledger.state.shown_ms();
     let mut work = 0;
     for old in tx.messages(conversation, first, last)? {
@@ -44,18 +44,18 @@ pub(super) fn next_messages(
             tx.load_endings(conversation, old.seq)?;
         }
         // Devices that hold the message learn of it as of any recall.
-        let is_told = is_gone
+        let is_notified = is_gone
             && tx.ledger.state.since(version::FULL_DELETION)
             && old.seq > head.gone_to
             && head.lifetimes.end_of(&old).is_none_or(|(ends_ms, _)| shown_ms < ends_ms);
-        if is_told {
-            work += tx.load_members(place)?;
+        if is_notified {
+            work += tx.load_members(slot)?;
         }
         tx.write(|to| {
             if is_gone {
-                to.set_ending(place, old.seq, 0);
+                to.set_ending(slot, old.seq, 0);
             }
-            if is_told { to.revise(place, &old, new) } else { to.replace(place, &old, new) }
+            if is_notified { to.revise(slot, &old, new) } else { to.replace(slot, &old, new) }
         });
         if is_gone {
             threads::forget(tx, conversation, &old)?;
@@ -92,8 +92,8 @@ fn disowned(
         if !more.reactions.is_empty() {
             let key = reactions::keys::reaction(conversation, old.seq, user);
             let reacted = tx.reacted(&key)?;
-            for (place, reaction) in more.reactions.iter_mut().enumerate() {
-                reaction.count -= reacted >> place & 1;
+            for (index, reaction) in more.reactions.iter_mut().enumerate() {
+                reaction.count -= reacted >> index & 1;
             }
             metadata::put(tx, key, None)?;
             metadata::put(tx, reactions::keys::introduced(conversation, old.seq, user), None)?;

@@ -11,9 +11,9 @@ use super::{access, anonymize, keys, traces};
 use crate::catalogue::USER_CLEANUPS;
 use crate::command::{Effect, Rejection, Reply};
 use crate::conversations::ConversationKind;
-use crate::conversations::update::tell;
+use crate::conversations::update::notify_changed;
 use crate::files::holders;
-use crate::members::apply::{Told, check_told, part};
+use crate::members::apply::{Audience, check_audience, part};
 use crate::members::query::MemberLookup;
 use crate::members::set::MemberSet;
 use crate::members::{MemberChange, Role};
@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// The next step, and the work done.
-type Stepped = (Option<Erasing>, usize);
+type StepResult = (Option<Erasing>, usize);
 
 /// Rejects a command that involves a deleted user.
 pub(crate) fn check_not_deleted<'a>(
@@ -76,7 +76,7 @@ pub(crate) fn check_sender(
     Ok(())
 }
 
-/// Begins to delete a user: nobody reaches it any more, and it reaches nobody.
+/// Starts a user's deletion. The user can no longer send or receive.
 pub(crate) fn delete(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -117,7 +117,7 @@ pub(crate) fn delete(
     Ok(Reply::Done)
 }
 
-/// Has a deletion go through its steps from the first one.
+/// Starts a deletion at its first step.
 pub(crate) fn begin(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
     put_step(tx, user, Some(&Erasing::Conversations))
 }
@@ -143,8 +143,7 @@ pub(crate) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> 
     Ok(Reply::Done)
 }
 
-/// Takes the next step of a deletion, and further ones until they come to so much work; [`Reply::Deleted`] says that the
-/// last one was among them.
+/// Runs at least one deletion step, and more up to `work`. [`Reply::Deleted`] means that the deletion is complete.
 pub(crate) fn steps(tx: &mut Tx<'_>, user: &UserId, work: u32) -> Result<Reply, Refusal> {
     let missing = || Rejection::NotFound("deletion".to_owned());
     let deletion = tx.deletion(user)?.ok_or_else(missing)?;
@@ -178,7 +177,7 @@ fn leave(
     user: &UserId,
     deletion: &Deletion,
     after: Option<&ConversationId>,
-) -> Result<Stepped, Refusal> {
+) -> Result<StepResult, Refusal> {
     let Some((conversation, _)) = tx.memberships(user, after, 1)?.pop() else {
         return Ok((Some(messages_after(tx, user, None)?), 0));
     };
@@ -189,11 +188,11 @@ fn leave(
     let gone = BTreeSet::from([user.clone()]);
     let others = tx.member_set(&conversation)?.len() - 1;
     if tx.live(&conversation)?.kind != ConversationKind::Direct {
-        let told = check_told(tx, others, 1)?;
-        part(tx, &conversation, &gone, MemberChange::Left, told)?;
+        let audience = check_audience(tx, others, 1)?;
+        part(tx, &conversation, &gone, MemberChange::Left, audience)?;
         return Ok((Some(next), others));
     }
-    part(tx, &conversation, &gone, MemberChange::Left, Told::Nobody)?;
+    part(tx, &conversation, &gone, MemberChange::Left, Audience::Nobody)?;
     if others > 0 {
         // The remaining member still sees whom the conversation was with, but cannot write.
         let stays: Vec<UserId> =
@@ -202,16 +201,16 @@ fn leave(
             tx,
             &conversation,
             &[deletion.successor.clone()].into(),
-            Told::Nobody,
+            Audience::Nobody,
             Role::Owner,
         )?;
-        let place = tx.conversation_slot(&conversation)?;
-        tx.load_members(place)?;
+        let slot_index = tx.conversation_slot(&conversation)?;
+        tx.load_members(slot_index)?;
         for other in &stays {
             let slot = tx.load_membership(other, &conversation)?;
-            tx.write(|to| to.set_role(place, (other, slot), Role::Muted));
+            tx.write(|to| to.set_role(slot_index, (other, slot), Role::Muted));
         }
-        tx.write(|to| tell(to, place));
+        tx.write(|to| notify_changed(to, slot_index));
     }
     Ok((Some(next), others))
 }
@@ -232,7 +231,7 @@ fn disown(
     deletion: &Deletion,
     conversation: ConversationId,
     seq: u64,
-) -> Result<Stepped, Fault> {
+) -> Result<StepResult, Fault> {
     if let Some(head) = tx.head(&conversation)?
         && seq <= head.tail
     {
@@ -260,7 +259,7 @@ fn after_messages(
 }
 
 /// Ends some relations, on both sides; then the bans and remarks that name the user.
-fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Refusal> {
+fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<StepResult, Refusal> {
     let own: Vec<(UserId, Relation)> = tx.decoded_by_user(
         "a relation",
         relations::keys::relations_of(user),
@@ -291,7 +290,7 @@ fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<Stepped, Refusal> {
 }
 
 /// Removes some files or reports, or of some of the queue; then of what is recorded about the user.
-fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Stepped, Fault> {
+fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<StepResult, Fault> {
     for cleanup in USER_CLEANUPS {
         if let removed @ 1.. = cleanup(tx, user, deletion)? {
             return Ok((Some(Erasing::Queue), removed * ERASE_STEP_WORK));
@@ -310,8 +309,8 @@ fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<Stepped
         metadata::put(tx, presence::keys::last_seen(user), None)?;
         tx.write(|to| to.emit(Effect::Noted { about: MetadataKey::User(user.clone()) }));
     }
-    for about in [MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())] {
-        metadata::forget(tx, &about)?;
+    for key in [MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())] {
+        metadata::forget(tx, &key)?;
     }
     Ok((None, 0))
 }

@@ -24,7 +24,7 @@ const PART_BYTES: usize = 512 * 1024;
 /// An export's cursor.
 #[derive(Debug, Clone, Default)]
 pub struct Reading {
-    /// The conversation that comes next, or in which it goes on.
+    /// The conversation at which the export resumes.
     at: Option<ConversationId>,
     /// The last message scanned there.
     after: u64,
@@ -35,13 +35,13 @@ pub struct Reading {
     has_begun: bool,
 }
 
-/// What a user wrote in a part of a conversation.
+/// A user's messages and reactions in a range of a conversation.
 #[derive(Debug)]
 pub struct Writings {
     pub conversation: ConversationId,
     /// Its messages that are still shown.
     pub messages: Vec<Message>,
-    /// What it reacts to others' messages with, by their sequences.
+    /// The user's reactions to others' messages, by sequence.
     pub reactions: Vec<(u64, Vec<CompactString>)>,
 }
 

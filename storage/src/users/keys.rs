@@ -5,12 +5,12 @@ use crate::catalogue::Kind;
 use crate::model::{DeviceId, UserId};
 use crate::store::keys::key_for;
 
-/// That a user was deleted.
+/// Records that a user was deleted.
 pub(crate) fn deletion(user: &UserId) -> Vec<u8> {
     key_for(Kind::Deletion, "", user.as_str())
 }
 
-/// What is left to do to delete a user.
+/// The progress of a user's deletion.
 pub(super) fn erasing(user: &UserId) -> Vec<u8> {
     key_for(Kind::DeletionStep, "", user.as_str())
 }
@@ -20,12 +20,12 @@ pub(super) fn all_erasing() -> Vec<u8> {
     key_for(Kind::DeletionStep, "", "")
 }
 
-/// That a user's name was given to somebody new.
+/// Records that a user's name was reused.
 pub(crate) fn reuse(user: &UserId) -> Vec<u8> {
     key_for(Kind::ReusedName, "", user.as_str())
 }
 
-/// A place that names a user.
+/// An index entry for a record that refers to a user.
 pub(super) fn trace(user: &UserId, trace: &Trace) -> Vec<u8> {
     let (kind, id) = match trace {
         Trace::Wrote(conversation) => (0, conversation.as_str()),

@@ -15,7 +15,7 @@ pub struct UserRecord {
     pub devices: u32,
 }
 
-/// What happened to a user.
+/// A user lifecycle event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum UserChange {
     /// The user was created by its first reference.
@@ -37,7 +37,7 @@ pub struct Deletion {
     pub successor: UserId,
 }
 
-/// What is done next to delete a user.
+/// The next stage of a user's deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Erasing {
     /// It leaves a conversation.
@@ -46,7 +46,7 @@ pub enum Erasing {
     Messages(ConversationId, u64),
     /// Its relations end.
     Relations,
-    /// Its queue, and what is recorded about it, goes.
+    /// Removing the user's queue and metadata.
     Queue,
     /// It leaves the next conversation after this one: since version 6.
     Leaving(ConversationId),

@@ -13,13 +13,13 @@ use crate::{Fault, version};
 
 /// Reads deletions, for handlers and queries.
 pub(crate) trait DeletionLookup: Metadata {
-    /// That a user was deleted.
+    /// A user's deletion record.
     fn deletion(&self, user: &UserId) -> Result<Option<Deletion>, Fault> {
         let value = self.metadata_at(&keys::deletion(user))?;
         value.map(|value| metadata::read("a deletion", &value)).transpose()
     }
 
-    /// What is left to do to delete a user.
+    /// The progress of a user's deletion.
     fn erasing(&self, user: &UserId) -> Result<Option<Erasing>, Fault> {
         let value = self.metadata_at(&keys::erasing(user))?;
         value.map(|value| metadata::read("how far a deletion is", &value)).transpose()
@@ -29,7 +29,7 @@ pub(crate) trait DeletionLookup: Metadata {
 impl<L: Metadata + ?Sized> DeletionLookup for L {}
 
 impl View<'_> {
-    /// That a user was deleted, and what is left to do for it.
+    /// A user's deletion record and its remaining work.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -40,7 +40,7 @@ impl View<'_> {
         }
     }
 
-    /// At most so many users whose deletion is under way.
+    /// Up to `limit` users whose deletion is in progress.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -49,7 +49,7 @@ impl View<'_> {
         entries.into_iter().map(|value| Ok(metadata::named(value)?.0)).collect()
     }
 
-    /// What has to be proposed next for the deletions that are under way; nothing if there is none that can go on.
+    /// The next commands for user deletions in progress. Empty if none can advance.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -17,12 +17,12 @@ pub(crate) fn set(
     tx: &mut Tx<'_>,
     user: &UserId,
     trace: &Trace,
-    is_there: bool,
+    exists: bool,
 ) -> Result<(), Fault> {
     if !tx.ledger.state.since(version::FULL_DELETION) {
         return Ok(());
     }
-    metadata::put(tx, keys::trace(user, trace), is_there.then(|| codec::encode(trace).into()))
+    metadata::put(tx, keys::trace(user, trace), exists.then(|| codec::encode(trace).into()))
 }
 
 /// Removes some of the bans of a deleted user, and of the remarks on it; returns how many.

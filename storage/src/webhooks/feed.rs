@@ -27,7 +27,7 @@ use crate::{Fault, store, users, version};
 /// The feed's state, apart from its queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Feed {
-    /// How much is kept; none without a feed.
+    /// The feed's retention; `None` without a feed.
     pub(crate) kept: Option<FeedKept>,
     /// Samples of the next event's number over time, ascending.
     marks: Vec<Mark>,
@@ -88,12 +88,12 @@ impl Feed {
     }
 
     /// Records to which epoch the events from `next` on belong.
-    fn begin_epoch(&mut self, next: u64, life: u64) {
+    fn begin_epoch(&mut self, next: u64, epoch: u64) {
         self.lives.retain(|(first, _)| *first != next);
         if self.lives.len() >= MAX_LIVES {
             self.lives.remove(0);
         }
-        self.lives.push((next, life));
+        self.lives.push((next, epoch));
     }
 }
 
@@ -128,7 +128,7 @@ fn begin(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
     if begins {
         record_epoch(tx)?;
     }
-    seat(tx)
+    load_feed_queue(tx)
 }
 
 /// Records which epoch writes from now on, if there is a feed.
@@ -224,9 +224,9 @@ pub(crate) fn deliver(
         return Err(Rejection::BadRequest("the webhook is elsewhere".to_owned()).into());
     }
     let answering = hook.settings.user.clone().zip((taken > hook.taken).then_some(hook.taken));
-    let life = tx.ledger.state.mark().map_or(0, |mark| mark.life);
+    let epoch = tx.ledger.state.mark().map_or(0, |mark| mark.life);
     if let Some(hook) = tx.ledger.state.feed_mut().webhooks.get_mut(id).filter(|_| !is_repeated) {
-        (hook.taken, hook.next, hook.life) = (taken, next, life);
+        (hook.taken, hook.next, hook.life) = (taken, next, epoch);
     }
     Ok(answering)
 }
@@ -252,10 +252,10 @@ fn queue(tx: &Tx<'_>, owner: &UserId) -> Result<UserRecord, Fault> {
 }
 
 /// Loads the feed's queue into the active generation, if there is a feed, so that events can be appended.
-pub(crate) fn seat(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    let wanted = tx.ledger.state.feed.kept.is_some();
-    if wanted != tx.hot.active.feed.is_some() {
-        let slot = if wanted { Some(tx.user_slot(&UserId::feed())?) } else { None };
+pub(crate) fn load_feed_queue(tx: &mut Tx<'_>) -> Result<(), Fault> {
+    let requested = tx.ledger.state.feed.kept.is_some();
+    if requested != tx.hot.active.feed.is_some() {
+        let slot = if requested { Some(tx.user_slot(&UserId::feed())?) } else { None };
         tx.write(|to| to.active.feed = slot);
     }
     Ok(())
@@ -281,7 +281,7 @@ pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Removes the records about a webhook that is gone. What it replied to stays, for one that is set under its name again.
+/// Removes a deleted webhook's records. Its replied ranges remain, in case the name is reused.
 pub(crate) fn forget_webhook(tx: &mut Tx<'_>, id: WebhookId) -> Result<(), Fault> {
     if !tx.ledger.state.since(version::BOT_REPLIES) {
         return Ok(());

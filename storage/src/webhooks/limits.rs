@@ -1,12 +1,12 @@
 //! The limits of webhooks.
 
-/// Most webhooks.
+/// Maximum webhooks.
 pub const MAX_WEBHOOKS: usize = 32;
 /// Longest address of a webhook, in bytes.
 pub const MAX_URL_BYTES: usize = 2_048;
-/// Most secrets that a webhook's calls are signed with at a time.
+/// Maximum secrets that a webhook's calls are signed with at a time.
 pub const MAX_WEBHOOK_SECRETS: usize = 4;
-/// Most kinds of events that a webhook names.
+/// Maximum kinds of events that a webhook names.
 pub const MAX_WEBHOOK_KINDS: usize = 32;
 /// The number of time steps in which the feed removes old events.
 pub const FEED_MARKS: usize = 32;

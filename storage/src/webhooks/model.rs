@@ -34,7 +34,7 @@ pub struct WebhookSettings {
     pub secrets: Vec<String>,
     /// Kinds of events that it wants; empty for all.
     pub kinds: Vec<String>,
-    /// Why nothing is sent to it, if that is so.
+    /// The reason, if it is paused.
     pub paused: Option<String>,
 }
 
@@ -63,7 +63,7 @@ pub struct Webhook {
 /// The feed's public status.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeedStatus {
-    /// How much is kept, while there is a feed.
+    /// The feed's retention; `None` without a feed.
     pub kept: Option<FeedKept>,
     /// The webhooks, in the order of their names.
     pub webhooks: Vec<(WebhookId, Webhook)>,
@@ -74,12 +74,12 @@ pub struct FeedStatus {
 impl FeedStatus {
     /// An event ID that stays unique even after a restore.
     pub fn event_id(&self, seq: u64) -> String {
-        let life = self.lives.iter().rev().find(|(first, _)| *first <= seq);
-        event_id(life.map_or(0, |(_, life)| *life), seq)
+        let epoch = self.lives.iter().rev().find(|(first, _)| *first <= seq);
+        event_id(epoch.map_or(0, |(_, epoch)| *epoch), seq)
     }
 }
 
 /// Names an event by its number and the epoch that gave it.
-pub fn event_id(life: u64, seq: u64) -> String {
-    format!("evt_{life:016x}{seq:x}")
+pub fn event_id(epoch: u64, seq: u64) -> String {
+    format!("evt_{epoch:016x}{seq:x}")
 }

@@ -1,4 +1,4 @@
-//! The codec's promises: what goes in comes out, and nothing else is taken.
+//! Codec tests: values round-trip, and all other input is rejected.
 
 use bytes::Bytes;
 use proptest::collection::vec;

@@ -1,7 +1,7 @@
-//! One suite for all engines: what the cold tier relies on, and nothing else.
+//! A conformance suite for all engines, covering what the cold tier relies on.
 //!
-//! Each test runs on a lab that can close and open its engine again. For the engine in memory,
-//! closing is a crash that forgets everything that was not flushed, the worst that may happen.
+//! Each test's fixture can reopen its engine. For the in-memory engine, that is a worst-case crash which loses all
+//! unflushed data.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -18,12 +18,12 @@ use roost_storage::engine::{self, Change, Direction, Engine, EngineKind, Pair, S
 use tempfile::TempDir;
 
 /// An engine and the means to reopen it.
-enum Lab {
+enum Fixture {
     Memory(Arc<MemoryEngine>),
     Disk { kind: EngineKind, folder: TempDir, engine: Option<Arc<dyn Engine>> },
 }
 
-impl Lab {
+impl Fixture {
     fn memory() -> Self {
         Self::Memory(Arc::new(MemoryEngine::new()))
     }
@@ -68,8 +68,8 @@ fn all(engine: &dyn Engine) -> Vec<Pair> {
     engine.scan(&[], &[0xff; 8], usize::MAX).unwrap()
 }
 
-fn keys_are_in_byte_order_whatever_the_order_of_writes(lab: &Lab) {
-    let engine = lab.engine();
+fn keys_are_in_byte_order_whatever_the_order_of_writes(fixture: &Fixture) {
+    let engine = fixture.engine();
     let keys: [&[u8]; 6] = [b"\x00", b"\x00\x00", b"a", b"a\x00", b"a\xff", b"\xfe"];
     for key in [3, 1, 5, 0, 4, 2] {
         engine.write(vec![put(keys[key], [key as u8])]).unwrap();
@@ -78,8 +78,8 @@ fn keys_are_in_byte_order_whatever_the_order_of_writes(lab: &Lab) {
     assert_eq!(found, keys);
 }
 
-fn scans_give_the_half_open_range_in_both_directions(lab: &Lab) {
-    let engine = lab.engine();
+fn scans_give_the_half_open_range_in_both_directions(fixture: &Fixture) {
+    let engine = fixture.engine();
     engine.write(vec![put("a", "1"), put("b", "2"), put("c", "3"), put("d", "4")]).unwrap();
     assert_eq!(engine.scan(b"b", b"d", 9).unwrap(), pairs(&[("b", "2"), ("c", "3")]));
     assert_eq!(engine.scan_back(b"b", b"d", 9).unwrap(), pairs(&[("c", "3"), ("b", "2")]));
@@ -87,8 +87,8 @@ fn scans_give_the_half_open_range_in_both_directions(lab: &Lab) {
     assert_eq!(engine.scan_back(b"", b"\xff", 9).unwrap().len(), 4);
 }
 
-fn scans_stop_at_their_limit(lab: &Lab) {
-    let engine = lab.engine();
+fn scans_stop_at_their_limit(fixture: &Fixture) {
+    let engine = fixture.engine();
     engine.write(vec![put("a", "1"), put("b", "2"), put("c", "3")]).unwrap();
     assert_eq!(engine.scan(b"a", b"z", 2).unwrap(), pairs(&[("a", "1"), ("b", "2")]));
     assert_eq!(engine.scan_back(b"a", b"z", 2).unwrap(), pairs(&[("c", "3"), ("b", "2")]));
@@ -96,8 +96,8 @@ fn scans_stop_at_their_limit(lab: &Lab) {
     assert_eq!(engine.scan_back(b"a", b"z", 0).unwrap(), []);
 }
 
-fn empty_and_reversed_ranges_hold_nothing(lab: &Lab) {
-    let engine = lab.engine();
+fn empty_and_reversed_ranges_hold_nothing(fixture: &Fixture) {
+    let engine = fixture.engine();
     assert_eq!(all(engine), []);
     engine.write(vec![put("b", "2")]).unwrap();
     for (start, end) in [("b", "b"), ("c", "a"), ("c", "z"), ("", "b")] {
@@ -106,9 +106,9 @@ fn empty_and_reversed_ranges_hold_nothing(lab: &Lab) {
     }
 }
 
-fn sorted_changes_go_over_older_and_under_newer_ones(lab: &mut Lab) {
+fn sorted_changes_go_over_older_and_under_newer_ones(fixture: &mut Fixture) {
     let large = "x".repeat(5_000);
-    let engine = lab.engine();
+    let engine = fixture.engine();
     engine.write(vec![put("a", "old"), put("b", "old"), put("d", "old")]).unwrap();
     let mut sorted = vec![put("a", "sorted"), delete("b"), put("c", &large)];
     sorted.extend((0..500).map(|n| put(format!("n{n:03}"), [n as u8; 300])));
@@ -117,16 +117,16 @@ fn sorted_changes_go_over_older_and_under_newer_ones(lab: &mut Lab) {
     engine.write_sorted(&mut |_| Ok(())).unwrap();
     engine.write(vec![put("a", "new")]).unwrap();
     engine.flush().unwrap();
-    lab.reopen();
-    let engine = lab.engine();
+    fixture.reopen();
+    let engine = fixture.engine();
     let expected = pairs(&[("a", "new"), ("c", &large), ("d", "old")]);
     assert_eq!(engine.scan(b"a", b"e", 9).unwrap(), expected);
     assert_eq!(engine.get(b"n499").unwrap(), Some(vec![(499 % 256) as u8; 300]));
     assert_eq!(engine.scan(b"n", b"o", usize::MAX).unwrap().len(), 500);
 }
 
-fn a_visitor_breaks_off_when_it_wants(lab: &Lab) {
-    let engine = lab.engine();
+fn a_visitor_breaks_off_when_it_wants(fixture: &Fixture) {
+    let engine = fixture.engine();
     engine.write(vec![put("a", "1"), put("b", "2"), put("c", "3")]).unwrap();
     let mut seen = Vec::new();
     engine
@@ -138,8 +138,8 @@ fn a_visitor_breaks_off_when_it_wants(lab: &Lab) {
     assert_eq!(seen, [b"c", b"b"]);
 }
 
-fn the_last_change_of_a_key_wins(lab: &Lab) {
-    let engine = lab.engine();
+fn the_last_change_of_a_key_wins(fixture: &Fixture) {
+    let engine = fixture.engine();
     engine.write(vec![put("k", "1"), put("k", "2"), put("gone", "x"), delete("gone")]).unwrap();
     engine.write(vec![delete("back"), put("back", "y"), delete("never")]).unwrap();
     assert_eq!(all(engine), pairs(&[("back", "y"), ("k", "2")]));
@@ -148,82 +148,82 @@ fn the_last_change_of_a_key_wins(lab: &Lab) {
     assert_eq!(engine.get(b"back").unwrap(), None);
 }
 
-fn empty_values_are_values(lab: &Lab) {
-    let engine = lab.engine();
+fn empty_values_are_values(fixture: &Fixture) {
+    let engine = fixture.engine();
     engine.write(vec![put("k", "")]).unwrap();
     assert_eq!(engine.get(b"k").unwrap(), Some(Vec::new()));
     assert_eq!(all(engine), pairs(&[("k", "")]));
 }
 
-fn values_of_a_mebibyte_come_back_whole(lab: &mut Lab) {
+fn values_of_a_mebibyte_come_back_whole(fixture: &mut Fixture) {
     let value = |n: u8| (0..1024 * 1024).map(|at: u32| (at >> 8) as u8 ^ n).collect::<Vec<_>>();
     for n in 0..5 {
-        lab.engine().write(vec![put([n], value(n))]).unwrap();
+        fixture.engine().write(vec![put([n], value(n))]).unwrap();
     }
-    lab.engine().flush().unwrap();
-    lab.reopen();
+    fixture.engine().flush().unwrap();
+    fixture.reopen();
     for n in 0..5 {
-        assert!(lab.engine().get(&[n]).unwrap().unwrap() == value(n), "value {n}");
+        assert!(fixture.engine().get(&[n]).unwrap().unwrap() == value(n), "value {n}");
     }
 }
 
-fn what_was_flushed_is_there_after_opening_again(lab: &mut Lab) {
-    lab.engine().write(vec![put("a", "1"), put("b", "2"), put("c", "3")]).unwrap();
-    lab.engine().flush().unwrap();
-    lab.engine().write(vec![delete("b"), put("c", "4")]).unwrap();
-    lab.engine().flush().unwrap();
+fn what_was_flushed_is_there_after_opening_again(fixture: &mut Fixture) {
+    fixture.engine().write(vec![put("a", "1"), put("b", "2"), put("c", "3")]).unwrap();
+    fixture.engine().flush().unwrap();
+    fixture.engine().write(vec![delete("b"), put("c", "4")]).unwrap();
+    fixture.engine().flush().unwrap();
     for _ in 0..3 {
-        lab.reopen();
-        assert_eq!(all(lab.engine()), pairs(&[("a", "1"), ("c", "4")]));
+        fixture.reopen();
+        assert_eq!(all(fixture.engine()), pairs(&[("a", "1"), ("c", "4")]));
     }
 }
 
-fn what_comes_after_a_clearing_outlives_a_restart(lab: &mut Lab) {
-    lab.engine().write(vec![put("a", "old"), put("b", "old")]).unwrap();
-    lab.engine().flush().unwrap();
-    lab.engine().clear().unwrap();
+fn what_comes_after_a_clearing_outlives_a_restart(fixture: &mut Fixture) {
+    fixture.engine().write(vec![put("a", "old"), put("b", "old")]).unwrap();
+    fixture.engine().flush().unwrap();
+    fixture.engine().clear().unwrap();
     let later = [put("a", "new"), put("c", "new")];
     let feed = |sink: &mut Sink<'_>| later.iter().try_for_each(|change| sink(change.as_ref()));
-    lab.engine().write_sorted(&mut { feed }).unwrap();
-    lab.engine().write(vec![put("d", "new")]).unwrap();
-    lab.engine().flush().unwrap();
-    lab.reopen();
+    fixture.engine().write_sorted(&mut { feed }).unwrap();
+    fixture.engine().write(vec![put("d", "new")]).unwrap();
+    fixture.engine().flush().unwrap();
+    fixture.reopen();
     let expected = pairs(&[("a", "new"), ("c", "new"), ("d", "new")]);
-    assert_eq!(lab.engine().scan(b"a", b"z", 9).unwrap(), expected);
+    assert_eq!(fixture.engine().scan(b"a", b"z", 9).unwrap(), expected);
 }
 
-fn clearing_leaves_nothing_and_can_be_repeated(lab: &mut Lab) {
+fn clearing_leaves_nothing_and_can_be_repeated(fixture: &mut Fixture) {
     for round in 0..3 {
         let many = (0..500_u32).map(|n| put(n.to_be_bytes(), "x")).collect();
-        lab.engine().write(many).unwrap();
-        lab.engine().flush().unwrap();
-        lab.engine().clear().unwrap();
-        lab.engine().clear().unwrap();
-        assert_eq!(all(lab.engine()), [], "round {round}");
-        lab.engine().write(vec![put("new", "1")]).unwrap();
-        lab.engine().flush().unwrap();
-        lab.reopen();
-        assert_eq!(all(lab.engine()), pairs(&[("new", "1")]), "round {round}");
+        fixture.engine().write(many).unwrap();
+        fixture.engine().flush().unwrap();
+        fixture.engine().clear().unwrap();
+        fixture.engine().clear().unwrap();
+        assert_eq!(all(fixture.engine()), [], "round {round}");
+        fixture.engine().write(vec![put("new", "1")]).unwrap();
+        fixture.engine().flush().unwrap();
+        fixture.reopen();
+        assert_eq!(all(fixture.engine()), pairs(&[("new", "1")]), "round {round}");
     }
 }
 
-fn many_batches_add_up(lab: &mut Lab) {
+fn many_batches_add_up(fixture: &mut Fixture) {
     const KEYS: u32 = 6_000;
     for chunk in (0..KEYS).collect::<Vec<_>>().chunks(333) {
         let changes = chunk.iter().map(|n| put(n.to_be_bytes(), n.to_string())).collect();
-        lab.engine().write(changes).unwrap();
+        fixture.engine().write(changes).unwrap();
     }
     let odd = (0..KEYS).filter(|n| n % 2 == 1).map(|n| delete(n.to_be_bytes())).collect();
-    lab.engine().write(odd).unwrap();
-    lab.engine().flush().unwrap();
-    lab.reopen();
+    fixture.engine().write(odd).unwrap();
+    fixture.engine().flush().unwrap();
+    fixture.reopen();
     let expected = (0..KEYS).step_by(2).map(|n| (n.to_be_bytes().to_vec(), n.to_string().into()));
-    assert_eq!(all(lab.engine()), expected.collect::<Vec<Pair>>());
-    assert!(lab.engine().disk_bytes().unwrap() > 0);
+    assert_eq!(all(fixture.engine()), expected.collect::<Vec<Pair>>());
+    assert!(fixture.engine().disk_bytes().unwrap() > 0);
 }
 
-fn a_snapshot_shows_one_moment_where_the_engine_can_hold_it(lab: &mut Lab) {
-    let engine = lab.engine();
+fn a_snapshot_shows_one_moment_where_the_engine_can_hold_it(fixture: &mut Fixture) {
+    let engine = fixture.engine();
     engine.write(vec![put("a", "1"), put("b", "2"), put("c", "3")]).unwrap();
     let Some(snapshot) = engine.snapshot() else { return };
     let seen = |direction| {
@@ -246,7 +246,7 @@ fn a_snapshot_shows_one_moment_where_the_engine_can_hold_it(lab: &mut Lab) {
     assert_eq!(all(engine), []);
 }
 
-fn random_changes_and_scans_agree_with_an_ordered_map(lab: &mut Lab) {
+fn random_changes_and_scans_agree_with_an_ordered_map(fixture: &mut Fixture) {
     let mut runner = TestRunner::deterministic();
     let key = || vec(0..3_u8, 1..4);
     let change = prop_oneof![
@@ -264,30 +264,30 @@ fn random_changes_and_scans_agree_with_an_ordered_map(lab: &mut Lab) {
                 Change::Delete(key) => model.remove(&key),
             };
         }
-        lab.engine().write(changes).unwrap();
+        fixture.engine().write(changes).unwrap();
         let inside = || model.iter().filter(|(key, _)| start <= **key && **key < end);
         let pair = |(key, value): (&Vec<u8>, &Vec<u8>)| (key.clone(), value.clone());
         let forth: Vec<_> = inside().take(limit).map(pair).collect();
         let back: Vec<_> = inside().rev().take(limit).map(pair).collect();
-        assert_eq!(lab.engine().scan(&start, &end, limit).unwrap(), forth);
-        assert_eq!(lab.engine().scan_back(&start, &end, limit).unwrap(), back);
-        assert_eq!(lab.engine().get(&key).unwrap().as_ref(), model.get(&key));
+        assert_eq!(fixture.engine().scan(&start, &end, limit).unwrap(), forth);
+        assert_eq!(fixture.engine().scan_back(&start, &end, limit).unwrap(), back);
+        assert_eq!(fixture.engine().get(&key).unwrap().as_ref(), model.get(&key));
     }
-    lab.engine().flush().unwrap();
-    lab.reopen();
-    assert_eq!(all(lab.engine()), model.into_iter().collect::<Vec<_>>());
+    fixture.engine().flush().unwrap();
+    fixture.reopen();
+    assert_eq!(all(fixture.engine()), model.into_iter().collect::<Vec<_>>());
 }
 
 macro_rules! conformance {
     ($($test:ident,)*) => {
         mod memory {
-            $(#[test] fn $test() { super::$test(&mut super::Lab::memory()); })*
+            $(#[test] fn $test() { super::$test(&mut super::Fixture::memory()); })*
         }
         mod sled {
-            $(#[test] fn $test() { super::$test(&mut super::Lab::disk(super::EngineKind::Sled)); })*
+            $(#[test] fn $test() { super::$test(&mut super::Fixture::disk(super::EngineKind::Sled)); })*
         }
         mod fjall {
-            $(#[test] fn $test() { super::$test(&mut super::Lab::disk(super::EngineKind::Fjall)); })*
+            $(#[test] fn $test() { super::$test(&mut super::Fixture::disk(super::EngineKind::Fjall)); })*
         }
     };
 }
@@ -374,7 +374,7 @@ fn a_crash_in_memory_keeps_what_was_flushed_and_any_of_the_rest() {
 }
 
 #[test]
-fn an_engine_that_was_told_to_fail_stays_failed() {
+fn an_injected_engine_failure_persists() {
     let engine = MemoryEngine::new();
     engine.fail_after(1);
     engine.write(vec![put("a", "1")]).unwrap();

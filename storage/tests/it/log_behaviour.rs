@@ -44,19 +44,19 @@ fn entries_are_readable_before_they_are_durable() {
 }
 
 #[test]
-fn calls_that_wait_share_one_sync_and_are_told_in_their_order() {
+fn waiting_calls_share_one_sync_and_complete_in_order() {
     let (disk, log) = log_in_a_sync();
     let (sender, order) = channel();
-    let told = |number: u64| {
+    let reported = |number: u64| {
         let sender = sender.clone();
         Box::new(move |outcome: Result<(), Fault>| sender.send((number, outcome.is_ok())).unwrap())
     };
     for number in 1..100 {
-        log.append(entries(number..number + 1, 300), told(number)).unwrap();
+        log.append(entries(number..number + 1, 300), reported(number)).unwrap();
     }
-    log.save_vote("vote".into(), told(100)).unwrap();
-    log.truncate_after(Some(at(1, 50)), told(101)).unwrap();
-    log.truncate_after(Some(at(1, 50)), told(102)).unwrap(); // Changes nothing, but keeps its place.
+    log.save_vote("vote".into(), reported(100)).unwrap();
+    log.truncate_after(Some(at(1, 50)), reported(101)).unwrap();
+    log.truncate_after(Some(at(1, 50)), reported(102)).unwrap(); // Changes nothing, but keeps its place.
     disk.gate.open();
     for number in 1..=102 {
         assert_eq!(order.recv_timeout(Duration::from_secs(60)).unwrap(), (number, true));
@@ -81,7 +81,7 @@ fn a_truncated_entry_does_not_come_back_while_its_bytes_are_on_their_way() {
 }
 
 #[test]
-fn a_failed_sync_is_told_to_all_who_wait_and_to_all_who_come() {
+fn a_failed_sync_fails_all_pending_and_later_calls() {
     let (disk, log) = log_in_a_sync();
     let (vote, vote_outcome) = done();
     log.save_vote("v".into(), vote).unwrap();

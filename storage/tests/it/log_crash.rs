@@ -1,6 +1,5 @@
-//! The log survives what a machine can do to it: it is stopped at every single operation on the disk,
-//! under every kind of crash, and must come back with all that was reported as durable and nothing
-//! that was never asked for.
+//! Crashes the log at every disk operation, under every crash policy. It must recover everything reported as durable,
+//! and nothing that was never written.
 
 use std::path::Path;
 
@@ -128,7 +127,7 @@ fn check(case: &Case, disk: &SimDisk, states: &[Model], at_least: usize, what: &
         states[at_least..].contains(&found),
         "{what}: not a state from {at_least} on: {found:?}"
     );
-    // What recovery found is durable now, and the log goes on.
+    // The recovered state is now durable, and the log accepts appends.
     let next = found.state.last.map_or(0, |last| last.index + 1);
     let op = Op::Append(vec![entry(9, next, "next")]);
     run(&log, &op).unwrap();
@@ -277,7 +276,7 @@ fn a_flipped_bit_in_the_log_is_reported_with_file_and_byte() {
     let newest = files.len() - 1;
     for (number, (name, bytes)) in files.iter().enumerate() {
         let bounds = frames(bytes);
-        // The newest frame of all can't be told from a torn write: the next test is about it.
+        // A corrupt last frame is indistinguishable from a torn write. The next test covers it.
         let checked_to =
             if number == newest { bounds[bounds.len() - 2] } else { *bounds.last().unwrap() };
         let header_end = 17 + u32::from_be_bytes(bytes[9..13].try_into().unwrap()) as usize;

@@ -1,4 +1,4 @@
-//! The log's files: what becomes of those of purged segments, and what later ones are made of.
+//! Log files: removal and recycling of purged segments.
 
 use std::path::Path;
 use std::sync::Arc;

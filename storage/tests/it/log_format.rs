@@ -123,7 +123,7 @@ fn the_golden_bytes_give_the_same_log() {
 }
 
 #[test]
-fn a_log_of_the_first_version_is_read_and_goes_on() {
+fn a_log_of_the_first_version_is_read_and_continues() {
     let disk = disk_of(GOLDEN_V1);
     let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
     let mut model = played(ops()).1;

@@ -1,4 +1,4 @@
-//! Random calls, with reopening and crashes in between, against a map that does the same.
+//! Random log operations, reopens and crashes, compared with a model.
 
 use crate::log_support::{Model, Op, at, entry, open, run};
 use proptest::prelude::*;
@@ -6,7 +6,7 @@ use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 
 const SEGMENT_BYTES: u64 = 4096 + 1500;
 
-/// A call, in terms of what the log holds then.
+/// A call, relative to the log's current contents.
 #[derive(Debug, Clone)]
 enum Step {
     Append { count: usize, len: usize, next_term: bool },
@@ -63,7 +63,7 @@ fn call(step: &Step, model: &Model) -> Option<Op> {
     })
 }
 
-/// What a read must give: at least one, and no more once the bytes are passed.
+/// The expected result of a read: at least one entry, and none after the byte limit is exceeded.
 fn expected_read(
     model: &Model,
     from: u64,

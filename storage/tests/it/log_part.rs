@@ -1,4 +1,4 @@
-//! A part of the log in a file: what it has, and that one which was cut or changed is refused.
+//! Exported log ranges: their contents, and rejection of truncated or corrupt files.
 
 use roost_storage::Fault;
 use roost_storage::fs::sim::SimDisk;
@@ -68,9 +68,9 @@ fn a_part_that_was_cut_or_changed_is_refused() {
     for end in 0..part.len() {
         assert!(matches!(read(&part[..end]), Err(Fault::Corrupt(_))), "cut at {end}");
     }
-    for place in 0..part.len() {
+    for index in 0..part.len() {
         let mut changed = part.clone();
-        changed[place] ^= 1;
-        assert!(matches!(read(&changed), Err(Fault::Corrupt(_))), "changed at {place}");
+        changed[index] ^= 1;
+        assert!(matches!(read(&changed), Err(Fault::Corrupt(_))), "changed at {index}");
     }
 }

@@ -1,4 +1,4 @@
-//! The codec, the engines and the log, each by what its callers rely on. One program, since each costs a link.
+//! Tests of the codec, the engines and the log, in one binary to save link time.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 

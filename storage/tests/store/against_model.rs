@@ -359,9 +359,10 @@ fn planted_bugs_are_found() {
             .env_remove(cases::CASE)
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&child.stdout) + String::from_utf8_lossy(&child.stderr);
-        let report = said.split_once("replay with ROOST_TEST_SEED=").map(|(_, report)| report);
+        let output =
+            String::from_utf8_lossy(&child.stdout) + String::from_utf8_lossy(&child.stderr);
+        let report = output.split_once("replay with ROOST_TEST_SEED=").map(|(_, report)| report);
         let is_found = !child.status.success() && report.is_some_and(|it| it.contains(verdict));
-        assert!(is_found, "{} was not found: {said}", bug.name());
+        assert!(is_found, "{} was not found: {output}", bug.name());
     }
 }

@@ -16,7 +16,7 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
 use roost_storage::retention::erasure::{Obstacle, Setting, Stage};
 use roost_storage::retention::{EXPIRED_KEPT_MS, Kept};
-use roost_storage::store::{Chore, LogTail, MetadataKey, NEWEST_RULES, Schedule, Store};
+use roost_storage::store::{Chore, LogTail, MetadataKey, NEWEST_VERSION, Schedule, Store};
 
 use crate::erasure::{due_commands, mark, marks_in, retain_for, with_lifetime};
 use crate::support::*;
@@ -217,9 +217,9 @@ impl Site {
             self.run(command);
             self.marks.push((id.clone(), who.clone(), ends_ms));
         }
-        for (place, command) in recalls {
+        for (index, command) in recalls {
             self.run(command);
-            self.marks[place].2 = self.now_ms;
+            self.marks[index].2 = self.now_ms;
         }
         self.peak_messages = self.peak_messages.max(self.store.counts().messages);
         id
@@ -274,7 +274,7 @@ fn age(
 ) -> Vec<&'static str> {
     let folder = tempfile::tempdir().unwrap();
     let (mut site, setting) = (Site::new(folder.path(), is_released), Setting::default());
-    site.run(Command::Rules { version: NEWEST_RULES });
+    site.run(Command::Rules { version: NEWEST_VERSION });
     let queues = Kept { items: None, ms: Some(retention_days * DAY) };
     site.run(Command::Note { about: MetadataKey::Queues, value: Some(queues.note()) });
     let (mut groups, mut erased_ms) = (Vec::new(), site.now_ms);
@@ -319,7 +319,7 @@ fn age(
         "{} messages, {} at once; peaks and their bounds: {bounds:?}",
         site.sent, site.peak_messages
     );
-    bounds.into_iter().filter(|(_, found, most)| found > most).map(|(what, ..)| what).collect()
+    bounds.into_iter().filter(|(_, found, max)| found > max).map(|(what, ..)| what).collect()
 }
 
 fn generated(days: usize) -> impl Iterator<Item = Day> {

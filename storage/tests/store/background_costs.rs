@@ -10,9 +10,10 @@ use roost_storage::limits::{
     GARBAGE_PER_ENTRY, MAX_MEMBERS_TOLD_OF_CHANGES, RELEASE_STEP, TRIM_STEP,
 };
 use roost_storage::model::{Retention, Role};
-use roost_storage::note::{About, Kept};
+use roost_storage::note::Kept;
 use roost_storage::store::{
-    ExpirySearch, FileSearch, NEWEST_RULES, ReleaseSearch, StreamSearch, TrimSearch, View,
+    ExpirySearch, FileSearch, MetadataKey, NEWEST_VERSION, ReleaseSearch, StreamSearch, TrimSearch,
+    View,
 };
 
 use crate::due::{head, node_under};
@@ -27,19 +28,19 @@ const MANY: usize = 2 * GARBAGE_PER_ENTRY + 100;
 struct Measured {
     node: Node,
     entries: usize,
-    dearest_entry: u64,
-    dearest_step: u64,
+    costliest_entry: u64,
+    costliest_step: u64,
 }
 
 impl Measured {
     fn apply(&mut self, commands: Vec<Command>) {
         let before = self.node.store.records_read();
         assert!(self.node.apply_at(LATER_MS, commands).outcomes.iter().all(Result::is_ok));
-        self.dearest_entry = self.dearest_entry.max(self.node.store.records_read() - before);
+        self.costliest_entry = self.costliest_entry.max(self.node.store.records_read() - before);
         self.entries += 1;
     }
 
-    /// One pass of a search, whose step gives what it found, and whether it has ended.
+    /// Runs one full scan. Each step returns its findings and whether the scan has ended.
     fn pass<S>(
         &mut self,
         mut search: S,
@@ -49,7 +50,7 @@ impl Measured {
             let (store, before) = (&self.node.store, self.node.store.records_read());
             let (found, has_ended) = store.view(|view| step(view, &mut search)).unwrap();
             let entries = store.view(|view| view.pack_entries(found)).unwrap();
-            self.dearest_step = self.dearest_step.max(store.records_read() - before);
+            self.costliest_step = self.costliest_step.max(store.records_read() - before);
             entries.into_iter().for_each(|entry| self.apply(entry));
             if has_ended {
                 return;
@@ -90,20 +91,20 @@ impl Measured {
 /// Fills a store at both sizes, applies the cause and runs all jobs. Gives the larger one.
 fn bounded(size: usize, fill: impl Fn(&mut Node, usize), cause: &[Command]) -> Measured {
     let [few, many] = [size, 4 * size].map(|size| {
-        let mut node = node_under(NEWEST_RULES);
+        let mut node = node_under(NEWEST_VERSION);
         node.group("ann", &[]);
         fill(&mut node, size);
         node.run_at(LATER_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
         node.store.checkpoint().unwrap();
-        let mut measured = Measured { node, entries: 0, dearest_entry: 0, dearest_step: 0 };
+        let mut measured = Measured { node, entries: 0, costliest_entry: 0, costliest_step: 0 };
         measured.apply(cause.to_vec());
         measured.run_jobs();
         assert_whole(&measured.node);
         measured
     });
     for (what, few, many) in [
-        ("an entry", few.dearest_entry, many.dearest_entry),
-        ("a step", few.dearest_step, many.dearest_step),
+        ("an entry", few.costliest_entry, many.costliest_entry),
+        ("a step", few.costliest_step, many.costliest_step),
     ] {
         assert!(many <= few + few / 4, "{what} reads {few} records, then {many}, after {cause:?}");
     }
@@ -229,7 +230,7 @@ fn a_queue_is_not_read_to_its_end_for_the_age_of_its_head() {
         );
     };
     let limit = Command::Note {
-        about: About::Queues,
+        about: MetadataKey::Queues,
         value: Some(Kept { items: None, ms: Some(5) }.note()),
     };
     let after = bounded(4 * TRIM_STEP as usize, fill, &[limit]);

@@ -153,9 +153,9 @@ fn sizes_are_checked_before_anything() {
 #[test]
 fn only_those_who_run_a_channel_send_to_it() {
     let mut node = Node::new();
-    let made = node.run(create("alice", ConversationKind::Channel, &["bob"], "1")).unwrap();
+    let created = node.run(create("alice", ConversationKind::Channel, &["bob"], "1")).unwrap();
     let id = conversation("c-0-1");
-    assert_eq!(made, Reply::Created { conversation: id, duplicate: false });
+    assert_eq!(created, Reply::Created { conversation: id, duplicate: false });
     node.run(send("alice", "c-0-1", "2", "news")).unwrap();
     assert!(matches!(refused(&mut node, send("bob", "c-0-1", "1", "re")), Rejection::Forbidden(_)));
     let adding = add(by("bob"), "c-0-1", &["carol"]);
@@ -227,7 +227,7 @@ fn a_direct_conversation_has_exactly_one_other_member() {
 }
 
 #[test]
-fn adding_tells_the_old_members_of_each_and_the_new_ones_of_themselves() {
+fn adding_notifies_old_members_of_each_join_and_new_ones_of_their_own() {
     let mut node = Node::new();
     let id = node.group("alice", &["bob"]);
     let count = node.run(add(by("bob"), &id, &["dave", "bob", "carol", "carol"]));
@@ -280,14 +280,14 @@ fn one_command_appends_a_bounded_number_of_references() {
     let id = node.group("alice", &members);
     let more: Vec<String> = (0..200).map(|n| format!("n{n}")).collect();
     let more: Vec<&str> = more.iter().map(String::as_str).collect();
-    // Each of the 1,001 members is told of each of the new ones, who are told of themselves.
-    let most = MAX_FAN_OUT / (MAX_MEMBERS_PER_COMMAND + 2);
-    let too_many = add(Actor::Admin, &id, &more[..=most]);
+    // Each new member causes an item for all 1,001 members, and one for itself.
+    let max = MAX_FAN_OUT / (MAX_MEMBERS_PER_COMMAND + 2);
+    let too_many = add(Actor::Admin, &id, &more[..=max]);
     assert!(matches!(refused(&mut node, too_many), Rejection::TooLarge(_)));
-    node.run(add(Actor::Admin, &id, &more[..most])).unwrap();
+    node.run(add(Actor::Admin, &id, &more[..max])).unwrap();
     node.run(send("m7", &id, "1", "hi")).unwrap();
-    assert_eq!(node.store.queue_bounds(&user("alice")).unwrap().tail, 2 + most as u64);
-    let too_many = remove(Actor::Admin, &id, &members[..most + 1]);
+    assert_eq!(node.store.queue_bounds(&user("alice")).unwrap().tail, 2 + max as u64);
+    let too_many = remove(Actor::Admin, &id, &members[..max + 1]);
     assert!(matches!(refused(&mut node, too_many), Rejection::TooLarge(_)));
     node.run(delete(&id)).unwrap();
     node.store.recount().unwrap();

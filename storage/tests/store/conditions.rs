@@ -1,11 +1,11 @@
-//! Conditional commands: compare-and-set on notes, webhooks, the feed and the settings version.
+//! Conditional commands: compare-and-set on metadata, webhooks, the feed and the settings version.
 
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{FeedKept, WebhookSettings};
 use roost_storage::limits::MAX_ENTRY_BYTES;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use crate::support::*;
@@ -16,11 +16,11 @@ fn node() -> Node {
     node
 }
 
-fn keys() -> About {
-    About::Setting("keys".parse().unwrap())
+fn keys() -> MetadataKey {
+    MetadataKey::Setting("keys".parse().unwrap())
 }
 
-fn set(about: About, value: Option<&'static str>) -> Command {
+fn set(about: MetadataKey, value: Option<&'static str>) -> Command {
     Command::Note { about, value: value.map(Bytes::from) }
 }
 
@@ -34,7 +34,7 @@ fn of_two_changes_from_the_same_value_only_the_first_is_applied() {
     let both = vec![swap(None, Some("a")), swap(None, Some("b"))];
     assert_eq!(node.apply_at(0, both).outcomes, [Ok(Reply::Done), Err(Rejection::Changed)]);
     node.reopen();
-    assert_eq!(node.store.view(|view| view.note(&keys())).unwrap().unwrap(), "a");
+    assert_eq!(node.store.view(|view| view.metadata(&keys())).unwrap().unwrap(), "a");
     assert_eq!(node.run(swap(Some("b"), None)), Err(Rejection::Changed));
     assert_eq!(node.run(swap(Some("a"), None)), Ok(Reply::Done));
     assert_eq!(node.run(swap(Some(""), Some("c"))), Err(Rejection::Changed));
@@ -46,9 +46,9 @@ fn a_command_checked_against_older_settings_leaves_no_trace() {
     let mut node = node();
     let send = |version| send_to("alice", "bob", "1", "hi").only_if(Condition::Settings(version));
     node.run(set(keys(), Some("a"))).unwrap();
-    // Neither the same value again nor another kind of note is a change of the settings.
+    // Neither the same value again nor another kind of metadata is a change of the settings.
     node.run(set(keys(), Some("a"))).unwrap();
-    node.run(set(About::User(user("carol")), Some("a"))).unwrap();
+    node.run(set(MetadataKey::User(user("carol")), Some("a"))).unwrap();
     assert_eq!(node.store.settings_version(), Some(1));
     // A setting that returns to an earlier value has a new version all the same.
     node.run(set(keys(), None)).unwrap();
@@ -89,7 +89,7 @@ fn a_webhook_and_the_feed_change_only_from_what_was_read() {
 }
 
 #[test]
-fn older_rules_know_neither_conditions_nor_a_settings_version() {
+fn older_versions_have_neither_conditions_nor_a_settings_version() {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::RETENTION }).unwrap();
     node.run(set(keys(), Some("a"))).unwrap();

@@ -1,11 +1,12 @@
-//! What the queries behind every screen read, at one size and at ten times that: in memory, after a checkpoint, and after
-//! a restart. The first request after a start builds its summary (decision 9); those that follow are measured.
+//! Records read by common queries, at one size and at ten times that: in memory, after a checkpoint, and after a
+//! restart. The first request after a start builds its summary (decision 9); those that follow are measured.
 
 use roost_storage::Fault;
-use roost_storage::command::{Attempt, Command, Target, Wanted};
+use roost_storage::command::{Attempt, Command, Target};
 use roost_storage::limits::{ENDINGS_BLOCK, MAX_BODY_BYTES};
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationKind, Extras, Tone};
-use roost_storage::store::{Activity, HistoryRange, NEWEST_RULES, Prefix, Reading, View};
+use roost_storage::store::{Activity, HistoryRange, NEWEST_VERSION, Prefix, Reading, View};
 
 use crate::support::*;
 use crate::threads::post;
@@ -25,7 +26,7 @@ fn compare(
 ) {
     let costs = [size, 10 * size].map(|size| {
         let mut node = Node::new();
-        node.run_at(1_000, Command::Rules { version: NEWEST_RULES }).unwrap();
+        node.run_at(1_000, Command::Rules { version: NEWEST_VERSION }).unwrap();
         fill(&mut node, size);
         let in_memory = measure(&mut node, size);
         node.store.checkpoint().unwrap();
@@ -64,7 +65,7 @@ fn the_first_page_by_activity_is_cheap_at_once_and_the_whole_list_is_linear() {
             let (read, (page, _)) = reads(node, |view| {
                 view.conversations_by_activity(&user("shop"), listed.last(), 20, 0)
             });
-            listed.extend(page.into_iter().map(|(place, _)| place));
+            listed.extend(page.into_iter().map(|(position, _)| position));
             read
         });
         let read = read.sum::<u64>();
@@ -78,7 +79,7 @@ fn the_first_page_by_activity_is_cheap_at_once_and_the_whole_list_is_linear() {
 #[test]
 fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
     let mut node = Node::new();
-    node.run_at(1, Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run_at(1, Command::Rules { version: NEWEST_VERSION }).unwrap();
     let oldest = node.group("shop", &[]);
     shop(&mut node, 10);
     let list = |node: &Node, size: usize| {
@@ -87,7 +88,7 @@ fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
             let (_, (page, more)) = reads(node, |view| {
                 view.conversations_by_activity(&user("shop"), listed.last(), size, 0)
             });
-            listed.extend(page.into_iter().map(|(place, _)| place));
+            listed.extend(page.into_iter().map(|(position, _)| position));
             if !more {
                 return listed;
             }
@@ -109,7 +110,7 @@ fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
 #[test]
 fn a_cached_order_by_activity_equals_a_new_one_after_the_clock_was_ahead() {
     let mut node = Node::new();
-    node.run_at(1, Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run_at(1, Command::Rules { version: NEWEST_VERSION }).unwrap();
     for n in 0..=10 {
         let at_ms = if n < 10 { 4_000_000_000 + n } else { 2_000 };
         node.run_at(at_ms, create("shop", ConversationKind::Group, &[], &n.to_string())).unwrap();
@@ -117,7 +118,7 @@ fn a_cached_order_by_activity_equals_a_new_one_after_the_clock_was_ahead() {
     let list = |node: &Node| {
         let (_, (page, _)) =
             reads(node, |view| view.conversations_by_activity(&user("shop"), None, 50, 0));
-        page.into_iter().map(|(place, _)| place).collect::<Vec<_>>()
+        page.into_iter().map(|(position, _)| position).collect::<Vec<_>>()
     };
     let newest = list(&node).pop().unwrap();
     assert_eq!(newest.at_ms.0, 2_000);
@@ -138,7 +139,7 @@ fn history_and_the_list_pass_over_ended_messages() {
             client_id: client_id(&n.to_string()),
             attempt: Attempt(1),
             asked: None,
-            wanted: Wanted::Message {
+            wanted: PostRequest::Message {
                 target: Target::Conversation(conversation(&id)),
                 body: "goes".into(),
                 content_type: None,
@@ -183,7 +184,7 @@ fn history_and_the_list_pass_over_ended_messages() {
 #[test]
 fn long_runs_of_messages_are_counted_exactly_while_they_end() {
     let mut node = Node::new();
-    node.run_at(1_000, Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run_at(1_000, Command::Rules { version: NEWEST_VERSION }).unwrap();
     shop(&mut node, 20);
     let (id, count) = (node.group("ann", &["shop"]), 6 * ENDINGS_BLOCK);
     let began_ms = node.store.now_ms();

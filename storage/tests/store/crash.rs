@@ -1,9 +1,8 @@
-//! The store, stopped everywhere in turn.
+//! Crashes the store at every disk and engine operation.
 //!
-//! One script of entries, checkpoints, an export and a snapshot install is stopped before each
-//! operation of the disk (write, sync, rename, …) and in each of the engine. After a crash the
-//! store opens, has at least the last acknowledged checkpoint, and the log from there leads to
-//! exactly the state of a run that nothing interrupted.
+//! One script of entries, checkpoints, an export and a snapshot install is stopped before each operation of the disk
+//! (write, sync, rename, …) and in each of the engine. After a crash the store opens, has at least the last acknowledged
+//! checkpoint, and the log from there leads to exactly the state of a run that nothing interrupted.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -106,7 +105,7 @@ impl Machine {
     }
 }
 
-/// What the log leads to.
+/// The expected state after the whole log.
 #[derive(Debug, PartialEq, Eq)]
 struct End {
     digest: (Option<LogPosition>, Digest),
@@ -262,7 +261,7 @@ fn one_failed_operation_stops_the_store_until_it_is_opened_again() {
 }
 
 #[test]
-fn a_damaged_snapshot_is_refused_and_the_store_goes_on() {
+fn a_damaged_snapshot_is_refused_and_the_store_continues() {
     let reference = Reference::new();
     let machine = Machine::new();
     let store = machine.open().unwrap();

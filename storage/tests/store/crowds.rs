@@ -1,4 +1,4 @@
-//! Conversations of thousands: who comes, goes and runs them, and who is told.
+//! Conversations with thousands of members: joins, departures, roles and notifications.
 
 use std::sync::Arc;
 
@@ -63,7 +63,7 @@ fn listed(node: &Node) -> Vec<(UserId, Role)> {
 }
 
 #[test]
-fn a_large_groups_members_are_told_of_themselves_alone() {
+fn a_large_groups_members_are_notified_of_themselves_alone() {
     let mut node = crowded(MAX_MEMBERS_TOLD_OF_CHANGES);
     let before = node.queue("alice").len();
     node.run(add(Actor::Admin, GROUP, &["last"])).unwrap();
@@ -77,8 +77,8 @@ fn a_large_groups_members_are_told_of_themselves_alone() {
 
     node.run(send("bob", GROUP, "1", "hello, all")).unwrap();
     for who in ["alice", "last", &member(4_321)] {
-        let told = node.queue(who);
-        assert!(told.last().unwrap().ends_with("g-0-1#1 bob: hello, all"), "{told:?}");
+        let items = node.queue(who);
+        assert!(items.last().unwrap().ends_with("g-0-1#1 bob: hello, all"), "{items:?}");
     }
     assert_eq!(node.queue("one").len(), 2);
     assert_whole(&node);
@@ -127,7 +127,7 @@ fn a_group_is_full_at_some_time() {
 }
 
 #[test]
-fn before_the_fourth_rules_groups_end_at_five_thousand() {
+fn before_version_4_groups_end_at_five_thousand() {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::WEBHOOKS }).unwrap();
     node.run(group("alice", &["bob"], "g")).unwrap();

@@ -1,5 +1,5 @@
-//! Whichever of the engine's files is gone or has a flipped bit, a node can tell: the store is as it was, or as it was
-//! earlier, or says that it is damaged. Any other fault would leave the node waiting for a person.
+//! Corruption detection: with any engine file missing or bit-flipped, the store is intact, at an earlier state, or
+//! reported as corrupt. Any other fault would need an operator.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -59,8 +59,7 @@ impl Written {
         }
     }
 
-    /// Opens a copy in which one file has other bytes, or is gone, and reads all of it. Says what a node would not
-    /// understand.
+    /// Reads all of a copy in which one file is altered or missing. Returns any outcome that a node could not handle.
     fn misread(&self, file: &Path, instead: Option<&[u8]>) -> Option<String> {
         let copy = tempfile::tempdir().unwrap();
         let (kind, root) = (self.kind, copy.path());
@@ -82,14 +81,14 @@ impl Written {
         }
     }
 
-    /// Flips one bit at each of these places of a file, one at a time.
-    fn flip(&self, file: &Path, places: impl Iterator<Item = usize>) -> Vec<String> {
-        let misread = |place: usize| {
+    /// Flips one bit at each of these offsets, one at a time.
+    fn flip(&self, file: &Path, positions: impl Iterator<Item = usize>) -> Vec<String> {
+        let misread = |index: usize| {
             let mut bytes = self.files[file].clone();
-            bytes[place] ^= 1 << (place % 8);
-            Some(format!("{} at {place}: {}", file.display(), self.misread(file, Some(&bytes))?))
+            bytes[index] ^= 1 << (index % 8);
+            Some(format!("{} at {index}: {}", file.display(), self.misread(file, Some(&bytes))?))
         };
-        places.filter_map(misread).collect()
+        positions.filter_map(misread).collect()
     }
 }
 

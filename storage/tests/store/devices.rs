@@ -1,4 +1,4 @@
-//! Devices: registered, acknowledging, and no more of them than may be.
+//! Devices: registration, acknowledgements and the per-user limit.
 
 use crate::commands::refused;
 use crate::support::*;
@@ -47,7 +47,7 @@ fn a_user_has_a_bounded_number_of_devices() {
 }
 
 #[test]
-fn the_device_that_was_unused_for_longest_makes_room_for_another_one() {
+fn the_least_recently_used_device_is_evicted() {
     const DAY: u64 = 24 * 60 * 60 * 1_000;
     let mut node = Node::new();
     node.run(send_to("alice", "bob", "1", "hi")).unwrap();

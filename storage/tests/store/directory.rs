@@ -1,9 +1,9 @@
 //! The lists of all users and conversations: after an upgrade, across tiers, and past many that were deleted.
 
-use roost_storage::command::{Actor, Command, Description};
+use roost_storage::command::{Actor, Command};
+use roost_storage::conversations::ConversationUpdate;
 use roost_storage::limits::LISTED_PER_PAGE;
-use roost_storage::note::About;
-use roost_storage::store::{Listing, NEWEST_RULES, Prefix};
+use roost_storage::store::{Listing, MetadataKey, NEWEST_VERSION, Prefix};
 use roost_storage::version;
 
 use crate::due::node_under;
@@ -12,11 +12,11 @@ use crate::support::*;
 
 fn name_user(node: &mut Node, who: &str, name: &str) {
     let value = Some(format!(r#"{{"name":"{name}"}}"#).into());
-    node.run(Command::Note { about: About::User(user(who)), value }).unwrap();
+    node.run(Command::Note { about: MetadataKey::User(user(who)), value }).unwrap();
 }
 
 fn name_group(node: &mut Node, id: &str, name: &str) {
-    let wanted = Description { name: Some(name.into()), ..Description::default() };
+    let wanted = ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() };
     let (actor, conversation) = (Actor::Admin, conversation(id));
     node.run(Command::Describe { actor, conversation, version: None, wanted }).unwrap();
 }
@@ -42,7 +42,7 @@ fn conversations_by(node: &Node, prefix: Prefix<'_>) -> (Vec<String>, Vec<usize>
 }
 
 #[test]
-fn older_names_are_indexed_while_renames_and_deletions_go_on() {
+fn older_names_are_indexed_while_renames_and_deletions_continue() {
     let mut node = Node::with_thresholds(SMALL);
     node.run(Command::Rules { version: version::FILES }).unwrap();
     let count = 4 * SMALL.names_per_step;
@@ -56,7 +56,7 @@ fn older_names_are_indexed_while_renames_and_deletions_go_on() {
     node.store.checkpoint().unwrap();
     let is_indexed = |node: &Node| node.store.view(|view| view.has_all_names()).unwrap();
     assert!(!is_indexed(&node));
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
 
     // The first ones change behind the job, and the last ones ahead of it.
     let (renamed, deleted) = ([0, count - 1], [1, count - 2]);
@@ -88,38 +88,38 @@ fn older_names_are_indexed_while_renames_and_deletions_go_on() {
 
 #[test]
 fn a_new_cluster_has_no_names_to_index() {
-    assert!(node_under(NEWEST_RULES).store.view(|view| view.has_all_names()).unwrap());
+    assert!(node_under(NEWEST_VERSION).store.view(|view| view.has_all_names()).unwrap());
 }
 
 #[test]
 fn a_list_merges_all_tiers_on_every_engine() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
-        // Neighbours in the list are in different tiers.
+        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+        // Adjacent entries are in different tiers.
         for tier in 0..3 {
             node.store.checkpoint().unwrap();
             for n in (tier..60).step_by(3) {
                 name_user(&mut node, &format!("u{n:02}"), &format!("N{:02}", 59 - n));
             }
         }
-        let look = |node: &Node| {
+        let read = |node: &Node| {
             let mut all: Vec<_> = (0..60).map(|n| format!("u{n:02}")).collect();
             assert_eq!(users_by(node, Prefix::Id("")), all);
             assert_eq!(users_by(node, Prefix::Id("u1")), all[10..20]);
             all.reverse();
             assert_eq!(users_by(node, Prefix::Name("n")), all);
         };
-        look(&node);
+        read(&node);
         node.reopen();
-        look(&node);
-        look(&node.clone_by_snapshot(engine()));
+        read(&node);
+        read(&node.clone_by_snapshot(engine()));
     });
 }
 
 #[test]
-fn a_page_looks_at_a_limited_number_of_deleted_conversations() {
-    let mut node = node_under(NEWEST_RULES);
+fn a_page_scans_a_limited_number_of_deleted_conversations() {
+    let mut node = node_under(NEWEST_VERSION);
     let mut all: Vec<_> = (0..LISTED_PER_PAGE + 20).map(|_| node.group("owner", &[])).collect();
     all.sort();
     node.store.checkpoint().unwrap();

@@ -4,16 +4,18 @@ use roost_storage::command::{Actor, Command, Reply};
 use roost_storage::feed::WebhookSettings;
 use roost_storage::limits::{EXPIRED_KEPT_MS, MAX_TRIMS, TRIM_STEP};
 use roost_storage::model::{DeviceId, Retention, UserId};
-use roost_storage::note::{About, Kept};
-use roost_storage::store::{ExpirySearch, HistoryRange, NEWEST_RULES, ReleaseSearch, TrimSearch};
+use roost_storage::note::Kept;
+use roost_storage::store::{
+    ExpirySearch, HistoryRange, MetadataKey, NEWEST_VERSION, ReleaseSearch, TrimSearch,
+};
 use roost_storage::version;
 
 use crate::support::*;
 
 pub(crate) const DAY: u64 = 24 * 60 * 60 * 1_000;
 const DELIVERED: Retention = Retention::UntilDelivered { ttl_ms: 30 * DAY };
-/// The rules of a half-upgraded cluster, and the newest.
-const BOTH_RULES: [u32; 2] = [version::RETENTION, NEWEST_RULES];
+/// The version of a half-upgraded cluster, and the newest.
+const BOTH_VERSIONS: [u32; 2] = [version::RETENTION, NEWEST_VERSION];
 
 pub(crate) fn node_under(version: u32) -> Node {
     let mut node = Node::new();
@@ -25,7 +27,7 @@ fn retain(id: &str, retention: Retention) -> Command {
     Command::Retain { actor: Actor::Admin, conversation: conversation(id), retention }
 }
 
-fn limit(about: About, items: Option<u64>, ms: Option<u64>) -> Command {
+fn limit(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
     Command::Note { about, value: Some(Kept { items, ms }.note()) }
 }
 
@@ -40,7 +42,7 @@ fn hook(name: &str, of: Option<&str>, paused: bool, after: Option<u64>) -> Comma
     Command::SetWebhook { id: name.parse().unwrap(), settings, after }
 }
 
-/// Proposes commands as the leader does: it tells the time, and checks again what `apply` will not check.
+/// Proposes commands as the leader does: it reports its clock, and checks again what `apply` will not check.
 pub(crate) fn propose(node: &mut Node, now_ms: u64, found: Vec<Command>) {
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     for command in found {
@@ -93,8 +95,8 @@ fn delivered(node: &mut Node) -> String {
 
 #[test]
 fn a_message_sent_between_two_steps_of_a_search_stays() {
-    for rules in BOTH_RULES {
-        let mut node = node_under(rules);
+    for version in BOTH_VERSIONS {
+        let mut node = node_under(version);
         let ids: Vec<_> = (0..2 * MAX_TRIMS).map(|_| delivered(&mut node)).collect();
         let mut search = ReleaseSearch::in_steps_of(MAX_TRIMS);
         let mut found = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
@@ -108,7 +110,7 @@ fn a_message_sent_between_two_steps_of_a_search_stays() {
         for command in found {
             node.run(command).unwrap();
         }
-        assert!(ids.iter().all(|id| shown(&node, id) == [2]), "rules {rules}");
+        assert!(ids.iter().all(|id| shown(&node, id) == [2]), "rules {version}");
     }
 }
 
@@ -127,9 +129,9 @@ fn what_is_written_after_the_search_keeps_a_delivered_message() {
             Command::React { user, conversation, seq: 1, reaction: "+1".into(), on: true }
         },
     ];
-    for rules in BOTH_RULES {
+    for version in BOTH_VERSIONS {
         for change in changes.map(Some).into_iter().chain([None]) {
-            let mut node = node_under(rules);
+            let mut node = node_under(version);
             node.run(hook("archive", None, true, None)).unwrap();
             let id = delivered(&mut node);
             let found = needless(&node, 0);
@@ -146,8 +148,8 @@ fn what_is_written_after_the_search_keeps_a_delivered_message() {
 }
 
 #[test]
-fn a_direct_conversation_that_began_anew_keeps_its_new_messages() {
-    let mut node = node_under(NEWEST_RULES);
+fn a_recreated_direct_conversation_keeps_its_new_messages() {
+    let mut node = node_under(NEWEST_VERSION);
     let Ok(Reply::Sent { conversation: id, .. }) = node.run(send_to("alice", "bob", "1", "hi"))
     else {
         panic!("not sent")
@@ -162,8 +164,8 @@ fn a_direct_conversation_that_began_anew_keeps_its_new_messages() {
 
 #[test]
 fn a_lifetime_that_is_lengthened_after_the_search_holds() {
-    for rules in BOTH_RULES {
-        let mut node = node_under(rules);
+    for version in BOTH_VERSIONS {
+        let mut node = node_under(version);
         let id = node.group("alice", &["bob"]);
         node.run(retain(&id, Retention::Ttl { ttl_ms: DAY })).unwrap();
         node.run_at(1, send("alice", &id, "1", "hi")).unwrap();
@@ -184,8 +186,8 @@ fn a_lifetime_that_is_lengthened_after_the_search_holds() {
 
 #[test]
 fn a_delivered_message_waits_for_active_webhooks() {
-    for rules in BOTH_RULES {
-        let mut node = node_under(rules);
+    for version in BOTH_VERSIONS {
+        let mut node = node_under(version);
         node.run(hook("archive", None, false, None)).unwrap();
         node.run(hook("paused", None, true, None)).unwrap();
         let id = delivered(&mut node);
@@ -221,8 +223,8 @@ fn it_waits_for_a_webhook_that_a_restore_paused_since_version_12() {
 
 #[test]
 fn the_command_lines_devices_are_not_waited_for_unless_they_acknowledge() {
-    for rules in BOTH_RULES {
-        let mut node = node_under(rules);
+    for version in BOTH_VERSIONS {
+        let mut node = node_under(version);
         node.run(register("alice", DeviceId::CALLER)).unwrap();
         node.run(register("bob", DeviceId::VIEWER)).unwrap();
         let id = delivered(&mut node);
@@ -237,7 +239,7 @@ fn the_command_lines_devices_are_not_waited_for_unless_they_acknowledge() {
 
 #[test]
 fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let (id, other) = (delivered(&mut node), delivered(&mut node));
     let busy = node.group("alice", &["bob"]);
     for n in 0..=TRIM_STEP / 512 {
@@ -254,18 +256,18 @@ fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
 #[test]
 fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
     let lifted = [
-        Command::Note { about: About::Queues, value: None },
-        limit(About::Queues, Some(100), Some(100 * DAY)),
-        limit(About::Queue(user("bob")), None, None),
+        Command::Note { about: MetadataKey::Queues, value: None },
+        limit(MetadataKey::Queues, Some(100), Some(100 * DAY)),
+        limit(MetadataKey::Queue(user("bob")), None, None),
     ];
-    for rules in BOTH_RULES {
+    for version in BOTH_VERSIONS {
         for (items, ms) in [(Some(2), None), (None, Some(DAY))] {
             for change in lifted.iter().map(Some).chain([None]) {
-                let mut node = node_under(rules);
+                let mut node = node_under(version);
                 for n in 1..=5 {
                     node.run_at(n, send_to("alice", "bob", &n.to_string(), "hi")).unwrap();
                 }
-                node.run(limit(About::Queues, items, ms)).unwrap();
+                node.run(limit(MetadataKey::Queues, items, ms)).unwrap();
                 let found = overfull(&node, 2 * DAY);
                 if let Some(change) = change {
                     node.run(change.clone()).unwrap();
@@ -279,10 +281,10 @@ fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
 
 #[test]
 fn items_of_released_messages_go_at_their_own_age() {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     node.run(retain(&id, DELIVERED)).unwrap();
-    node.run(limit(About::Queues, None, Some(16 * DAY))).unwrap();
+    node.run(limit(MetadataKey::Queues, None, Some(16 * DAY))).unwrap();
     let before = node.store.queue_bounds(&user("bob")).unwrap().tail;
     for day in 1..=60 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
@@ -303,7 +305,7 @@ fn items_of_released_messages_go_at_their_own_age() {
 
 #[test]
 fn a_dry_run_counts_what_the_setting_then_deletes() {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     for day in 1..=10 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
@@ -324,10 +326,10 @@ fn a_dry_run_counts_what_the_setting_then_deletes() {
     assert_eq!((shown(&node, &id).len(), count(&node, DELIVERED)), (7, Some(1)));
 
     let kept = Kept { items: None, ms: Some(2 * DAY) };
-    node.run(limit(About::Queue(user("alice")), None, None)).unwrap();
+    node.run(limit(MetadataKey::Queue(user("alice")), None, None)).unwrap();
     let mut search = TrimSearch::default();
     let counts = node.store.view(|view| view.would_trim_next(&mut search, kept, now_ms)).unwrap();
-    node.run(limit(About::Queues, kept.items, kept.ms)).unwrap();
+    node.run(limit(MetadataKey::Queues, kept.items, kept.ms)).unwrap();
     let found = overfull(&node, now_ms);
     propose(&mut node, now_ms, found);
     assert_eq!((counts, head(&node, "bob"), head(&node, "alice")), (vec![9], 10, 1));

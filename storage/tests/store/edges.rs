@@ -1,4 +1,4 @@
-//! Where the state in memory and the stored one meet, and bounds from both sides.
+//! Edge cases: the boundary between the hot and cold tiers, and both sides of each limit.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::model::ConversationKind;
 use roost_storage::store::HistoryRange;
 
-/// Makes enough checkpoints of other people's messages that what was before is on disk alone.
+/// Checkpoints unrelated messages until earlier data is only on disk.
 fn forget(node: &mut Node) {
     for _ in 0..3 {
         let name = format!("other {}", node.log.len());
@@ -21,8 +21,8 @@ fn forget(node: &mut Node) {
 #[test]
 fn a_reader_of_a_channel_who_is_in_memory_still_does_not_send_to_it() {
     let mut node = Node::new();
-    let made = node.run(create("alice", ConversationKind::Channel, &["bob"], "make"));
-    let Ok(Reply::Created { conversation: id, .. }) = made else { panic!("{made:?}") };
+    let created = node.run(create("alice", ConversationKind::Channel, &["bob"], "make"));
+    let Ok(Reply::Created { conversation: id, .. }) = created else { panic!("{created:?}") };
     node.run(send("alice", id.as_str(), "1", "news")).unwrap();
     node.run(read("bob", id.as_str(), 1)).unwrap();
     let answer = refused(&mut node, send("bob", id.as_str(), "1", "an opinion"));
@@ -67,7 +67,7 @@ fn a_list_in_pages_skips_nothing_where_stored_memberships_ended_and_new_ones_beg
 }
 
 #[test]
-fn a_message_that_was_taken_back_elsewhere_is_gone_with_the_snapshot_that_says_so() {
+fn a_snapshot_removes_a_message_that_was_recalled_elsewhere() {
     let mut source = Node::new();
     let id = source.group("alice", &["bob"]);
     source.run(send("alice", &id, "1", "a secret")).unwrap();

@@ -1,15 +1,16 @@
-//! Users that are deleted: what is left of them, and what they wrote.
+//! User deletion: the records and messages that remain.
 
-use roost_storage::command::{Actor, Command, Rejection, Relating, Reply};
+use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::limits::{ERASE_WORK, ERASED_PER_COMMAND};
 use roost_storage::model::UserId;
-use roost_storage::store::{HistoryRange, NEWEST_RULES, QueueBounds, Reading};
+use roost_storage::relations::RelationUpdate;
+use roost_storage::store::{HistoryRange, NEWEST_VERSION, QueueBounds, Reading};
 
 use crate::support::*;
 
 pub(crate) fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     node
 }
 
@@ -24,12 +25,12 @@ pub(crate) fn delete_user(node: &mut Node, who: &str, keeps_messages: bool) {
 }
 
 fn contact(who: &str, other: &str) -> Command {
-    let wanted = Relating { contact: Some(true), ..Relating::default() };
+    let wanted = RelationUpdate { contact: Some(true), ..RelationUpdate::default() };
     Command::Relate { user: user(who), other: user(other), wanted }
 }
 
-/// Who wrote what, of all that is still shown.
-pub(crate) fn said(node: &Node, id: &str) -> Vec<(String, String)> {
+/// The sender and body of each visible message.
+pub(crate) fn visible_messages(node: &Node, id: &str) -> Vec<(String, String)> {
     let page = node.store.history(&conversation(id), HistoryRange::Newest, 500, 0).unwrap();
     let text = |body: &[u8]| String::from_utf8(body.to_vec()).unwrap();
     page.messages.iter().map(|one| (one.sender.to_string(), text(&one.body))).collect()
@@ -64,7 +65,7 @@ fn nothing_leads_to_who_was_deleted() {
         delete_user(&mut node, "alice", keeps);
         assert_eq!(wrote(&node, "alice"), 0);
         let successor = "deleted-2";
-        let all = said(&node, &id);
+        let all = visible_messages(&node, &id);
         let (last, hers) = all.split_last().unwrap();
         assert_eq!(last, &("bob".to_owned(), "his".to_owned()));
         if keeps {
@@ -103,7 +104,7 @@ fn nothing_leads_to_who_was_deleted() {
 }
 
 #[test]
-fn who_was_deleted_is_refused_everywhere_until_somebody_makes_it_anew() {
+fn a_deleted_user_is_refused_everywhere_until_it_is_recreated() {
     let mut node = new_node();
     let id = node.group("bob", &["carol"]);
     node.run(send_to("alice", "bob", "1", "hi")).unwrap();
@@ -128,12 +129,15 @@ fn who_was_deleted_is_refused_everywhere_until_somebody_makes_it_anew() {
     node.run(device).unwrap();
     node.run(send_to("bob", "alice", "5", "who are you")).unwrap();
     node.run(send_to("alice", "bob", "6", "somebody else")).unwrap();
-    assert_eq!(said(&node, direct.as_str()), [("deleted-2".to_owned(), "hi".to_owned())]);
+    assert_eq!(
+        visible_messages(&node, direct.as_str()),
+        [("deleted-2".to_owned(), "hi".to_owned())]
+    );
     assert_whole(&node);
 }
 
 #[test]
-fn a_deletion_goes_on_where_it_was() {
+fn a_deletion_resumes_where_it_stopped() {
     let mut node = new_node();
     for _ in 0..5 {
         let id = node.group("alice", &["bob"]);
@@ -190,7 +194,7 @@ fn sends_by_and_to_a_user_are_refused_as_soon_as_its_deletion_begins() {
 }
 
 #[test]
-fn members_are_told_of_each_message_that_a_deletion_removes() {
+fn members_are_notified_of_each_message_that_a_deletion_removes() {
     for keeps in [true, false] {
         let mut node = new_node();
         let id = node.group("bob", &["alice"]);
@@ -200,11 +204,11 @@ fn members_are_told_of_each_message_that_a_deletion_removes() {
         node.run(recall("alice", &id, 2, "r")).unwrap();
         let held = node.queue("bob").len();
         delete_user(&mut node, "alice", keeps);
-        let told = node.queue("bob").split_off(held);
+        let items = node.queue("bob").split_off(held);
         let recalls =
             [format!("7 {id}#1 of deleted-2 recalled"), format!("8 {id}#3 of deleted-2 recalled")];
-        assert_eq!(told[0], format!("6 alice left {id}"));
-        assert_eq!(told[1..], recalls[..if keeps { 0 } else { 2 }]);
+        assert_eq!(items[0], format!("6 alice left {id}"));
+        assert_eq!(items[1..], recalls[..if keeps { 0 } else { 2 }]);
         assert_whole(&node);
     }
 }
@@ -265,7 +269,7 @@ fn a_deletion_ends_though_others_write_between_all_its_steps() {
         assert!(steps < 20);
         node.run(send("bob", &id, &steps.to_string(), "his")).unwrap();
     }
-    assert_eq!(said(&node, &id), vec![("bob".to_owned(), "his".to_owned()); steps]);
+    assert_eq!(visible_messages(&node, &id), vec![("bob".to_owned(), "his".to_owned()); steps]);
 }
 
 #[test]
@@ -277,6 +281,6 @@ fn a_step_of_a_deletion_rewrites_about_a_megabyte_at_most() {
     }
     node.run(Command::DeleteUser { user: user("alice"), keeps_messages: true }).unwrap();
     node.run(Command::EraseSteps { user: user("alice"), work: ERASE_WORK }).unwrap();
-    let rewritten = said(&node, &id).iter().filter(|(who, _)| who != "alice").count();
+    let rewritten = visible_messages(&node, &id).iter().filter(|(who, _)| who != "alice").count();
     assert_eq!(rewritten, 18);
 }

@@ -35,7 +35,7 @@ pub(crate) fn marks_in(database: &Path) -> BTreeSet<u64> {
     found
 }
 
-/// What one pass of each of the leader's searches would delete.
+/// The commands from one pass of each of the leader's scans.
 pub(crate) fn due_commands(store: &Store, now_ms: u64) -> Vec<Command> {
     let (mut expiry, mut release, mut trim) =
         (ExpirySearch::default(), ReleaseSearch::default(), TrimSearch::default());

@@ -7,7 +7,7 @@ use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::eviction::{EvictStep, Eviction};
 use roost_storage::limits::MAX_TTL_MS;
 use roost_storage::store::{
-    EvictionPlan, EvictionSurvey, NEWEST_RULES, ReleaseSearch, Store, TrimSearch,
+    EvictionPlan, EvictionSurvey, NEWEST_VERSION, ReleaseSearch, Store, TrimSearch,
 };
 use roost_storage::version;
 
@@ -51,7 +51,7 @@ pub(crate) fn covered(store: &Store, now_ms: u64) -> Vec<Command> {
 
 /// A group with one message on each of ten days, with eviction enabled.
 fn ten_days() -> (Node, String) {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     for day in 1..=10 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
@@ -133,7 +133,7 @@ fn no_cutoff_reaches_below_the_minimum_age_or_to_new_messages() {
 fn a_plan_frees_the_bytes_that_are_wanted_however_messages_spread_and_compress() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = Node::with(Arc::new(FjallEngine::open(folder.path()).unwrap()), options());
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     node.run(set(Some(true), None)).unwrap();
     let ids = [node.group("alice", &["bob"]), node.group("bob", &["alice"])];
     let mut noise = 1_u64;

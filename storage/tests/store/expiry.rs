@@ -22,7 +22,7 @@ fn expire(id: &str, first: u64, last: u64) -> Command {
     Command::Expire { conversation: conversation(id), first, last }
 }
 
-/// One search through everything; how many steps it took, and what it found.
+/// Runs a full scan. Returns its step count and commands.
 fn search(node: &Node, now_ms: u64) -> (usize, Vec<Command>) {
     let (mut search, mut steps, mut found) = (ExpirySearch::default(), 0, Vec::new());
     while !search.has_ended() {
@@ -81,7 +81,7 @@ fn a_clock_that_is_weeks_ahead_takes_nothing_away() {
     assert_eq!(node.queue("bob")[..2], seen);
     node.reopen();
     assert_eq!(node.queue("bob")[..2], seen);
-    // Once a majority says that the time has come, it goes.
+    // It is deleted once a majority confirms the time.
     node.run_at(41 * DAY, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     node.run_at(41 * DAY, expire(&id, 1, 1)).unwrap();
     node.store.checkpoint().unwrap();
@@ -122,7 +122,7 @@ fn what_is_still_shown_stays_whoever_asks() {
 }
 
 #[test]
-fn a_search_looks_at_every_segment_a_step_at_a_time() {
+fn a_scan_visits_every_segment_in_steps() {
     let mut node = Node::new();
     let count = EXPIRY_STEP_SEGMENTS + 1;
     let mut ids = Vec::new();
@@ -137,7 +137,7 @@ fn a_search_looks_at_every_segment_a_step_at_a_time() {
 }
 
 #[test]
-fn the_disk_gets_back_the_room_of_what_was_let_go_of_without_any_traffic() {
+fn released_data_frees_disk_space_without_any_traffic() {
     const MESSAGES: usize = 32_000;
     const BODY: usize = 1_000;
     let folder = tempfile::tempdir().unwrap();

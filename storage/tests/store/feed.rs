@@ -1,4 +1,4 @@
-//! The feed of all that happens: when it begins, what it lets go of, and how far webhooks are.
+//! The event feed: creation, trimming and webhook cursors.
 
 use bytes::Bytes;
 use roost_storage::command::{Command, Outcome, Rejection, Reply, Target};
@@ -6,7 +6,7 @@ use roost_storage::engine::Engine;
 use roost_storage::feed::{Answer, FeedKept, WebhookSettings};
 use roost_storage::limits::{MAX_ANSWERS, TRIM_STEP};
 use roost_storage::model::{ClientId, ItemContent, UserId, WebhookId};
-use roost_storage::store::{NEWEST_RULES, QueueBounds, StoreOptions};
+use roost_storage::store::{NEWEST_VERSION, QueueBounds, StoreOptions};
 use roost_storage::version;
 use std::sync::Arc;
 
@@ -14,8 +14,8 @@ use crate::support::*;
 
 const HOUR: u64 = 60 * 60 * 1_000;
 
-fn new_rules(node: &mut Node) {
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+fn activate_version(node: &mut Node) {
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
 }
 
 fn keep(ms: u64, events: u64) -> Command {
@@ -33,7 +33,7 @@ fn nothing_is_kept_before_somebody_asks() {
         matches!(node.run(keep(HOUR, 10)), Err(Rejection::NotYet(version::WEBHOOKS))),
         "older rules"
     );
-    new_rules(&mut node);
+    activate_version(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
     assert_eq!(bounds(&node).tail, 0);
     node.run(keep(HOUR, 1_000)).unwrap();
@@ -49,7 +49,7 @@ fn nothing_is_kept_before_somebody_asks() {
 fn trims_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
     const KEPT: u64 = 3_000;
     let mut node = Node::with(engine(), StoreOptions { dirty_bytes: 100_000, ..options() });
-    new_rules(&mut node);
+    activate_version(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(keep(1_000 * HOUR, KEPT)).unwrap();
     for n in 0..60_u32 {
@@ -79,15 +79,15 @@ fn what_is_too_far_back_goes_and_no_user_loses_anything() {
 #[test]
 fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
     let mut node = Node::new();
-    new_rules(&mut node);
+    activate_version(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(keep(HOUR, u64::MAX)).unwrap();
     let mut now_ms = node.store.now_ms();
     let mut pass = |node: &mut Node, ms: u64| {
         now_ms += ms;
-        let heard = Command::Clock { shared: true, ran_ms: ms };
+        let received = Command::Clock { shared: true, ran_ms: ms };
         let sends = (0..500).map(|n| send("alice", "g-0-1", &format!("{now_ms}-{n}"), "hi"));
-        node.apply_at(now_ms, std::iter::once(heard).chain(sends).collect());
+        node.apply_at(now_ms, std::iter::once(received).chain(sends).collect());
     };
     for _ in 0..30 {
         pass(&mut node, HOUR / 60);
@@ -116,7 +116,7 @@ fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
 #[test]
 fn a_feed_that_ended_is_emptied_and_counts_as_no_user() {
     let mut node = Node::new();
-    new_rules(&mut node);
+    activate_version(&mut node);
     let ends = Command::Feed { kept: None };
     node.apply_at(1, vec![keep(HOUR, 10), group("alice", &["bob"], "g"), ends]);
     node.apply_at(2, Vec::new());
@@ -156,9 +156,9 @@ fn deliver(name: &str, taken: u64, next: u64, answers: &[&str]) -> Command {
 }
 
 #[test]
-fn a_webhook_goes_on_where_its_receiver_is_whoever_calls_it() {
+fn a_webhook_resumes_at_its_cursor_under_any_leader() {
     let mut node = Node::new();
-    new_rules(&mut node);
+    activate_version(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(set("shop", None)).unwrap();
     for n in 0..9 {
@@ -192,9 +192,9 @@ fn a_webhook_goes_on_where_its_receiver_is_whoever_calls_it() {
 }
 
 #[test]
-fn what_a_bot_answers_is_sent_once_whoever_says_it_again() {
+fn a_bots_reply_is_sent_once_despite_retries() {
     let mut node = Node::new();
-    new_rules(&mut node);
+    activate_version(&mut node);
     node.run(Command::Life { id: 7 }).unwrap();
     node.run(group("alice", &["bot"], "g")).unwrap();
     let settings = WebhookSettings { user: Some(user("bot")), ..hook("http://a") };

@@ -1,8 +1,9 @@
-//! When files go, and what finding them costs.
+//! File garbage collection: timing and scan costs.
 
-use roost_storage::command::{Actor, Attempt, Command, Rejection, Target, Wanted};
+use roost_storage::command::{Actor, Attempt, Command, Rejection, Target};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};
 use roost_storage::files::*;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::Extras;
 use roost_storage::version;
 
@@ -171,7 +172,7 @@ fn attach(node: &mut Node, numbers: std::ops::Range<u32>) {
             files: Files::Asked(vec![FileRef { id: id(number), from: None }]),
             ..Extras::default()
         };
-        let wanted = Wanted::Message {
+        let wanted = PostRequest::Message {
             target: Target::User(user("bob")),
             body: "a".into(),
             content_type: None,

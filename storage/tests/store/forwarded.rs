@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use roost_storage::command::{Command, Forwarded, Outcome, Pipelined, Rejection};
 use roost_storage::limits::{MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, MAX_ORIGINS};
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 
 use crate::due::node_under;
 use crate::support::*;
@@ -28,7 +28,7 @@ fn has_eve(node: &Node, id: &str) -> bool {
 fn a_repetition_gets_the_first_replies_and_undoes_nothing_after_a_restart_or_a_snapshot() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
         let id = node.group("ann", &[]);
         let batch = [add(by("ann"), &id, &["eve"]), send("bob", &id, "1", "no member yet")];
         let first = forward(&mut node, (7, 1), &batch, 0..2);
@@ -59,7 +59,7 @@ fn a_repetition_gets_the_first_replies_and_undoes_nothing_after_a_restart_or_a_s
 fn the_replies_of_a_full_batch_outlast_a_restart_and_a_snapshot_and_end_with_a_restore() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
         let id = node.group("ann", &[]);
         // The heading is one of the entry's commands.
         let sends = (2..MAX_BATCH_COMMANDS).map(|n| send_to("ann", "bob", &n.to_string(), "hi"));
@@ -85,8 +85,8 @@ fn the_replies_of_a_full_batch_outlast_a_restart_and_a_snapshot_and_end_with_a_r
 }
 
 #[test]
-fn another_leader_goes_on_with_a_batch_of_which_a_part_was_applied() {
-    let mut node = node_under(NEWEST_RULES);
+fn another_leader_continues_with_a_batch_of_which_a_part_was_applied() {
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("ann", &[]);
     let batch =
         [add(by("ann"), &id, &["eve"]), send("ann", &id, "1", "a"), send("ann", &id, "2", "b")];
@@ -100,7 +100,7 @@ fn another_leader_goes_on_with_a_batch_of_which_a_part_was_applied() {
 
 #[test]
 fn only_the_process_that_was_silent_for_longest_is_forgotten() {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("ann", &[]);
     let (batch, oldest) = ([add(by("ann"), &id, &["eve"])], MAX_ORIGINS as u64);
     for origin in (0..=oldest).rev() {
@@ -122,7 +122,7 @@ fn pipeline(node: &mut Node, batch: u64, settled: u64, run: Range<usize>) -> Vec
 
 #[test]
 fn a_pipelined_batch_waits_for_all_of_its_predecessor_unless_that_is_abandoned() {
-    let (mut node, resend) = (node_under(NEWEST_RULES), vec![Err(Rejection::Changed); 3]);
+    let (mut node, resend) = (node_under(NEWEST_VERSION), vec![Err(Rejection::Changed); 3]);
     for run in [0..1, 1..2] {
         assert_eq!(pipeline(&mut node, 2, 0, 0..2), resend);
         pipeline(&mut node, 1, 0, run);
@@ -142,7 +142,7 @@ fn the_replies_of_a_full_window_outlast_a_restart_and_a_snapshot_until_they_are_
     }
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
         send(&mut node, 1..50);
         let first = send(&mut node, 50..50 + WINDOW);
         assert!(first.iter().flatten().all(Result::is_ok));

@@ -1,4 +1,4 @@
-//! Reading all that a store holds.
+//! Full scans of a store.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn talkative(engine: Arc<dyn Engine>) -> (Node, String) {
 }
 
 #[test]
-fn space_is_told_by_kind_by_conversation_and_by_user() {
+fn space_is_reported_by_kind_by_conversation_and_by_user() {
     let folder = tempfile::tempdir().unwrap();
     let engines: [Arc<dyn Engine>; 2] =
         [Arc::new(MemoryEngine::new()), Arc::new(SledEngine::open(folder.path()).unwrap())];
@@ -44,7 +44,7 @@ fn space_is_told_by_kind_by_conversation_and_by_user() {
 }
 
 #[test]
-fn what_is_missing_is_found_and_the_store_goes_on() {
+fn what_is_missing_is_found_and_the_store_continues() {
     let (mut node, busy) = talkative(Arc::new(MemoryEngine::new()));
     node.store.checkpoint().unwrap();
     // Behind two bytes for the shard, queues are the second table.

@@ -1,8 +1,7 @@
-//! A naive model of the store: plain maps and vectors, one rule after the other, no tiers.
+//! A naive reference model of the store: plain maps and vectors, without tiers.
 //!
-//! Written from the commands' descriptions, sharing nothing with the store but the words. It is
-//! slow on purpose: each queue holds every reference by itself, and nothing ever expires but by
-//! looking at the time.
+//! It is written from the commands' specifications, and shares only types with the store. It is deliberately simple:
+//! each queue holds every reference, and expiry is only a time comparison.
 
 mod batches;
 mod bucket;
@@ -44,18 +43,19 @@ use self::clocks::Clocks;
 use self::creating::New;
 use self::erasing::Deletions;
 use self::feed::{Event, Feed};
-use self::messages::Said;
-use self::notes::Notes;
+use self::messages::Outgoing;
+use self::notes::Metadata;
 pub(crate) use self::rejections::kind;
 use self::rejections::{bad, forbidden, no_conversation, not_yet, too_large};
 use self::retries::Remembered;
-use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision, Wanted};
+use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision};
 use roost_storage::limits::TRIM_STEP;
-use roost_storage::messages::StreamingEnd;
+use roost_storage::messages::{PostRequest, StreamingEnd};
 use roost_storage::model::{
     Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
-    Extras, MemberChange, Message, Relation, Retention, Role, Terms, UserId, Wishes,
+    Extras, MemberChange, Message, Relation, Retention, Role, Terms, UserId,
 };
+use roost_storage::notifications::Preferences;
 use roost_storage::store::Thresholds;
 use roost_storage::version;
 
@@ -67,7 +67,7 @@ enum Reference {
     Read(ConversationId, UserId, u64),
     Changed(ConversationId),
     Imported(ConversationId),
-    /// Who reacts to which message, with which of its reactions, and whether that begins or ends.
+    /// A reaction: the conversation, message, user, reaction index, and whether it is added.
     Reaction(ConversationId, usize, UserId, usize, bool),
     Relation(UserId, UserId),
 }
@@ -75,9 +75,9 @@ enum Reference {
 #[derive(Debug, Default)]
 struct User {
     queue: Vec<Reference>,
-    /// When each of them came.
+    /// Each item's timestamp.
     times: Vec<u64>,
-    /// How many of them it let go of.
+    /// The number of trimmed items.
     trimmed: usize,
     devices: BTreeMap<DeviceId, (DeviceKind, u64)>,
     /// When devices were last noted to be in use.
@@ -91,22 +91,22 @@ struct User {
 struct Conversation {
     kind: ConversationKind,
     retention: Retention,
-    /// Up to which message an earlier retention may stand in each, and how long that was.
+    /// The last message that may carry an earlier retention, and that retention's duration.
     former: Option<(u64, u64)>,
     members: BTreeMap<UserId, (Role, u64)>,
     messages: Vec<Message>,
     deleted: bool,
-    /// How many of the oldest messages are gone, and how many of these have no place any more.
+    /// How many of the oldest messages are deleted, and how many of those are also released.
     gone: usize,
     released: usize,
-    /// The places of messages whose content was erased, which a deletion's step need not rewrite.
+    /// The indexes of messages whose content was erased, which a deletion's step need not rewrite.
     emptied: BTreeSet<usize>,
-    /// When messages changed last, in the order of all events, where that is noted.
+    /// The global event position of each message's last change, if recorded.
     changes: BTreeMap<usize, u64>,
-    /// When members left last, where that is noted.
+    /// Each member's last departure, if recorded.
     departures: BTreeMap<UserId, u64>,
-    /// Messages that ended, or will, without a note.
-    unnoted: BTreeSet<usize>,
+    /// Messages whose end time is not recorded.
+    unrecorded: BTreeSet<usize>,
     /// Who reacts to which message, with which of its reactions.
     reacted: BTreeSet<(usize, UserId, usize)>,
     name: Option<String>,
@@ -115,14 +115,14 @@ struct Conversation {
     /// Until when users may not write.
     muted: BTreeMap<UserId, u64>,
     banned: BTreeSet<UserId>,
-    wishes: BTreeMap<UserId, Wishes>,
+    preferences: BTreeMap<UserId, Preferences>,
     /// The newest message when members joined.
     joined: BTreeMap<UserId, u64>,
-    /// Who has left, until a deletion of the user has been here.
+    /// Former members, until their user deletion has visited this conversation.
     former_members: BTreeSet<UserId>,
     /// The newest message when users left last, where that is noted.
     left_after: BTreeMap<UserId, u64>,
-    /// What former members had cleared.
+    /// Former members' cleared positions.
     cleared: BTreeMap<UserId, u64>,
     /// How many different reactions to a message each member was the first to use.
     introduced: BTreeMap<(usize, UserId), usize>,
@@ -138,10 +138,10 @@ pub(crate) struct Model {
     thresholds: Thresholds,
     clocks: Clocks,
     feed: Feed,
-    notes: Notes,
-    /// Whether rules are in force by which conversations let go of messages.
-    lets_go: bool,
-    /// Whether the seventh rules' permissions are in force.
+    notes: Metadata,
+    /// Whether the active version releases old messages.
+    releases_messages: bool,
+    /// Whether version 7's permissions apply.
     checks_all_rights: bool,
     assigned: u64,
     /// Counts all that changes or ends something.
@@ -207,7 +207,7 @@ impl Model {
         let outcome = self.command(command);
         self.corrections.unchanged.retain(|id| outcome.is_err() || used.as_ref() != Some(id));
         self.end_events();
-        self.forget_notes();
+        self.prune_metadata();
         self.forget_reach();
         self.settle_files();
         self.settle_bucket();
@@ -220,17 +220,18 @@ impl Model {
         self.threads.check_known(&command)?;
         match command {
             Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
-                let said = Said { target, body, content_type, ttl_ms, extras: Extras::default() };
-                self.send(sender, client_id, attempt, said, None)
+                let message =
+                    Outgoing { target, body, content_type, ttl_ms, extras: Extras::default() };
+                self.send(sender, client_id, attempt, message, None)
             }
             Command::Post { user, client_id, attempt, asked, wanted } => {
                 self.notes.known()?;
                 match wanted {
-                    Wanted::Message { target, body, content_type, ttl_ms, extras } => {
-                        let said = Said { target, body, content_type, ttl_ms, extras };
-                        self.send(user, client_id, attempt, said, asked)
+                    PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
+                        let message = Outgoing { target, body, content_type, ttl_ms, extras };
+                        self.send(user, client_id, attempt, message, asked)
                     }
-                    Wanted::Edit { conversation, seq, body } => {
+                    PostRequest::Edit { conversation, seq, body } => {
                         let edit = Revision::Edit { body };
                         self.revise(user, &conversation, seq, (client_id, attempt), edit, asked)
                     }
@@ -250,7 +251,7 @@ impl Model {
             }
             Command::Relate { user, other, wanted } => {
                 self.notes.known()?;
-                self.check_there([&user, &other])?;
+                self.check_exist([&user, &other])?;
                 self.relate(&user, &other, wanted)
             }
             Command::Restrain { actor, conversation, user, wanted } => {
@@ -263,7 +264,7 @@ impl Model {
             }
             Command::Wish { user, conversation, wanted } => {
                 self.notes.known()?;
-                self.wish(&user, &conversation, wanted)
+                self.update_preferences(&user, &conversation, wanted)
             }
             Command::CreateConversation {
                 owner,
@@ -288,7 +289,7 @@ impl Model {
             Command::Import(import) => self.import(*import),
             Command::CloseReport(id) => self.close_report(id),
             Command::ExpireReports => self.expire_reports(),
-            Command::Seen(users) => self.note_seen(users),
+            Command::Seen(users) => self.record_seen(users),
             Command::Link(linking) => self.link(*linking),
             Command::LinkWithMedia { linking, source } => self.link_with_media(*linking, source),
             Command::AttachMedia { conversation, seq, file } => {
@@ -328,8 +329,8 @@ impl Model {
             }
             Command::Rules { version } => {
                 self.feed.is_known |= version >= version::WEBHOOKS;
-                self.notes.raise_rules(version);
-                self.lets_go |= version >= version::RETENTION;
+                self.notes.raise_version(version);
+                self.releases_messages |= version >= version::RETENTION;
                 self.checks_all_rights |= version >= version::PERMISSIONS;
                 self.due.is_known |= version >= version::EVICTION;
                 self.large.is_known |= version >= version::STREAMS;
@@ -345,9 +346,9 @@ impl Model {
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 self.raise_for_files(version);
-                if version >= version::EPOCHS { self.second_rules() } else { Ok(Reply::Done) }
+                if version >= version::EPOCHS { self.activate_version_2() } else { Ok(Reply::Done) }
             }
-            Command::Clock { shared, ran_ms } => self.hear_clock(shared, ran_ms),
+            Command::Clock { shared, ran_ms } => self.apply_clock_report(shared, ran_ms),
             Command::Life { id: _ } | Command::RetireNode { node: _ } => self.clocks.done(),
             Command::Feed { kept } => self.keep_feed(kept),
             Command::SetWebhook { id, settings, after } => self.set_webhook(id, settings, after),
@@ -369,8 +370,8 @@ impl Model {
                 self.notes.known()?;
                 let known = self.users.get_mut(&user);
                 let known = known.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
-                let most = known.queue.len().min(known.trimmed + TRIM_STEP as usize);
-                known.trimmed = (head as usize).saturating_sub(1).min(most).max(known.trimmed);
+                let max = known.queue.len().min(known.trimmed + TRIM_STEP as usize);
+                known.trimmed = (head as usize).saturating_sub(1).min(max).max(known.trimmed);
                 Ok(Reply::Done)
             }
             Command::If { condition, then } => self.only_if(condition, then.into_command()),
@@ -449,26 +450,26 @@ impl Model {
         }
     }
 
-    /// The place of the next event in the order of all, where that is noted.
+    /// The next event's global position, if positions are recorded.
     fn event(&mut self) -> Option<u64> {
         self.events += 1;
         self.clocks.done().is_ok().then_some(self.events)
     }
 
-    fn tell(&mut self, user: &UserId, reference: Reference) {
+    fn notify(&mut self, user: &UserId, reference: Reference) {
         let user = self.users.entry(user.clone()).or_default();
         user.queue.push(reference);
         user.times.push(self.now_ms);
     }
 
-    fn tell_member(
+    fn notify_member(
         &mut self,
-        told: &UserId,
+        recipient: &UserId,
         id: &ConversationId,
         user: &UserId,
         change: MemberChange,
     ) {
-        self.tell(told, Reference::Member(id.clone(), user.clone(), change));
+        self.notify(recipient, Reference::Member(id.clone(), user.clone(), change));
     }
 }
 

@@ -1,48 +1,51 @@
-//! Notes, and requests that were changed on their way.
+//! Metadata records, and retries of rewritten requests.
 
 use bytes::Bytes;
-use roost_storage::command::{Attempt, Command, Effect, Rejection, Reply, Wanted};
+use roost_storage::command::{Attempt, Command, Effect, Rejection, Reply};
 use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
+use roost_storage::messages::PostRequest;
 use roost_storage::model::Extras;
-use roost_storage::note::About;
-use roost_storage::store::HistoryRange;
+use roost_storage::store::{HistoryRange, MetadataKey};
 use roost_storage::version;
 
 use crate::support::*;
 
-fn setting(name: &str) -> About {
-    About::Setting(name.parse().unwrap())
+fn setting(name: &str) -> MetadataKey {
+    MetadataKey::Setting(name.parse().unwrap())
 }
 
-fn note(about: &About, value: &str) -> Command {
+fn set_metadata(key: &MetadataKey, value: &str) -> Command {
     let value = (!value.is_empty()).then(|| Bytes::copy_from_slice(value.as_bytes()));
-    Command::Note { about: about.clone(), value }
+    Command::Note { about: key.clone(), value }
 }
 
-fn read(node: &Node, about: &About) -> Option<Bytes> {
-    node.store.view(|view| view.note(about)).unwrap()
+fn read(node: &Node, key: &MetadataKey) -> Option<Bytes> {
+    node.store.view(|view| view.metadata(key)).unwrap()
 }
 
 #[test]
-fn a_note_goes_with_what_it_is_about() {
+fn a_metadata_record_is_deleted_with_its_subject() {
     let mut node = Node::new();
-    assert!(node.run(note(&setting("filter"), "on")).is_err(), "the rules don't know any yet");
+    assert!(
+        node.run(set_metadata(&setting("filter"), "on")).is_err(),
+        "the rules don't know any yet"
+    );
     node.run(Command::Rules { version: version::METADATA }).unwrap();
     node.run(register("bob", "phone")).unwrap();
-    let phone = About::Device(user("bob"), device("phone"));
-    for about in [&setting("filter"), &phone] {
-        assert_eq!(node.run(note(about, "on")), Ok(Reply::Done));
+    let phone = MetadataKey::Device(user("bob"), device("phone"));
+    for key in [&setting("filter"), &phone] {
+        assert_eq!(node.run(set_metadata(key, "on")), Ok(Reply::Done));
     }
-    let effects = node.apply_at(0, vec![note(&setting("filter"), "off")]).effects;
+    let effects = node.apply_at(0, vec![set_metadata(&setting("filter"), "off")]).effects;
     assert_eq!(effects, [Effect::Noted { about: setting("filter") }]);
     node.reopen();
     assert_eq!(read(&node, &setting("filter")).unwrap(), "off");
     assert_eq!(read(&node, &phone).unwrap(), "on");
 
-    assert!(node.run(note(&About::Device(user("bob"), device("tv")), "on")).is_err());
+    assert!(node.run(set_metadata(&MetadataKey::Device(user("bob"), device("tv")), "on")).is_err());
     node.run(Command::RemoveDevice { user: user("bob"), device: device("phone") }).unwrap();
     assert_eq!(read(&node, &phone), None);
-    node.run(note(&setting("filter"), "")).unwrap();
+    node.run(set_metadata(&setting("filter"), "")).unwrap();
     node.reopen();
     assert_eq!(read(&node, &setting("filter")), None);
     assert_whole(&node);
@@ -53,12 +56,12 @@ fn notes_are_bounded() {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::METADATA }).unwrap();
     let long = "x".repeat(MAX_NOTE_BYTES + 1);
-    assert!(matches!(node.run(note(&setting("a"), &long)), Err(Rejection::TooLarge(_))));
+    assert!(matches!(node.run(set_metadata(&setting("a"), &long)), Err(Rejection::TooLarge(_))));
     for n in 0..MAX_SETTINGS {
-        node.run(note(&setting(&format!("s{n}")), "on")).unwrap();
+        node.run(set_metadata(&setting(&format!("s{n}")), "on")).unwrap();
     }
-    assert!(matches!(node.run(note(&setting("a"), "on")), Err(Rejection::TooLarge(_))));
-    node.run(note(&setting("s0"), "off")).unwrap();
+    assert!(matches!(node.run(set_metadata(&setting("a"), "on")), Err(Rejection::TooLarge(_))));
+    node.run(set_metadata(&setting("s0"), "off")).unwrap();
     assert_whole(&node);
 }
 
@@ -99,7 +102,7 @@ fn retry_a_rewritten_send(version: u32) {
             client_id,
             attempt: Attempt(attempt),
             asked: asked.fingerprint(),
-            wanted: Wanted::Message {
+            wanted: PostRequest::Message {
                 target,
                 body: Bytes::from_static(body.as_bytes()),
                 content_type: None,
@@ -113,7 +116,7 @@ fn retry_a_rewritten_send(version: u32) {
     else {
         panic!("it is sent")
     };
-    // Whether it is asked again or not, and whatever it becomes then.
+    // A retry is recognized with or without a rewrite.
     for again in [amended(2, "d***"), send_as("alice", asked_target(&asked), "1", 3, "damn")] {
         let found = node.run(again);
         assert!(matches!(found, Ok(Reply::Sent { seq: 1, duplicate: true, .. })), "{found:?}");
@@ -128,7 +131,7 @@ fn retry_a_rewritten_send(version: u32) {
         client_id: client_id("e"),
         attempt: Attempt(1),
         asked: edit.fingerprint(),
-        wanted: Wanted::Edit { conversation, seq: 1, body: Bytes::from_static(b"....") },
+        wanted: PostRequest::Edit { conversation, seq: 1, body: Bytes::from_static(b"....") },
     };
     let done = node.run(changed).unwrap();
     assert_eq!(node.run(edit).unwrap(), done);

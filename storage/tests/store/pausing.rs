@@ -1,5 +1,5 @@
-//! An engine that stops in the middle of a write until it is told to go on, so that a test can look
-//! at the store while a checkpoint is half written. It also counts what is asked of it.
+//! An engine that pauses during a write, so that a test can inspect the store while a checkpoint is half written. It
+//! also counts calls.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,16 +14,15 @@ use roost_storage::engine::{Change, Direction, Engine, Visitor};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Pause(Arc<Mutex<Option<Armed>>>);
 
-/// Where a write says that it stopped, and where it is told to go on.
+/// The channels that report the pause and resume the write.
 type Armed = (Sender<()>, Receiver<()>);
 
 impl Pause {
-    /// Makes the next write stop in its middle. It says so on the receiver, and goes on once the
-    /// sender sent something.
+    /// Makes the next write pause halfway. The receiver reports the pause, and the sender resumes it.
     pub(crate) fn arm(&self) -> (Receiver<()>, Sender<()>) {
         let (reached, when_reached) = channel();
-        let (go_on, when_told) = channel();
-        *self.0.lock() = Some((reached, when_told));
+        let (go_on, on_report) = channel();
+        *self.0.lock() = Some((reached, on_report));
         (when_reached, go_on)
     }
 }
@@ -50,7 +49,7 @@ impl PausingEngine {
         self.get_pause.arm()
     }
 
-    /// How often a single key's value was asked for.
+    /// The number of point reads.
     pub(crate) fn gets(&self) -> usize {
         self.gets.load(Ordering::Relaxed)
     }
@@ -58,11 +57,11 @@ impl PausingEngine {
 
 impl Engine for PausingEngine {
     fn write(&self, mut changes: Vec<Change>) -> Result<(), Fault> {
-        if let Some((reached, when_told)) = self.pause.0.lock().take() {
+        if let Some((reached, on_report)) = self.pause.0.lock().take() {
             let rest = changes.split_off(changes.len() / 2);
             self.inner.write(changes)?;
             reached.send(()).expect("the test waits for this");
-            when_told.recv().expect("the test goes on");
+            on_report.recv().expect("the test goes on");
             changes = rest;
         }
         self.inner.write(changes)
@@ -70,10 +69,10 @@ impl Engine for PausingEngine {
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         if self.gets.fetch_add(1, Ordering::Relaxed) == self.paused_get.load(Ordering::Relaxed)
-            && let Some((reached, when_told)) = self.get_pause.0.lock().take()
+            && let Some((reached, on_report)) = self.get_pause.0.lock().take()
         {
             reached.send(()).expect("the test waits for this");
-            when_told.recv().expect("the test goes on");
+            on_report.recv().expect("the test goes on");
         }
         self.inner.get(key)
     }

@@ -1,10 +1,12 @@
-//! Relations between users, and what members may do and want.
+//! User relations, member permissions and preferences.
 
-use roost_storage::command::{
-    Actor, Command, Description, Effect, Rejection, Relating, Reply, Restraint, Wanting,
-};
+use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
+use roost_storage::conversations::ConversationUpdate;
 use roost_storage::limits::{MAX_BANNED, MAX_MEMBERS_PER_COMMAND, MAX_PINNED};
+use roost_storage::members::MuteOrBan;
 use roost_storage::model::{Contact, ConversationId, ItemContent, Role, Terms, UserId, Who};
+use roost_storage::notifications::PreferencesUpdate;
+use roost_storage::relations::RelationUpdate;
 use roost_storage::store::HistoryRange;
 use roost_storage::version;
 
@@ -16,20 +18,20 @@ fn new() -> Node {
     node
 }
 
-fn relate(who: &str, other: &str, wanted: Relating) -> Command {
+fn relate(who: &str, other: &str, wanted: RelationUpdate) -> Command {
     Command::Relate { user: user(who), other: user(other), wanted }
 }
 
 fn block(who: &str, other: &str, on: bool) -> Command {
-    relate(who, other, Relating { blocks: Some(on), ..Relating::default() })
+    relate(who, other, RelationUpdate { blocks: Some(on), ..RelationUpdate::default() })
 }
 
 fn contact(who: &str, other: &str, on: bool, text: &str) -> Command {
     let text = (!text.is_empty()).then(|| text.into());
-    relate(who, other, Relating { contact: Some(on), text, ..Relating::default() })
+    relate(who, other, RelationUpdate { contact: Some(on), text, ..RelationUpdate::default() })
 }
 
-fn restrain(by: &str, whom: &str, wanted: Restraint) -> Command {
+fn restrain(by: &str, whom: &str, wanted: MuteOrBan) -> Command {
     let (actor, conversation) = (Actor::User(user(by)), conversation("g-0-1"));
     Command::Restrain { actor, conversation, user: user(whom), wanted }
 }
@@ -39,7 +41,7 @@ fn under(terms: Terms) -> Command {
         actor: Actor::User(user("alice")),
         conversation: conversation("g-0-1"),
         version: None,
-        wanted: Description { terms, ..Description::default() },
+        wanted: ConversationUpdate { terms, ..ConversationUpdate::default() },
     }
 }
 
@@ -55,17 +57,17 @@ fn contacts_are_asked_and_say_yes_or_no() {
         (relation.contact, relation.text.map(|text| text.to_string()))
     };
     node.run(contact("alice", "bob", true, "It's me")).unwrap();
-    let said = Some("It's me".to_owned());
-    assert_eq!(state(&node, "alice", "bob"), (Contact::Asked, said.clone()));
-    assert_eq!(state(&node, "bob", "alice"), (Contact::Wanted, said));
-    let told = queue(&node.store, "bob", 0);
+    let notice = Some("It's me".to_owned());
+    assert_eq!(state(&node, "alice", "bob"), (Contact::Asked, notice.clone()));
+    assert_eq!(state(&node, "bob", "alice"), (Contact::Wanted, notice));
+    let items = queue(&node.store, "bob", 0);
     let due = ItemContent::Relation { user: user("bob"), other: user("alice") };
-    assert_eq!(told.last().map(|item| &item.content), Some(&due));
+    assert_eq!(items.last().map(|item| &item.content), Some(&due));
     node.run(contact("bob", "alice", true, "")).unwrap();
     assert_eq!(state(&node, "alice", "bob"), (Contact::Yes, None));
     node.run(contact("alice", "bob", false, "")).unwrap();
     assert_eq!(state(&node, "bob", "alice"), (Contact::No, None));
-    let named = Relating { remark: Some("Bobby".into()), ..Relating::default() };
+    let named = RelationUpdate { remark: Some("Bobby".into()), ..RelationUpdate::default() };
     let before = queue(&node.store, "bob", 0).len();
     node.run(relate("alice", "bob", named)).unwrap();
     assert_eq!(queue(&node.store, "bob", 0).len(), before, "that is nobody else's business");
@@ -89,7 +91,7 @@ fn a_block_holds_in_direct_conversations_old_and_new_and_for_groups() {
     assert_eq!(node.run(add(by("bob"), "g-0-1", &["alice"])), blocked("alice"));
     assert_eq!(node.run(contact("bob", "alice", true, "please")), blocked("alice"));
 
-    // Where nobody has written yet, whoever begins.
+    // Also before the first message, in either direction.
     node.run(block("carol", "bob", true)).unwrap();
     assert_eq!(node.run(send_to("bob", "carol", "4", "hi")), blocked("carol"));
     node.run(send_to("carol", "bob", "5", "hi")).unwrap();
@@ -101,12 +103,12 @@ fn a_block_holds_in_direct_conversations_old_and_new_and_for_groups() {
 }
 
 #[test]
-fn who_is_muted_writes_again_once_the_time_has_passed() {
+fn a_muted_member_writes_again_once_the_mute_expires() {
     let mut node = new();
     node.apply_at(1_000, vec![group("alice", &["bob", "carol"], "g")]);
-    let mute = |until_ms| restrain("alice", "bob", Restraint::Muted { until_ms });
-    assert!(node.run(restrain("bob", "carol", Restraint::Muted { until_ms: 9_000 })).is_err());
-    assert!(node.run(restrain("alice", "alice", Restraint::Muted { until_ms: 9_000 })).is_err());
+    let mute = |until_ms| restrain("alice", "bob", MuteOrBan::Muted { until_ms });
+    assert!(node.run(restrain("bob", "carol", MuteOrBan::Muted { until_ms: 9_000 })).is_err());
+    assert!(node.run(restrain("alice", "alice", MuteOrBan::Muted { until_ms: 9_000 })).is_err());
     node.run(mute(9_000)).unwrap();
     let muted = |outcome| matches!(outcome, Err(Rejection::Forbidden(_)));
     assert!(muted(node.run(send("bob", "g-0-1", "1", "hi"))));
@@ -127,10 +129,10 @@ fn who_is_muted_writes_again_once_the_time_has_passed() {
 }
 
 #[test]
-fn who_is_banned_is_removed_and_not_added_again() {
+fn a_banned_user_is_removed_and_not_added_again() {
     let mut node = new();
     node.run(group("alice", &["bob", "carol"], "g")).unwrap();
-    let ban = |whom: &str, on| restrain("alice", whom, Restraint::Banned { on });
+    let ban = |whom: &str, on| restrain("alice", whom, MuteOrBan::Banned { on });
     node.run(ban("bob", true)).unwrap();
     assert_eq!(node.run(send("bob", "g-0-1", "1", "hi")), Err(Rejection::NotAMember));
     assert!(matches!(node.run(add(by("carol"), "g-0-1", &["bob"])), Err(Rejection::Forbidden(_))));
@@ -183,7 +185,7 @@ fn a_conversation_says_who_writes_adds_and_changes_and_what_newcomers_see() {
 }
 
 #[test]
-fn pins_are_bounded_and_what_is_gone_makes_room() {
+fn pins_are_bounded_and_removed_messages_do_not_count() {
     let mut node = new();
     node.run(group("alice", &["bob"], "g")).unwrap();
     for n in 0..=MAX_PINNED {
@@ -237,7 +239,7 @@ fn a_change_that_is_asked_for_again_was_done() {
         actor: by("bob"),
         conversation: conversation("g-0-1"),
         version: Some(version),
-        wanted: Description { name: Some(name.into()), ..Description::default() },
+        wanted: ConversationUpdate { name: Some(name.into()), ..ConversationUpdate::default() },
     };
     let done = |version, done| Ok(Reply::Described { version, done });
     assert_eq!(node.run(name("Lunch", 0)), done(1, true));
@@ -250,17 +252,21 @@ fn a_change_that_is_asked_for_again_was_done() {
 }
 
 #[test]
-fn what_a_member_wants_is_told_to_its_devices_alone() {
+fn preference_changes_reach_only_the_members_own_devices() {
     let mut node = new();
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(send("alice", "g-0-1", "1", "hi")).unwrap();
-    let wish =
+    let request =
         |wanted| Command::Wish { user: user("bob"), conversation: conversation("g-0-1"), wanted };
     let tails = |node: &Node| [tail(node, "alice"), tail(node, "bob")];
     let before = tails(&node);
-    let pinned = Wanting { pinned: Some(true), unread: Some(true), ..Wanting::default() };
-    node.run(wish(pinned)).unwrap();
-    node.run(wish(pinned)).unwrap();
+    let pinned = PreferencesUpdate {
+        pinned: Some(true),
+        unread: Some(true),
+        ..PreferencesUpdate::default()
+    };
+    node.run(request(pinned)).unwrap();
+    node.run(request(pinned)).unwrap();
     assert_eq!(tails(&node), [before[0], before[1] + 1]);
     let found = |node: &Node| {
         let found =
@@ -268,7 +274,8 @@ fn what_a_member_wants_is_told_to_its_devices_alone() {
         found.unwrap().unwrap()
     };
     assert_eq!(found(&node).wishes.unread_at, Some(0));
-    node.run(wish(Wanting { cleared_to: Some(1), ..Wanting::default() })).unwrap();
+    node.run(request(PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() }))
+        .unwrap();
     let cleared = found(&node);
     assert_eq!((cleared.read, cleared.unread, cleared.last), (1, 0, None));
     assert!(cleared.wishes.is_pinned);

@@ -9,13 +9,13 @@ use roost_storage::command::{Actor, Command};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, MAX_PAGE};
 use roost_storage::model::{ConversationKind, UserId};
-use roost_storage::store::{NEWEST_RULES, ReadersPage, ReadersQuery, Store, StoreOptions};
+use roost_storage::store::{NEWEST_VERSION, ReadersPage, ReadersQuery, Store, StoreOptions};
 
 use crate::pausing::PausingEngine;
 use crate::support::*;
 
 /// A conversation in which only its owner writes.
-struct Room {
+struct Fixture {
     node: Node,
     id: String,
     tail: u64,
@@ -32,15 +32,15 @@ fn page(store: &Store, id: &str, seq: u64, query: ReadersQuery<'_>) -> ReadersPa
     store.view(|view| view.readers(&id, &view.message(&id, None, seq, 0)?.unwrap(), query)).unwrap()
 }
 
-impl Room {
+impl Fixture {
     fn new(mut node: Node, kind: ConversationKind, members: impl Iterator<Item = usize>) -> Self {
-        node.run_at(1_000, Command::Rules { version: NEWEST_RULES }).unwrap();
+        node.run_at(1_000, Command::Rules { version: NEWEST_VERSION }).unwrap();
         node.run(create("owner", kind, &[], "room")).unwrap();
         let id = node.store.conversations(&user("owner"), None, 1, 0).unwrap().0[0].id.to_string();
-        let mut room = Self { node, id, tail: 0, members: BTreeMap::new() };
-        room.join(members);
-        room.send();
-        room
+        let mut fixture = Self { node, id, tail: 0, members: BTreeMap::new() };
+        fixture.join(members);
+        fixture.send();
+        fixture
     }
 
     fn send(&mut self) {
@@ -116,26 +116,28 @@ fn a_page_among_100_000_members_costs_at_most_three_times_that_among_100() {
     let [few, many] = sizes.map(|(kind, size)| {
         // Later members get odd numbers, so that they are spread among the first ones.
         let spread = |count: usize| (0..2 * size).step_by(2 * size / count);
-        let mut room = Room::new(Node::new(), kind, spread(size));
-        let (first, _) = room.check(1, false, None, 50);
+        let mut fixture = Fixture::new(Node::new(), kind, spread(size));
+        let (first, _) = fixture.check(1, false, None, 50);
         assert!(first < 4 * size as u64, "{first}");
         let mut costs = Vec::new();
-        let mut measure = |room: &Room, seq| {
+        let mut measure = |fixture: &Fixture, seq| {
             for unread in [false, true] {
-                costs.extend([None, Some(size)].map(|after| room.check(seq, unread, after, 50).0));
+                costs.extend(
+                    [None, Some(size)].map(|after| fixture.check(seq, unread, after, 50).0),
+                );
             }
         };
-        room.read(spread(5), 1);
-        measure(&room, 1);
-        room.join(spread(size / 10).map(|n| n + 1));
-        measure(&room, 1);
-        room.read(spread(50), 1);
-        measure(&room, 1);
-        room.send();
-        room.read((0..2 * size).filter(|n| n % (2 * size / 5) != 0), 2);
-        assert_eq!(room.expected(2, true).count(), 5);
-        measure(&room, 2);
-        measure(&room, 1);
+        fixture.read(spread(5), 1);
+        measure(&fixture, 1);
+        fixture.join(spread(size / 10).map(|n| n + 1));
+        measure(&fixture, 1);
+        fixture.read(spread(50), 1);
+        measure(&fixture, 1);
+        fixture.send();
+        fixture.read((0..2 * size).filter(|n| n % (2 * size / 5) != 0), 2);
+        assert_eq!(fixture.expected(2, true).count(), 5);
+        measure(&fixture, 2);
+        measure(&fixture, 1);
         costs
     });
     assert!(few.iter().zip(&many).all(|(few, many)| *many <= 3 * few), "{few:?} {many:?}");
@@ -145,26 +147,26 @@ fn a_page_among_100_000_members_costs_at_most_three_times_that_among_100() {
 fn pages_are_exact_while_thousands_join_read_and_leave() {
     let mut rng = Rng::new(seed_from_env(0));
     let node = Node::with_thresholds(SMALL);
-    let mut room = Room::new(node, ConversationKind::Channel, (0..18_000).step_by(3));
+    let mut fixture = Fixture::new(node, ConversationKind::Channel, (0..18_000).step_by(3));
     for round in 0..16 {
         // These split a branch of the index, and then empty one.
         match round {
-            3 => room.join(0..5_000),
-            9 => room.leave(0..7_000),
-            _ => room.send(),
+            3 => fixture.join(0..5_000),
+            9 => fixture.leave(0..7_000),
+            _ => fixture.send(),
         }
-        let (seq, unread, mut after) = (1 + rng.below(room.tail), round % 2 == 0, None);
-        while let (_, Some(next)) = room.check(seq, unread, after, MAX_PAGE) {
+        let (seq, unread, mut after) = (1 + rng.below(fixture.tail), round % 2 == 0, None);
+        while let (_, Some(next)) = fixture.check(seq, unread, after, MAX_PAGE) {
             after = Some(next);
-            room.read((0..200).map(|_| rng.index(18_000)), seq);
-            room.join((0..5).map(|_| rng.index(18_000)));
-            room.leave((0..5).map(|_| rng.index(18_000)));
+            fixture.read((0..200).map(|_| rng.index(18_000)), seq);
+            fixture.join((0..5).map(|_| rng.index(18_000)));
+            fixture.leave((0..5).map(|_| rng.index(18_000)));
         }
     }
-    room.node.store.checkpoint().unwrap();
-    room.node.reopen();
-    for seq in 1..=room.tail {
-        room.check(seq, false, None, MAX_PAGE);
+    fixture.node.store.checkpoint().unwrap();
+    fixture.node.reopen();
+    for seq in 1..=fixture.tail {
+        fixture.check(seq, false, None, MAX_PAGE);
     }
 }
 
@@ -172,51 +174,51 @@ fn pages_are_exact_while_thousands_join_read_and_leave() {
 fn entries_are_applied_during_a_build_and_reach_the_index() {
     let engine = Arc::new(PausingEngine::default());
     let node = Node::with(engine.clone(), options());
-    let mut room = Room::new(node, ConversationKind::Channel, (0..4_000).step_by(2));
-    room.node.store.checkpoint().unwrap();
-    room.node.reopen();
+    let mut fixture = Fixture::new(node, ConversationKind::Channel, (0..4_000).step_by(2));
+    fixture.node.store.checkpoint().unwrap();
+    fixture.node.reopen();
     let (reached, go_on) = engine.pause_after_gets(1_200);
-    let (store, id) = (Arc::clone(&room.node.store), room.id.clone());
+    let (store, id) = (Arc::clone(&fixture.node.store), fixture.id.clone());
     let build = thread::spawn(move || page(&store, &id, 1, ReadersQuery::new(1)));
     reached.recv().unwrap();
-    room.read((0..4_000).step_by(6), 1);
-    room.leave((0..4_000).step_by(50));
-    room.join((0..4_000).step_by(75));
-    room.send();
+    fixture.read((0..4_000).step_by(6), 1);
+    fixture.leave((0..4_000).step_by(50));
+    fixture.join((0..4_000).step_by(75));
+    fixture.send();
     go_on.send(()).unwrap();
-    assert_eq!(build.join().unwrap().read_count, room.expected(1, false).count());
-    assert!(!room.has_to_build());
-    room.check(2, true, None, MAX_PAGE);
+    assert_eq!(build.join().unwrap().read_count, fixture.expected(1, false).count());
+    assert!(!fixture.has_to_build());
+    fixture.check(2, true, None, MAX_PAGE);
 }
 
 #[test]
 fn an_index_is_not_maintained_once_nobody_asks() {
-    let mut room = Room::new(Node::new(), ConversationKind::Group, 0..30);
-    assert!(room.has_to_build());
-    (0..100).for_each(|_| room.send());
-    assert!(!room.has_to_build());
-    (0..1_000).for_each(|_| room.send());
-    room.read(0..7, 1);
-    assert!(room.has_to_build());
-    room.join(30..300);
-    assert!(room.has_to_build());
+    let mut fixture = Fixture::new(Node::new(), ConversationKind::Group, 0..30);
+    assert!(fixture.has_to_build());
+    (0..100).for_each(|_| fixture.send());
+    assert!(!fixture.has_to_build());
+    (0..1_000).for_each(|_| fixture.send());
+    fixture.read(0..7, 1);
+    assert!(fixture.has_to_build());
+    fixture.join(30..300);
+    assert!(fixture.has_to_build());
 }
 
 #[test]
 fn a_full_cache_keeps_one_index_that_is_larger_than_itself() {
     let options = StoreOptions { dirty_bytes: 256 * 1024, ..options() };
     let node = Node::with(Arc::new(MemoryEngine::new()), options);
-    let mut room = Room::new(node, ConversationKind::Channel, 0..2_000);
+    let mut fixture = Fixture::new(node, ConversationKind::Channel, 0..2_000);
     let groups = [(); 60].map(|()| {
-        let id = room.node.group("a", &["b", "c", "d", "e", "f", "g", "h", "i"]);
-        room.node.run(send("a", &id, &id, "x")).unwrap();
-        assert_eq!(page(&room.node.store, &id, 1, ReadersQuery::new(1)).read_count, 0);
+        let id = fixture.node.group("a", &["b", "c", "d", "e", "f", "g", "h", "i"]);
+        fixture.node.run(send("a", &id, &id, "x")).unwrap();
+        assert_eq!(page(&fixture.node.store, &id, 1, ReadersQuery::new(1)).read_count, 0);
         id
     });
-    assert!(room.has_to_build());
+    assert!(fixture.has_to_build());
     for id in groups {
-        assert!(!room.has_to_build(), "before {id}");
-        room.node.run(read("b", &id, 1)).unwrap();
-        assert_eq!(page(&room.node.store, &id, 1, ReadersQuery::new(1)).users, users(&["b"]));
+        assert!(!fixture.has_to_build(), "before {id}");
+        fixture.node.run(read("b", &id, 1)).unwrap();
+        assert_eq!(page(&fixture.node.store, &id, 1, ReadersQuery::new(1)).users, users(&["b"]));
     }
 }

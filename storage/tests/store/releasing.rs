@@ -1,4 +1,4 @@
-//! Conversations that let go of messages: past their lifetime, or delivered to all.
+//! Releasing messages that have expired or were delivered to all members.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use roost_storage::engine::Engine;
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::limits::{EXPIRED_KEPT_MS, RELEASED_PER_COMMAND};
 use roost_storage::model::{ItemContent, Retention};
-use roost_storage::store::{HistoryRange, NEWEST_RULES, ReleaseSearch, StoreOptions};
+use roost_storage::store::{HistoryRange, NEWEST_VERSION, ReleaseSearch, StoreOptions};
 use roost_storage::version;
 
 use crate::due::propose;
@@ -17,7 +17,7 @@ const DAY: u64 = 24 * 60 * 60 * 1_000;
 
 fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     node
 }
 
@@ -29,7 +29,7 @@ fn until_delivered(id: &str) -> Command {
     retain(id, Retention::UntilDelivered { ttl_ms: 30 * DAY })
 }
 
-/// Looks through all conversations, and applies what that finds, as the leader does.
+/// Scans all conversations and applies the resulting commands, like the leader.
 fn release(node: &mut Node, now_ms: u64) -> usize {
     let (mut search, mut all) = (ReleaseSearch::default(), 0);
     while !search.has_ended() {
@@ -70,7 +70,7 @@ fn what_all_devices_of_all_members_have_is_gone() {
     node.run(register("carol", "phone")).unwrap();
     node.run(acknowledge("carol", "phone", tail - 1)).unwrap();
     assert_eq!((release(&mut node, 0), left(&node, &id, 0)), (1, vec![3]));
-    // An edit of what somebody has is to reach it, too.
+    // An edit of a delivered message must be delivered too.
     node.run(edit("alice", &id, 3, "e", "ho")).unwrap();
     node.run(acknowledge("carol", "phone", tail)).unwrap();
     assert_eq!(release(&mut node, 0), 0);
@@ -84,7 +84,7 @@ fn what_all_devices_of_all_members_have_is_gone() {
     assert!(!node.stores("ho"));
     assert_whole(&node);
 
-    // For who never comes back there is a longest time.
+    // The wait for an absent member is bounded.
     node.run_at(DAY, send("alice", &id, "late", "late")).unwrap();
     assert_eq!(release(&mut node, DAY), 1, "the place of before");
     assert_eq!(release(&mut node, 31 * DAY), 0);
@@ -136,9 +136,9 @@ fn another_lifetime_holds_for_what_is_there() {
     assert_whole(&node);
 }
 
-fn goes_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
+fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
     let mut node = Node::with(engine(), StoreOptions { dirty_bytes: 100_000, ..options() });
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     let id = node.group("alice", &["bob"]);
     for n in 0..30_u64 {
         let sends = (0..200).map(|m| send("alice", &id, &format!("{n}-{m}"), "hi")).collect();
@@ -166,7 +166,7 @@ fn goes_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
 
 #[test]
 fn what_went_stays_gone_through_checkpoints_restarts_and_snapshots() {
-    on_each_engine(goes_on);
+    on_each_engine(check_resumes);
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn after_nine_tenths_went_the_disk_holds_at_most_twice_what_is_left() {
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let engine = |n: usize| Arc::new(FjallEngine::open(folders[n].path()).unwrap());
     let mut node = Node::with(engine(0), options());
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     let id = node.group("alice", &["bob"]);
     let mut noise = 1_u64;
     for batch in 0..MESSAGES / 1_000 {

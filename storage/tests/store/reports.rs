@@ -1,15 +1,15 @@
-//! Reports: how many a user may have open, and when they go.
+//! Reports: the per-user limit, and expiry.
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Attempt, Command, Outcome, Rejection, Reply, Target, Wanted};
+use roost_storage::command::{Attempt, Command, Outcome, Rejection, Reply, Target};
 use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_DATA_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES, REPORT_KEPT_MS,
     REPORTS_PER_STEP,
 };
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{Extras, Reported};
-use roost_storage::note::About;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 
 use crate::due::node_under;
 use crate::erasing::delete_user;
@@ -29,7 +29,7 @@ fn open(node: &Node) -> Vec<u64> {
 }
 
 fn new_node() -> (Node, String) {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("alice", &["bob", "carol"]);
     (node, id)
 }
@@ -88,10 +88,10 @@ fn a_clock_that_is_ahead_alone_expires_no_report() {
 fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
         let id = node.group("alice", &["bob"]);
         let data = BTreeMap::from([("d".into(), "x".repeat(MAX_DATA_BYTES - 1).into())]);
-        let wanted = Wanted::Message {
+        let wanted = PostRequest::Message {
             target: Target::Conversation(conversation(&id)),
             body: vec![b'b'; MAX_BODY_BYTES].into(),
             content_type: None,
@@ -113,24 +113,24 @@ fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
 }
 
 #[test]
-fn no_note_of_the_tenth_rules_names_a_deleted_user() {
-    /// The notes of these rules whose key or value has this text, in any case.
+fn no_metadata_record_of_version_10_names_a_deleted_user() {
+    /// Counts this version's metadata records whose key or value contains the text, ignoring case.
     fn naming(node: &Node, text: &str) -> usize {
         node.store.checkpoint().unwrap();
         let has = |bytes: &[u8]| {
             bytes.windows(text.len()).any(|part| part.eq_ignore_ascii_case(text.as_bytes()))
         };
-        let notes = node.engine.scan(&[0, 0, 13, 70], &[0, 0, 14], usize::MAX).unwrap();
-        notes.iter().filter(|(key, value)| has(key) || has(value)).count()
+        let records = node.engine.scan(&[0, 0, 13, 70], &[0, 0, 14], usize::MAX).unwrap();
+        records.iter().filter(|(key, value)| has(key) || has(value)).count()
     }
 
     for keeps_messages in [true, false] {
         let (mut node, id) = new_node();
         let value = Some(r#"{"name":"Liddell"}"#.into());
-        node.run(Command::Note { about: About::User(user("alice")), value }).unwrap();
+        node.run(Command::Note { about: MetadataKey::User(user("alice")), value }).unwrap();
         node.run(Command::Seen(users(&["alice", "bob"]))).unwrap();
         node.run(send("alice", &id, "a", "her words")).unwrap();
-        let wanted = Wanted::Message {
+        let wanted = PostRequest::Message {
             target: Target::Conversation(conversation(&id)),
             body: "his reply".into(),
             content_type: None,

@@ -2,7 +2,7 @@
 
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;
-use roost_storage::store::{NEWEST_RULES, Reading};
+use roost_storage::store::{NEWEST_VERSION, Reading};
 use roost_storage::version;
 
 use crate::due::{node_under, shown};
@@ -12,7 +12,7 @@ const RESTORED: Command = Command::Restored(1 << 40);
 
 #[test]
 fn an_eviction_round_of_the_old_cluster_deletes_nothing_more() {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("ann", &[]);
     node.run_at(1, send("ann", &id, "1", "hi")).unwrap();
     node.run(Command::SetEviction { enabled: Some(true), min_age_ms: None }).unwrap();
@@ -27,7 +27,7 @@ fn an_eviction_round_of_the_old_cluster_deletes_nothing_more() {
 fn an_old_backup_is_indexed_and_exported_without_going_through_the_skipped_ids() {
     let mut node = node_under(version::RETENTION);
     let old = node.group("ann", &[]);
-    node.apply_at(0, vec![Command::Rules { version: NEWEST_RULES }, RESTORED]);
+    node.apply_at(0, vec![Command::Rules { version: NEWEST_VERSION }, RESTORED]);
     let new = node.group("ann", &[]);
     assert_eq!([&old, &new], ["g-0-1", "g-0-10000000002"]);
     for id in [&old, &new] {

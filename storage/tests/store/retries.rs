@@ -1,4 +1,4 @@
-//! Retries: what a client id names, for how long, and that a repeated command is done once.
+//! Deduplication: the scope and lifetime of client IDs, and exactly-once retries.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ fn the_same_client_id_gives_the_same_reply() {
     assert_eq!(sent(node.run_at(9_000, by_user(2))), (id.clone(), 1, 1_000, true));
     assert_eq!(sent(node.run_at(9_000, by_id)), (id, 1, 1_000, true));
     assert_eq!(node.queue("bob").len(), 1);
-    // Somebody else's client id is another one.
+    // Client IDs are scoped to their sender.
     node.run(send_to("bob", "alice", "1", "hi")).unwrap();
     assert_eq!(node.queue("bob").len(), 2);
 }
@@ -93,7 +93,7 @@ fn a_retry_is_answered_wherever_its_record_lies() {
     }
 }
 
-/// The filter in memory: what it says is new is not looked up.
+/// Requests that the in-memory filter reports as new need no lookup.
 #[test]
 fn new_requests_are_looked_up_only_until_the_store_learned_what_it_holds() {
     let engine = Arc::new(MemoryEngine::new());

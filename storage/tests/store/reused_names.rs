@@ -1,14 +1,15 @@
-//! A name that is given to somebody new inherits nothing, and nobody loses anything by it, also in data from before the
-//! sixth rules.
+//! A reused user name inherits nothing, and other users lose nothing, even with data from before version 6.
 
-use roost_storage::command::{Actor, Command, Rejection, Relating, Reply, Restraint};
+use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::feed::WebhookSettings;
+use roost_storage::members::MuteOrBan;
 use roost_storage::model::{ConversationKind, Relation};
-use roost_storage::store::{NEWEST_RULES, TraceSearch};
+use roost_storage::relations::RelationUpdate;
+use roost_storage::store::{NEWEST_VERSION, TraceSearch};
 use roost_storage::version;
 
 use crate::commands::sent;
-use crate::erasing::{delete_user, finish_deletions, new_node, said, wrote};
+use crate::erasing::{delete_user, finish_deletions, new_node, visible_messages, wrote};
 use crate::support::*;
 
 fn restore(who: &str) -> Command {
@@ -20,20 +21,20 @@ fn reuse(node: &mut Node, who: &str) {
     node.run(restore(who)).unwrap();
 }
 
-fn relate(who: &str, other: &str, wanted: Relating) -> Command {
+fn relate(who: &str, other: &str, wanted: RelationUpdate) -> Command {
     Command::Relate { user: user(who), other: user(other), wanted }
 }
 
 fn block(who: &str, other: &str, on: bool) -> Command {
-    relate(who, other, Relating { blocks: Some(on), ..Relating::default() })
+    relate(who, other, RelationUpdate { blocks: Some(on), ..RelationUpdate::default() })
 }
 
 fn remark(who: &str, other: &str) -> Command {
-    relate(who, other, Relating { remark: Some("Annie".into()), ..Relating::default() })
+    relate(who, other, RelationUpdate { remark: Some("Annie".into()), ..RelationUpdate::default() })
 }
 
 fn ban(from: &str, who: &str) -> Command {
-    let wanted = Restraint::Banned { on: true };
+    let wanted = MuteOrBan::Banned { on: true };
     Command::Restrain {
         actor: Actor::Admin,
         conversation: conversation(from),
@@ -49,7 +50,7 @@ fn no_user() -> Result<Reply, Rejection> {
 /// The bodies of all of a user's conversations, sorted.
 fn bodies(node: &Node, who: &str) -> Vec<String> {
     let (list, _) = node.store.conversations(&user(who), None, 99, 0).unwrap();
-    let all = list.iter().flat_map(|one| said(node, one.id.as_str()));
+    let all = list.iter().flat_map(|one| visible_messages(node, one.id.as_str()));
     let mut all: Vec<String> = all.map(|(_, body)| body).collect();
     all.sort();
     all
@@ -78,13 +79,16 @@ fn the_partner_keeps_a_conversation_with_each_owner_of_a_name() {
         let talks =
             |node: &Node| node.store.view(|view| view.direct(&user("ann"), &user("bob"))).unwrap();
         assert_eq!(talks(&node), None, "they are strangers");
-        // The same client ids each time.
+        // Each round reuses the client IDs.
         let (id, ..) = sent(node.run(send_to("ann", "bob", "1", owner)));
         node.run(send_to("ann", "ann", "2", &format!("self {owner}"))).unwrap();
         assert_eq!(sent(node.run(send_to("bob", "ann", owner, owner))).0, id);
-        let made =
+        let created =
             node.run(create("bob", ConversationKind::Direct, &["ann"], &format!("make {owner}")));
-        assert_eq!(made, Ok(Reply::Created { conversation: conversation(&id), duplicate: true }));
+        assert_eq!(
+            created,
+            Ok(Reply::Created { conversation: conversation(&id), duplicate: true })
+        );
         assert_eq!(talks(&node), Some(conversation(&id)));
         assert_eq!(bodies(&node, "ann"), [owner, owner, &format!("self {owner}")]);
         ids.push(id);
@@ -184,7 +188,7 @@ fn a_name_says_up_to_when_it_was_a_deleted_users() {
 }
 
 #[test]
-fn export_and_deletion_cover_what_the_first_rules_left_no_record_of() {
+fn export_and_deletion_cover_what_version_1_left_no_record_of() {
     let mut node = Node::new();
     let groups = [node.group("bob", &["ann", "cat"]), node.group("bob", &["ann", "cat"])];
     for (id, who) in groups.iter().flat_map(|id| [(id, "ann"), (id, "cat")]) {
@@ -202,7 +206,7 @@ fn export_and_deletion_cover_what_the_first_rules_left_no_record_of() {
     delete_user(&mut node, "cat", false);
     assert_eq!(wrote(&node, "cat"), 600, "the fifth rules miss them");
 
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     assert_eq!(wrote(&node, "ann"), 601);
     node.run(Command::DeleteUser { user: user("ann"), keeps_messages: false }).unwrap();
     finish_deletions(&mut node);
@@ -227,9 +231,9 @@ fn a_name_that_was_reused_before_the_upgrade_takes_nothing_from_the_partner() {
     let (old, ..) = sent(node.run(send_to("bob", "ann", "1", "old")));
     node.run(block("ann", "bob", true)).unwrap();
     reuse(&mut node, "ann");
-    // The fifth rules took this, for nobody.
+    // Version 5 accepted this, although it has no recipient.
     node.run(send_to("bob", "ann", "2", "lost")).unwrap();
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     assert_eq!(node.run(send("bob", &old, "3", "hello?")), no_user());
     node.run(send_to("bob", "ann", "4", "new")).unwrap();
     assert_eq!(bodies(&node, "ann"), ["new"]);

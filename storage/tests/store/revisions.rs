@@ -1,4 +1,4 @@
-//! Messages that are edited or taken back, and what members learn of each other's reading.
+//! Edits, recalls and read receipts.
 
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ fn an_edit_reaches_every_queue_and_changes_the_message_wherever_it_is_read() {
 }
 
 #[test]
-fn of_a_message_taken_back_nothing_is_left_to_read() {
+fn a_recalled_message_leaves_nothing_to_read() {
     let (mut node, id) = greeted();
     node.run(edit("alice", &id, 1, "2", "hello")).unwrap();
     node.run(recall("alice", &id, 1, "3")).unwrap();
@@ -79,7 +79,7 @@ fn a_change_outlives_checkpoints_restarts_and_snapshots_of_what_it_changed() {
 }
 
 #[test]
-fn the_next_checkpoint_takes_out_of_the_engine_what_was_edited_or_taken_back() {
+fn the_next_checkpoint_removes_edited_and_recalled_text_from_the_engine() {
     let mut node = Node::new();
     let id = node.group("alice", &["bob"]);
     let secrets = ["first", "second", "third", "fourth"].map(|name| format!("the {name} secret"));

@@ -1,11 +1,13 @@
-//! The permissions of the seventh rules, each beside what the sixth did.
+//! The permissions of version 7, compared with version 6.
 
-use roost_storage::command::{
-    Actor, Attempt, Command, Condition, Description, Ground, Rejection, Relating, Restraint,
-    Target, Wanted, Wanting,
-};
+use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection, Target};
+use roost_storage::conversations::ConversationUpdate;
 use roost_storage::limits::MAX_REACTIONS_INTRODUCED;
+use roost_storage::members::MuteOrBan;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{Extras, ItemContent, Role, Terms};
+use roost_storage::notifications::PreferencesUpdate;
+use roost_storage::relations::RelationUpdate;
 use roost_storage::store::HistoryRange;
 use roost_storage::version;
 
@@ -13,7 +15,7 @@ use crate::support::*;
 
 const GROUP: &str = "g-0-1";
 
-/// Runs a scenario under both rules, in a group of alice's with bob, carol and one message of hers.
+/// Runs a scenario under both versions, in alice's group with bob, carol and one message from her.
 fn under_both(scenario: fn(&mut Node, bool)) {
     for version in [version::PERMISSIONS - 1, version::PERMISSIONS] {
         let mut node = Node::new();
@@ -26,14 +28,19 @@ fn under_both(scenario: fn(&mut Node, bool)) {
 }
 
 fn clear(who: &str) -> Command {
-    let wanted = Wanting { cleared_to: Some(1), ..Wanting::default() };
+    let wanted = PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() };
     Command::Wish { user: user(who), conversation: conversation(GROUP), wanted }
 }
 
 fn reply(who: &str, target: Target, name: &str, to: u64) -> Command {
     let extras = Extras { reply_to: Some(to), ..Extras::default() };
-    let wanted =
-        Wanted::Message { target, body: "re".into(), content_type: None, ttl_ms: None, extras };
+    let wanted = PostRequest::Message {
+        target,
+        body: "re".into(),
+        content_type: None,
+        ttl_ms: None,
+        extras,
+    };
     let (user, client_id) = (user(who), client_id(name));
     Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
 }
@@ -45,10 +52,10 @@ fn react(who: &str, text: &str, on: bool) -> Command {
 
 #[test]
 fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_message() {
-    under_both(|node, is_seventh| {
+    under_both(|node, is_v7| {
         node.run(Command::Release { conversation: conversation(GROUP), to: 1 }).unwrap();
         let group = || Target::Conversation(conversation(GROUP));
-        assert_eq!(node.run(reply("bob", group(), "a", 1)).is_ok(), is_seventh);
+        assert_eq!(node.run(reply("bob", group(), "a", 1)).is_ok(), is_v7);
         assert!(node.run(reply("bob", group(), "b", 0)).is_err());
         assert!(node.run(reply("bob", group(), "c", 3)).is_err());
         let direct = Target::User(user("bob"));
@@ -61,14 +68,14 @@ fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_messa
 
 #[test]
 fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
-    under_both(|node, is_seventh| {
-        let (id, wanted) = (conversation(GROUP), Restraint::Muted { until_ms: u64::MAX });
+    under_both(|node, is_v7| {
+        let (id, wanted) = (conversation(GROUP), MuteOrBan::Muted { until_ms: u64::MAX });
         let (actor, conversation) = (Actor::Admin, id.clone());
         node.run(Command::Restrain { actor, conversation, user: user("bob"), wanted }).unwrap();
         let owns =
             |node: &Node, who| node.store.members(&id).unwrap()[&user(who)].role == Role::Owner;
         node.run(leave("alice", GROUP)).unwrap();
-        assert_eq!(owns(node, "carol"), is_seventh);
+        assert_eq!(owns(node, "carol"), is_v7);
         node.run(leave("carol", GROUP)).unwrap();
         assert!(owns(node, "bob"));
     });
@@ -76,23 +83,23 @@ fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
 
 #[test]
 fn one_member_cannot_use_up_the_reactions_even_by_taking_them_back() {
-    under_both(|node, is_seventh| {
+    under_both(|node, is_v7| {
         let mut taken = 0;
         while node.run(react("bob", &taken.to_string(), true)).is_ok() {
             node.run(react("bob", &taken.to_string(), false)).unwrap();
             taken += 1;
         }
-        assert_eq!(taken == MAX_REACTIONS_INTRODUCED, is_seventh);
+        assert_eq!(taken == MAX_REACTIONS_INTRODUCED, is_v7);
         node.reopen();
         assert!(matches!(node.run(react("bob", "new", true)), Err(Rejection::TooLarge(_))));
-        assert_eq!(node.run(react("carol", "new", true)).is_ok(), is_seventh);
-        assert_eq!(node.run(react("bob", "new", true)).is_ok(), is_seventh);
+        assert_eq!(node.run(react("carol", "new", true)).is_ok(), is_v7);
+        assert_eq!(node.run(react("bob", "new", true)).is_ok(), is_v7);
     });
 }
 
 #[test]
 fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
-    under_both(|node, is_seventh| {
+    under_both(|node, is_v7| {
         node.run(clear("bob")).unwrap();
         node.run(leave("bob", GROUP)).unwrap();
         node.reopen();
@@ -100,11 +107,11 @@ fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
         let (id, bob) = (conversation(GROUP), user("bob"));
         let page =
             node.store.view(|view| view.history(&id, Some(&bob), HistoryRange::Newest, 9, 0));
-        assert_eq!(page.unwrap().messages.is_empty(), is_seventh);
+        assert_eq!(page.unwrap().messages.is_empty(), is_v7);
         for change in [edit("alice", GROUP, 1, "e", "again"), react("alice", "+1", true)] {
             node.run(change).unwrap();
             let last = queue(&node.store, "bob", 0).pop().unwrap();
-            assert_eq!(last.content == ItemContent::Expired, is_seventh);
+            assert_eq!(last.content == ItemContent::Expired, is_v7);
         }
     });
 }
@@ -113,7 +120,7 @@ fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
 fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
     under_both(|node, _| {
         let terms = Terms { hides_past: Some(true), ..Terms::default() };
-        let wanted = Description { terms, ..Description::default() };
+        let wanted = ConversationUpdate { terms, ..ConversationUpdate::default() };
         let (actor, conversation) = (Actor::Admin, conversation(GROUP));
         node.run(Command::Describe { actor, conversation, version: None, wanted }).unwrap();
         node.run(leave("bob", GROUP)).unwrap();
@@ -126,9 +133,9 @@ fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
 
 #[test]
 fn a_command_is_applied_only_while_its_grounds_hold() {
-    under_both(|node, is_seventh| {
+    under_both(|node, is_v7| {
         let contact = |who: &str, other: &str, on| {
-            let wanted = Relating { contact: Some(on), ..Relating::default() };
+            let wanted = RelationUpdate { contact: Some(on), ..RelationUpdate::default() };
             Command::Relate { user: user(who), other: user(other), wanted }
         };
         node.run(contact("bob", "carol", true)).unwrap();
@@ -141,13 +148,10 @@ fn a_command_is_applied_only_while_its_grounds_hold() {
             let condition = Condition::Grounds { user: user("bob"), grounds: vec![ground] };
             let guarded = register("bob", "phone").only_if(condition);
             assert_eq!(guarded.rules(), version::PERMISSIONS);
-            assert_eq!(node.run(guarded.clone()).is_ok(), is_seventh);
+            assert_eq!(node.run(guarded.clone()).is_ok(), is_v7);
             node.run(end).unwrap();
-            let refusal = if is_seventh {
-                Rejection::Changed
-            } else {
-                Rejection::NotYet(version::PERMISSIONS)
-            };
+            let refusal =
+                if is_v7 { Rejection::Changed } else { Rejection::NotYet(version::PERMISSIONS) };
             assert_eq!(node.run(guarded), Err(refusal));
         }
     });

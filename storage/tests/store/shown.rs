@@ -6,7 +6,7 @@ use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationKind, Retention};
 use roost_storage::version;
 
-/// A node under the newest rules.
+/// A node under the newest version.
 fn new() -> Node {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::SETTLED_TIME }).unwrap();
@@ -62,10 +62,10 @@ fn what_nobody_is_shown_does_not_count_as_unread() {
 }
 
 #[test]
-fn what_a_conversation_lets_go_after_a_time_does_not_count() {
+fn messages_past_their_conversations_retention_do_not_count() {
     let mut node = new();
     let retention = Retention::Ttl { ttl_ms: 1_000 };
-    let made = node.run(Command::CreateConversation {
+    let created = node.run(Command::CreateConversation {
         owner: user("alice"),
         kind: ConversationKind::Group,
         members: vec![user("bob")],
@@ -74,7 +74,7 @@ fn what_a_conversation_lets_go_after_a_time_does_not_count() {
         client_id: client_id("make"),
         attempt: Attempt(1),
     });
-    let Ok(Reply::Created { conversation, .. }) = made else { panic!("{made:?}") };
+    let Ok(Reply::Created { conversation, .. }) = created else { panic!("{created:?}") };
     for n in 0..10 {
         let command = send("alice", conversation.as_str(), &n.to_string(), &n.to_string());
         let command = if n == 7 { for_ms(command, 10) } else { command };
@@ -85,7 +85,7 @@ fn what_a_conversation_lets_go_after_a_time_does_not_count() {
 }
 
 #[test]
-fn who_left_sees_what_messages_said_then_and_no_later_change() {
+fn a_former_member_sees_no_later_edits() {
     let mut node = new();
     let id = node.group("alice", &["bob", "carol"]);
     for n in 1..=3 {
@@ -120,7 +120,7 @@ fn who_left_sees_what_messages_said_then_and_no_later_change() {
 }
 
 #[test]
-fn two_people_whose_conversation_was_deleted_begin_anew() {
+fn a_deleted_direct_conversation_can_be_recreated() {
     let mut node = new();
     let Ok(Reply::Sent { conversation: id, .. }) = node.run(send_to("alice", "bob", "1", "old"))
     else {
@@ -170,7 +170,7 @@ fn a_thousand_people_join_and_leave_a_large_group_at_once() {
     let remove = Command::RemoveMembers { actor, conversation: id.clone(), members };
     assert_eq!(node.run(remove), Ok(Reply::Members { count: 1_001 }));
     assert_eq!((node.queue("alice").len(), node.queue("u05999").len()), (1, 2));
-    // A few are told to all.
+    // All members are notified of a small change.
     let add =
         Command::AddMembers { actor: by("alice"), conversation: id, members: vec![user("bob")] };
     node.run(add).unwrap();

@@ -1,11 +1,11 @@
-//! What was written can be read: values at their limits, through checkpoints, reopening and snapshots.
+//! Maximum-size values survive checkpoints, reopening and snapshots.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use compact_str::{CompactString, format_compact};
 use roost_storage::codec;
-use roost_storage::command::{Attempt, Command, Target, Wanted};
+use roost_storage::command::{Attempt, Command, Target};
 use roost_storage::engine::Engine;
 use roost_storage::feed::WebhookSettings;
 use roost_storage::limits::{
@@ -13,8 +13,9 @@ use roost_storage::limits::{
     MAX_REACTION_BYTES, MAX_REACTIONS, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
     MAX_WEBHOOKS, MESSAGE_SEGMENT_MESSAGES,
 };
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{Extras, Message};
-use roost_storage::store::{HistoryRange, NEWEST_RULES};
+use roost_storage::store::{HistoryRange, NEWEST_VERSION};
 
 use crate::support::*;
 
@@ -23,7 +24,7 @@ const RELEASED_SEGMENT_BYTES: usize = 108_914;
 
 fn new_node(engine: Arc<dyn Engine>) -> Node {
     let mut node = Node::with(engine, options());
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     node
 }
 
@@ -45,7 +46,7 @@ fn post(to: &str, n: usize, body: usize, data: BTreeMap<CompactString, CompactSt
         client_id: client_id(&format!("{n:MAX_ID_BYTES$}")),
         attempt: Attempt(1),
         asked: None,
-        wanted: Wanted::Message {
+        wanted: PostRequest::Message {
             target: Target::Conversation(conversation(to)),
             body: vec![b'x'; body].into(),
             content_type: Some("t".repeat(MAX_CONTENT_TYPE_BYTES).into()),
@@ -167,7 +168,7 @@ fn a_segment_as_long_as_the_last_release_wrote_them_is_read_and_changed() {
 #[test]
 fn a_state_with_all_its_lists_full_is_read_back() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     let text = || "x".repeat(256);
     let settings = WebhookSettings {
         user: None,
@@ -202,7 +203,7 @@ fn data_counts_as_dirty_memory() {
 }
 
 #[test]
-fn a_command_says_how_long_it_is() {
+fn a_command_reports_its_encoded_length() {
     let command = post("g-0-1", 1, MAX_BODY_BYTES, many_names());
     assert_eq!(1 + command.encoded_len(), codec::encode(&command).len());
 }

@@ -1,5 +1,4 @@
-//! Snapshots for other nodes while everything goes on, disks without room for them, and what a panic
-//! leaves.
+//! Snapshots under concurrent writes, on full disks, and after a panic.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -16,7 +15,7 @@ use roost_storage::store::{OutgoingSnapshot, Store, StoreOptions};
 
 use crate::support::*;
 
-/// An engine that holds no moments, as sled does not, and panics when it is told to.
+/// An engine without snapshots, like sled, that panics on demand.
 #[derive(Debug, Default)]
 struct Plain {
     inner: MemoryEngine,
@@ -58,7 +57,7 @@ impl Engine for Plain {
     }
 }
 
-/// What is left of a snapshot, in parts of an odd size.
+/// Reads the rest of a snapshot in odd-sized chunks.
 fn rest(store: &Store, snapshot: &mut OutgoingSnapshot) -> Vec<u8> {
     let mut bytes = Vec::new();
     loop {
@@ -85,7 +84,7 @@ fn installed(bytes: &[u8]) -> Node {
 }
 
 #[test]
-fn entries_and_checkpoints_go_on_while_a_snapshot_is_read() {
+fn entries_and_checkpoints_continue_while_a_snapshot_is_read() {
     let options = StoreOptions { dirty_bytes: 100_000, ..StoreOptions::default() };
     let mut node = Node::with(Arc::new(MemoryEngine::whole()), options);
     let store = Arc::clone(&node.store);
@@ -140,7 +139,7 @@ fn a_snapshot_has_the_same_bytes_from_every_engine() {
 }
 
 #[test]
-fn a_disk_without_room_for_a_snapshot_file_leaves_the_store_as_it_was() {
+fn a_disk_without_space_for_a_snapshot_file_leaves_the_store_as_it_was() {
     let mut node = Node::with(Arc::new(Plain::default()), options());
     let group = node.group("alice", &["bob"]);
     node.store.checkpoint().unwrap();
@@ -173,12 +172,12 @@ fn a_reader_so_slow_that_the_disk_fills_up_is_given_up() {
 }
 
 #[test]
-fn a_received_file_without_room_for_its_content_is_refused_and_the_store_goes_on() {
+fn a_received_file_without_space_for_its_content_is_refused_and_the_store_continues() {
     let mut source = Node::new();
     source.group("alice", &["bob"]);
     let bytes = rest(&source.store, &mut source.store.open_snapshot().unwrap());
     let node = Node::new();
-    // The file's sync, and all that looks for more room.
+    // The file's sync, and each check for free space.
     for after in 0..3 {
         let path = node.store.incoming_snapshot_path();
         node.disk.open(&path, OpenMode::CreateNew).unwrap().write_at(0, &bytes).unwrap();
@@ -223,7 +222,7 @@ fn after_a_panic_in_a_checkpoint_there_is_no_other_one() {
     node.group("alice", &["bob"]);
     engine.panics_at_write.store(true, Ordering::Relaxed);
     catch_unwind(AssertUnwindSafe(|| node.store.checkpoint())).expect_err("it panics");
-    // It would hold what came since, and say that it has all.
+    // It would contain only later changes, but claim to be complete.
     assert!(matches!(node.store.checkpoint(), Err(Fault::Stopped(_))));
     let before = node.store.digest();
     node.reopen();

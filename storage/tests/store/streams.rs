@@ -1,4 +1,4 @@
-//! Large conversations with streams: what they cost, and what the model test cannot see of them.
+//! Large conversations with streams: their costs, and internals that the model test cannot observe.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,12 +7,12 @@ use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::limits::{MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MEMBERS_PER_STEP};
 use roost_storage::model::{Item, Role};
-use roost_storage::store::{NEWEST_RULES, StreamSearch};
+use roost_storage::store::{NEWEST_VERSION, StreamSearch};
 use roost_storage::version;
 
 use crate::support::*;
 
-/// More than are told of who comes and goes, and enough for a stream with any thresholds.
+/// Above the limit for membership notifications, and enough for a stream with any thresholds.
 const LARGE: usize = 5_100;
 
 fn member(n: usize) -> String {
@@ -60,11 +60,11 @@ fn cost(node: &mut Node, command: Command) -> u64 {
 
 /// Does all that the leader would; returns the most records that one command read.
 fn settle(node: &mut Node) -> u64 {
-    let mut most = 0;
+    let mut max = 0;
     while let Some(command) = due(node).pop() {
-        most = most.max(cost(node, command));
+        max = max.max(cost(node, command));
     }
-    most
+    max
 }
 
 fn restart(node: &mut Node) {
@@ -80,7 +80,7 @@ fn stored_bytes(node: &Node) -> usize {
 
 #[test]
 fn nothing_that_members_do_reads_all_members_even_after_a_restart() {
-    let mut node = under(NEWEST_RULES);
+    let mut node = under(NEWEST_VERSION);
     let id = crowded(&mut node, LARGE);
     settle(&mut node);
     let (actor, conversation) = (Actor::Admin, conversation(&id));
@@ -117,7 +117,7 @@ fn nothing_that_members_do_reads_all_members_even_after_a_restart() {
 #[test]
 fn a_send_has_one_effect_and_stores_about_what_it_does_for_ten() {
     let growth = |others| {
-        let mut node = under(NEWEST_RULES);
+        let mut node = under(NEWEST_VERSION);
         let id = crowded(&mut node, others);
         settle(&mut node);
         let before = stored_bytes(&node);
@@ -197,17 +197,17 @@ fn page(node: &Node, after: u64, limit: usize) -> Vec<Item> {
 }
 
 #[test]
-fn a_long_backlog_is_read_from_any_place_before_and_after_it_is_sealed() {
-    let mut node = under(NEWEST_RULES);
+fn a_long_backlog_is_read_from_any_position_before_and_after_it_is_sealed() {
+    let mut node = under(NEWEST_VERSION);
     // In builds with few subscriptions, the last group is written.
     let ids = with_streams(&mut node, 5.min(SMALL.subscriptions + 1));
     let subscribed = node.store.view(|view| view.streams_of(&user(&member(0)))).unwrap();
     assert_eq!(subscribed.len(), ids.len().min(SMALL.subscriptions));
     let before = node.store.queue_bounds(&user(&member(0))).unwrap().tail;
     // Runs of all lengths, and one write to the last group halfway.
-    let place =
+    let index =
         |n: usize| if n == 7_000 { ids.len() - 1 } else { n * n / 9_001 % subscribed.len() };
-    let sends = (0..15_000).map(|n| send("alice", &ids[place(n)], &n.to_string(), &n.to_string()));
+    let sends = (0..15_000).map(|n| send("alice", &ids[index(n)], &n.to_string(), &n.to_string()));
     for some in sends.collect::<Vec<_>>().chunks(1_000) {
         node.apply_at(0, some.to_vec());
     }
@@ -219,7 +219,7 @@ fn a_long_backlog_is_read_from_any_place_before_and_after_it_is_sealed() {
             assert_eq!(items.len(), 20);
             for (n, item) in (first..).zip(&items) {
                 let (text, seq) = (short(item), before + 1 + n as u64);
-                let is_right = text.starts_with(&format!("{seq} {}#", ids[place(n)]));
+                let is_right = text.starts_with(&format!("{seq} {}#", ids[index(n)]));
                 assert!(is_right && text.ends_with(&format!(": {n}")), "{text} for {n}");
             }
         }
@@ -233,7 +233,7 @@ fn a_long_backlog_is_read_from_any_place_before_and_after_it_is_sealed() {
 
 #[test]
 fn a_reader_beside_apply_and_checkpoints_never_sees_an_item_change() {
-    let mut node = under(NEWEST_RULES);
+    let mut node = under(NEWEST_VERSION);
     let ids = with_streams(&mut node, 2);
     let (store, is_done) = (Arc::clone(&node.store), AtomicBool::new(false));
     let seen = std::thread::scope(|scope| {
@@ -263,7 +263,7 @@ fn a_reader_beside_apply_and_checkpoints_never_sees_an_item_change() {
 
 #[test]
 fn events_stay_while_any_queue_has_them_and_no_longer() {
-    let mut node = under(NEWEST_RULES);
+    let mut node = under(NEWEST_VERSION);
     let id = with_streams(&mut node, 1).remove(0);
     let sends =
         (0..10 * SMALL.stream_block_events).map(|n| send("alice", &id, &n.to_string(), "x"));
@@ -280,7 +280,7 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
         .map(member)
         .chain(["alice".to_owned()])
         .for_each(|who| trim(&mut node, &who));
-    // Asked for anyway, as by a leader who decided earlier.
+    // Proposed anyway, like a leader's stale decision.
     let trim_stream = Command::TrimStream { conversation: conversation(&id) };
     assert_eq!(due(&node), []);
     node.run(trim_stream.clone()).unwrap();

@@ -251,7 +251,7 @@ pub(crate) fn on_each_engine(scenario: fn(&mut dyn FnMut() -> Arc<dyn Engine>)) 
     scenario(&mut || Arc::new(SledEngine::open(&path()).unwrap()));
 }
 
-/// What a folder takes of its disk.
+/// A folder's disk usage.
 pub(crate) fn on_disk(folder: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt as _;
     let Ok(entries) = std::fs::read_dir(folder) else { return 0 };
@@ -324,7 +324,7 @@ pub(crate) fn queue(store: &Store, who: &str, now_ms: u64) -> Vec<Item> {
     }
 }
 
-/// Counts all anew: the feed's queue is held against the digest like all others.
+/// Recounts all records, including the feed's queue, and compares them with the digest.
 pub(crate) fn assert_whole(node: &Node) {
     let (applied, digest) = node.store.digest();
     let (counted, found, _) = node.store.recount().unwrap();

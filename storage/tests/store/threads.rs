@@ -1,18 +1,19 @@
 //! Threads and streaming messages, where they meet expiry and retention.
 
-use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Target, Wanted};
+use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Target};
 use roost_storage::limits::EXPIRED_KEPT_MS;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{Extras, Progress, Replies, Retention, UserId};
 use roost_storage::reports::MessageReport;
-use roost_storage::store::{HistoryRange, NEWEST_RULES};
+use roost_storage::store::{HistoryRange, NEWEST_VERSION};
 
 use crate::due::{DAY, node_under};
 use crate::support::*;
 
-/// Has alice send a message with these extras.
+/// Sends a message with these extras as alice.
 pub(crate) fn post(node: &mut Node, id: &str, ttl_ms: Option<u64>, extras: Extras) -> Outcome {
     let (target, body) = (Target::Conversation(conversation(id)), "so far".into());
-    let wanted = Wanted::Message { target, body, content_type: None, ttl_ms, extras };
+    let wanted = PostRequest::Message { target, body, content_type: None, ttl_ms, extras };
     let client_id = client_id(&node.log.len().to_string());
     node.run(Command::Post {
         user: user("alice"),
@@ -27,7 +28,7 @@ fn reply(node: &mut Node, id: &str, root: u64, ttl_ms: Option<u64>) {
     post(node, id, ttl_ms, Extras { thread: Some(root), ..Extras::default() }).unwrap();
 }
 
-/// Has the phones of both members acknowledge everything, and asks for the release of all; returns what is gone then.
+/// Acknowledges everything on both members' phones and requests a full release. Returns how far messages are gone.
 fn deliver(node: &mut Node, id: &str) -> u64 {
     for who in ["alice", "bob"] {
         node.run(register(who, "phone")).unwrap();
@@ -43,7 +44,7 @@ fn release(node: &mut Node, id: &str) -> u64 {
 }
 
 fn until_delivered() -> (Node, String) {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     let retention = Retention::UntilDelivered { ttl_ms: DAY };
     node.run(Command::Retain { actor: Actor::Admin, conversation: conversation(&id), retention })
@@ -95,7 +96,7 @@ fn a_streaming_message_does_not_outlast_the_retention() {
 }
 
 #[test]
-fn a_thread_goes_on_after_its_first_message_was_delivered() {
+fn a_thread_continues_after_its_first_message_was_delivered() {
     let (mut node, id) = until_delivered();
     post(&mut node, &id, None, Extras::default()).unwrap();
     reply(&mut node, &id, 1, None);
@@ -109,7 +110,7 @@ fn a_thread_goes_on_after_its_first_message_was_delivered() {
 
 #[test]
 fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
-    let mut node = node_under(NEWEST_RULES);
+    let mut node = node_under(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     post(&mut node, &id, None, Extras::default()).unwrap();
     for seq in 2..=400 {
@@ -119,7 +120,7 @@ fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
         }
     }
     let at = conversation(&id);
-    let look = |node: &Node| {
+    let read = |node: &Node| {
         let page = |range| {
             let page =
                 node.store.view(|view| view.thread((&at, 1), None, range, 2, 2_000)).unwrap();
@@ -135,25 +136,25 @@ fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
         assert_eq!(root.replies(), Replies { count: 3, last: 400 });
         stored
     };
-    assert_eq!(look(&node), 399);
+    assert_eq!(read(&node), 399);
     node.run_at(2_000 + EXPIRED_KEPT_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     node.run(Command::Expire { conversation: at.clone(), first: 1, last: 400 }).unwrap();
-    assert_eq!(look(&node), 3);
+    assert_eq!(read(&node), 3);
     node.store.checkpoint().unwrap();
     node.reopen();
-    assert_eq!(look(&node), 3);
+    assert_eq!(read(&node), 3);
     assert_whole(&node);
 }
 
 #[test]
 fn reading_a_thread_costs_the_same_however_many_replies_have_expired() {
     let costs = [200, 2_000].map(|expired| {
-        let mut node = node_under(NEWEST_RULES);
+        let mut node = node_under(NEWEST_VERSION);
         let id = node.group("alice", &["bob"]);
         post(&mut node, &id, None, Extras::default()).unwrap();
         (0..expired + 3).for_each(|n| reply(&mut node, &id, 1, (n >= 3).then_some(1_000)));
         let at = conversation(&id);
-        let look = |node: &Node, now_ms| {
+        let query = |node: &Node, now_ms| {
             let read = node.store.view(|view| {
                 let mut root = view.message(&at, None, 1, now_ms)?.unwrap();
                 view.count_replies(&at, &mut root, now_ms)?;
@@ -162,14 +163,14 @@ fn reading_a_thread_costs_the_same_however_many_replies_have_expired() {
             });
             read.unwrap()
         };
-        assert_eq!(look(&node, 2_000), (3, 3));
+        assert_eq!(query(&node, 2_000), (3, 3));
         reply(&mut node, &id, 1, Some(3_000));
         node.run(recall("alice", &id, 2, "lasting")).unwrap();
         node.run(recall("alice", &id, 9, "fleeting")).unwrap();
         let before = node.store.records_read();
-        assert_eq!([look(&node, 2_999), look(&node, 3_000)], [(3, 3), (2, 2)]);
+        assert_eq!([query(&node, 2_999), query(&node, 3_000)], [(3, 3), (2, 2)]);
         let cost = node.store.records_read() - before;
-        assert_eq!(look(&node, 999), (expired + 2, 9), "for a reader whose time is behind");
+        assert_eq!(query(&node, 999), (expired + 2, 9), "for a reader whose time is behind");
         cost
     });
     assert_eq!(costs[0], costs[1]);

@@ -130,11 +130,11 @@ fn replicas_come_into_step_once_and_take_turns_from_then_on() {
     let early = due(4, &log, None);
     assert!(late.len() > 3, "{late:?}");
     assert!(early[0] * 3 < late[0] * 2, "{early:?} {late:?}");
-    let (least, most) = (late[0] * 9 / 10, late[0] * 11 / 10);
+    let (min, max) = (late[0] * 9 / 10, late[0] * 11 / 10);
     for distance in distances(&early).into_iter().chain(distances(&late)) {
-        assert!((least..=most).contains(&distance), "{early:?} {late:?}");
+        assert!((min..=max).contains(&distance), "{early:?} {late:?}");
     }
-    // A checkpoint for another reason, which all may make at once, and they come into step anew.
+    // After a simultaneous checkpoint for another reason, they return to their schedule.
     let reason = late[0] / 4;
     let (late, early) = (due(0, &log, Some(reason)), due(4, &log, Some(reason)));
     assert!((early[0] - reason) * 3 < (late[0] - reason) * 2, "{early:?} {late:?}");
@@ -177,7 +177,7 @@ fn apply_waits_for_the_checkpoint_thread_and_a_stop_ends_the_wait() {
     assert!(store.tier_stats().dirty_bytes < 100_000);
     store.stop();
     assert!(checkpoints.join().unwrap() > 3);
-    // Nobody makes room any more: what would wait for ever is refused at once.
+    // No checkpoint will free memory now, so an apply that would block forever fails at once.
     let next = entry(log.len() as u64, vec![]);
     assert!(matches!(next.apply(&store), Err(Fault::Stopped(_))));
     store.checkpoint().unwrap();
@@ -199,7 +199,7 @@ fn a_waiting_apply_ends_with_a_stop() {
 }
 
 #[test]
-fn readers_see_dense_queues_while_entries_and_checkpoints_go_on() {
+fn readers_see_dense_queues_while_entries_and_checkpoints_continue() {
     let store = store(30_000, true);
     let done = Arc::new(AtomicBool::new(false));
     let spawn = |work: fn(&Store, &AtomicBool)| {
@@ -286,7 +286,7 @@ fn a_store_that_lost_something_is_refused_when_it_is_verified() {
 }
 
 #[test]
-fn who_must_not_wait_is_told_of_an_install() {
+fn a_nonblocking_reader_detects_a_snapshot_install() {
     let mut source = Node::new();
     source.group("alice", &["bob"]);
     source.run(send("alice", "g-0-1", "c1", "hi")).unwrap();
@@ -299,24 +299,24 @@ fn who_must_not_wait_is_told_of_an_install() {
     copy(&source.disk, &snapshot.path, &node.disk, &path);
     let bob = user("bob");
     let all = source.store.queue_bounds(&bob).unwrap().tail;
-    let look = || node.store.try_view(|view| view.queue_bounds(&bob));
-    assert_eq!(look().unwrap().unwrap().tail, 0);
+    let read = || node.store.try_view(|view| view.queue_bounds(&bob));
+    assert_eq!(read().unwrap().unwrap().tail, 0);
 
     let (half_written, go_on) = pause.arm();
     thread::scope(|scope| {
         let installing = scope.spawn(|| node.store.import_snapshot(&path));
         half_written.recv().unwrap();
-        assert!(look().is_none());
+        assert!(read().is_none());
         let waiting = scope.spawn(|| node.store.queue_bounds(&bob));
         go_on.send(()).unwrap();
         installing.join().unwrap().unwrap();
         assert_eq!(waiting.join().unwrap().unwrap().tail, all);
     });
-    assert_eq!(look().unwrap().unwrap().tail, all);
+    assert_eq!(read().unwrap().unwrap().tail, all);
 }
 
 /// Makes checkpoints, with something new in each, until nothing of before is in the hot tier.
-fn let_go(node: &mut Node) {
+fn flush_hot_tier(node: &mut Node) {
     for n in 0..4 {
         let name = format!("other-{}-{n}", node.log.len());
         node.run(send_to("xavier", "yvonne", &name, "x")).unwrap();
@@ -330,17 +330,17 @@ fn what_left_the_hot_tier_lately_is_not_looked_up_in_tables() {
     let mut node = Node::with(Arc::<PausingEngine>::clone(&engine), options());
     let group = node.group("alice", &["bob", "carol"]);
     node.run(send("alice", &group, "c1", "one")).unwrap();
-    let_go(&mut node);
+    flush_hot_tier(&mut node);
     // Each of these looks for the sender's membership, the conversation, its members and their queues.
     let before = engine.gets();
     node.run(send("alice", &group, "c2", "two")).unwrap();
     assert_eq!(node.store.queue_bounds(&user("carol")).unwrap().tail, 3);
     assert_eq!(engine.gets(), before);
 
-    // What changed since counts, not what was taken in first.
+    // Later changes override the record that was cached first.
     node.run(remove(by("alice"), &group, &["bob"])).unwrap();
     node.run(send("alice", &group, "c3", "three")).unwrap();
-    let_go(&mut node);
+    flush_hot_tier(&mut node);
     node.run(send("bob", &group, "c4", "four")).unwrap_err();
     node.run(send("alice", &group, "c5", "five")).unwrap();
     assert_eq!(node.queue("carol").len(), 6);
@@ -353,13 +353,13 @@ fn what_left_the_hot_tier_lately_is_not_looked_up_in_tables() {
 fn an_install_leaves_nothing_of_what_was_known_before() {
     let mut source = Node::new();
     let group = source.group("alice", &["bob", "carol"]);
-    let_go(&mut source);
+    flush_hot_tier(&mut source);
     let mut behind = Node::new();
     replay(&behind.store, &source.log);
     behind.log.clone_from(&source.log);
-    let_go(&mut behind);
+    flush_hot_tier(&mut behind);
 
-    // The same entries again, and more, as the other node had them.
+    // Replay the other node's log, which extends this one.
     source.log.clone_from(&behind.log);
     replay(&source.store, &source.log);
     source.run(remove(by("alice"), &group, &["bob"])).unwrap();

@@ -1,12 +1,14 @@
-//! Queues of which not all is kept.
+//! Trimming queues to their limits.
 
 use std::sync::Arc;
 
 use roost_storage::command::{Command, Rejection};
 use roost_storage::engine::Engine;
 use roost_storage::limits::TRIM_STEP;
-use roost_storage::note::{About, Kept};
-use roost_storage::store::{HistoryRange, NEWEST_RULES, QueueBounds, StoreOptions, TrimSearch};
+use roost_storage::note::Kept;
+use roost_storage::store::{
+    HistoryRange, MetadataKey, NEWEST_VERSION, QueueBounds, StoreOptions, TrimSearch,
+};
 use roost_storage::version;
 
 use crate::due::propose;
@@ -14,13 +16,13 @@ use crate::support::*;
 
 const DAY: u64 = 24 * 60 * 60 * 1_000;
 
-fn keep(about: About, items: Option<u64>, ms: Option<u64>) -> Command {
+fn keep(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
     Command::Note { about, value: Some(Kept { items, ms }.note()) }
 }
 
 fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     node
 }
 
@@ -29,7 +31,7 @@ fn bounds(node: &Node, who: &str) -> (u64, u64) {
     (head, tail)
 }
 
-/// Looks through all queues, and applies what that finds, as the leader does.
+/// Scans all queues and applies the resulting commands, like the leader.
 fn trim(node: &mut Node, now_ms: u64) -> usize {
     let (mut search, mut all) = (TrimSearch::default(), 0);
     while !search.has_ended() {
@@ -41,26 +43,26 @@ fn trim(node: &mut Node, now_ms: u64) -> usize {
 }
 
 #[test]
-fn all_is_kept_until_somebody_says_otherwise() {
+fn queues_are_unlimited_by_default() {
     let mut node = new_node();
     let id = node.group("alice", &["bob"]);
     for n in 0..20 {
         node.run(send("alice", &id, &n.to_string(), "hi")).unwrap();
     }
     assert_eq!(trim(&mut node, 1_000 * DAY), 0);
-    node.run(keep(About::Queue(user("bob")), Some(5), None)).unwrap();
+    node.run(keep(MetadataKey::Queue(user("bob")), Some(5), None)).unwrap();
     assert_eq!(trim(&mut node, 0), 1);
     assert_eq!((bounds(&node, "alice"), bounds(&node, "bob")), ((1, 21), (17, 21)));
     assert_eq!(trim(&mut node, 0), 0, "once");
 
-    node.run(keep(About::Queues, Some(10), None)).unwrap();
-    node.run(keep(About::Queue(user("bob")), None, None)).unwrap();
+    node.run(keep(MetadataKey::Queues, Some(10), None)).unwrap();
+    node.run(keep(MetadataKey::Queue(user("bob")), None, None)).unwrap();
     node.run(send("bob", &id, "more", "ho")).unwrap();
     assert_eq!(trim(&mut node, 0), 1);
     assert_eq!((bounds(&node, "alice"), bounds(&node, "bob")), ((13, 22), (17, 22)));
 
-    node.run(Command::Note { about: About::Queue(user("bob")), value: None }).unwrap();
-    node.run(keep(About::Queues, Some(1), None)).unwrap();
+    node.run(Command::Note { about: MetadataKey::Queue(user("bob")), value: None }).unwrap();
+    node.run(keep(MetadataKey::Queues, Some(1), None)).unwrap();
     assert_eq!(trim(&mut node, 0), 2);
     assert_eq!(node.queue("bob"), [format!("22 {id}#21 bob: ho")]);
     let history = node.store.history(&conversation(&id), HistoryRange::Newest, 100, 0).unwrap();
@@ -76,7 +78,7 @@ fn what_came_too_long_ago_goes_with_what_came_between() {
         node.run_at(n * DAY, send("alice", &id, &n.to_string(), "hi")).unwrap();
         node.run_at(n * DAY, add(by("alice"), &id, &[&format!("guest-{n}")])).unwrap();
     }
-    node.run(keep(About::Queues, None, Some(3 * DAY))).unwrap();
+    node.run(keep(MetadataKey::Queues, None, Some(3 * DAY))).unwrap();
     let (head, tail) = bounds(&node, "bob");
     trim(&mut node, 10 * DAY);
     assert_eq!(
@@ -97,11 +99,11 @@ fn what_came_too_long_ago_goes_with_what_came_between() {
     assert_whole(&node);
 }
 
-fn goes_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
+fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
     let mut node = Node::with(engine(), StoreOptions { dirty_bytes: 100_000, ..options() });
-    node.run(Command::Rules { version: NEWEST_RULES }).unwrap();
+    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
     let id = node.group("alice", &["bob"]);
-    node.run(keep(About::Queue(user("bob")), Some(100), None)).unwrap();
+    node.run(keep(MetadataKey::Queue(user("bob")), Some(100), None)).unwrap();
     for n in 0..30 {
         let sends = (0..400).map(|m| send("alice", &id, &format!("{n}-{m}"), "hi")).collect();
         node.apply_at(0, sends);
@@ -114,8 +116,8 @@ fn goes_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
             assert_whole(&node);
         }
     }
-    let most = 12_000 / TRIM_STEP + 1;
-    assert!((1..=most).contains(&(trim(&mut node, 0) as u64)));
+    let max = 12_000 / TRIM_STEP + 1;
+    assert!((1..=max).contains(&(trim(&mut node, 0) as u64)));
     node.reopen();
     assert_whole(&node);
     assert_eq!((bounds(&node, "alice"), node.queue("bob").len()), ((1, 12_001), 100));
@@ -124,7 +126,7 @@ fn goes_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
 
 #[test]
 fn what_went_stays_gone_through_checkpoints_restarts_and_snapshots() {
-    on_each_engine(goes_on);
+    on_each_engine(check_resumes);
 }
 
 #[test]

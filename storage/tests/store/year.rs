@@ -1,4 +1,4 @@
-//! A site that writes all day on a small disk, for as long as one likes: what is oldest goes, and it never stops.
+//! A long-running workload on a small disk: eviction removes the oldest messages, and writes never stop.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -13,7 +13,8 @@ use roost_storage::fs::real::RealDisk;
 use roost_storage::model::{ItemContent, LogPosition};
 use roost_storage::note::Oldest;
 use roost_storage::store::{
-    Chore, HistoryRange, LogTail, NEWEST_RULES, Payload, Schedule, Store, StoreOptions, TrimSearch,
+    Chore, HistoryRange, LogTail, NEWEST_VERSION, Payload, Schedule, Store, StoreOptions,
+    TrimSearch,
 };
 
 use crate::ageing::DiskWatch;
@@ -22,7 +23,7 @@ use crate::support::*;
 
 const HOUR: u64 = 60 * 60 * 1_000;
 
-/// Who writes how much, and on what disk.
+/// The workload and the disk size.
 struct Year {
     users: u64,
     messages_a_day: u64,
@@ -78,7 +79,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     let store = Store::open(real, Path::new("state"), engine.clone(), options).unwrap();
     let mut site = Site { store, index: 0 };
     let name = |n: u64| format!("u{n}");
-    site.apply(HOUR, vec![Command::Rules { version: NEWEST_RULES }]);
+    site.apply(HOUR, vec![Command::Rules { version: NEWEST_VERSION }]);
     site.apply(HOUR, vec![set(Some(true), None)]);
     let groups = users / 10;
     for n in 0..groups {
@@ -92,7 +93,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
         (Schedule::new(u64::MAX, u64::MAX), DiskWatch::start(folder.path()));
     for hour in 2..2 + days * 24 {
         let at_ms = hour * HOUR;
-        // Without the leader's word on its clock nothing would be let go of for its age.
+        // Without the leader's clock report, nothing would expire.
         site.apply(at_ms, vec![Command::Clock { shared: true, ran_ms: HOUR }]);
         let mut left = messages_a_day / 24;
         while left > 0 {
@@ -136,7 +137,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     );
     assert!(before_ms > 24 * HOUR, "more was written than there is room for");
     assert!(now_ms - before_ms > 24 * HOUR, "and a day at least is there");
-    // What devices read is what the rules say: all since then, and nothing from before.
+    // Devices read exactly the messages since the cutoff.
     let since = written.iter().take_while(|(at_ms, _)| *at_ms < before_ms).last().unwrap().1;
     assert_eq!(site.store.counts().messages, sent - since);
     for group in [1, groups / 2, groups] {

@@ -17,7 +17,7 @@ use lsm_tree::{Table, UserKey};
 const RANGES: u64 = 128;
 /// The input of one step, in full tables. A single larger table of an earlier release is the only exception.
 pub(super) const STEP_TABLES: u64 = 3;
-/// Most files that one merge reads.
+/// Maximum files that one merge reads.
 const MAX_INPUTS: usize = 16;
 /// Tables of similar size are merged once there are this many.
 const MERGE_AT: usize = 4;

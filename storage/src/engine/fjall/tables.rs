@@ -89,7 +89,7 @@ impl Output {
 impl Drop for Output {
     fn drop(&mut self) {
         for file in &self.files {
-            // What stays is removed at the next start.
+            // Leftovers are removed at the next start.
             let _ = fs::remove_file(file);
         }
     }

@@ -83,7 +83,7 @@ fn a_merge_that_failed_is_the_next_checkpoints_fault() {
 
 /// Copies a directory as it would be if the process were killed now.
 fn killed(folder: &Path) -> tempfile::TempDir {
-    /// Copies a folder; all that was in it, with lengths and times.
+    /// Copies a folder. Returns its files with their lengths and times.
     fn copy(from: &Path, to: &Path) -> io::Result<Vec<(PathBuf, u64, SystemTime)>> {
         let mut copied = Vec::new();
         for entry in fs::read_dir(from)? {
@@ -206,7 +206,7 @@ fn of_several_keyspaces_the_one_with_the_highest_number_counts() {
 }
 
 #[test]
-fn a_database_whose_making_was_interrupted_is_made_anew() {
+fn a_database_whose_creation_was_interrupted_is_recreated() {
     let folder = tempfile::tempdir().unwrap();
     fs::create_dir(folder.path().join("keyspaces")).unwrap();
     for name in ["lock", "0.jnl", "version", "keyspaces/0/v0"] {

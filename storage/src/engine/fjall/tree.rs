@@ -74,7 +74,7 @@ struct Commits {
     staging: Option<AnyTree>,
     /// Oldest first.
     retired: VecDeque<Retired>,
-    /// Why a manifest could not be written. Nobody knows then which one the disk has.
+    /// A failed manifest write, after which the version on disk is unknown.
     failure: Option<String>,
 }
 

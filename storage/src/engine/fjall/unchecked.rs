@@ -66,13 +66,13 @@ fn check_contents(path: &Path) -> io::Result<()> {
         return Ok(());
     };
     file.read_exact_at(&mut end, before_end)?;
-    let place = end.as_slice().get_u64_le();
-    if place >= before_end {
+    let offset = end.as_slice().get_u64_le();
+    if offset >= before_end {
         return Ok(());
     }
-    file.read_exact_at(&mut head, place)?;
+    file.read_exact_at(&mut head, offset)?;
     match head.strip_prefix(b"TOC!").map(|mut count| u64::from(count.get_u32_le())) {
-        Some(count) if count > before_end - place => {
+        Some(count) if count > before_end - offset => {
             Err(damaged(path, "declares more sections than fit in the file"))
         }
         _ => Ok(()),

@@ -140,10 +140,10 @@ fn forget_deletions(tx: &mut Tx<'_>) -> Result<(), Fault> {
 fn replace(tx: &mut Tx<'_>, old: Option<Placement>, new: Option<Placement>) -> Result<(), Fault> {
     let Some(Placement { file: id, size, .. }) = old.or(new) else { return Ok(()) };
     let [from, to] = [old, new].map(|it| it.map_or(Stage::Disk, |it| it.stage));
-    let mut is_listed_anew = false;
+    let mut is_newly_listed = false;
     if let Some(old) = old.filter(|_| from != Stage::Disk && to == Stage::Disk) {
         let deletion = Deletion { entry: 0, of: old.current(), parts: old.parts };
-        is_listed_anew = tx.metadata_at(&keys::deletion(0, deletion.of))?.is_none();
+        is_newly_listed = tx.metadata_at(&keys::deletion(0, deletion.of))?.is_none();
         put_value(tx, keys::deletion(0, deletion.of), Some(&deletion))?;
     }
     old.map_or(Ok(()), |old| metadata::put(tx, keys::listed(&old), None))?;
@@ -153,7 +153,7 @@ fn replace(tx: &mut Tx<'_>, old: Option<Placement>, new: Option<Placement>) -> R
         tx.write(|to| to.emit(Effect::FileChanged { id }));
     }
     change(tx, |state| {
-        state.deleting += u64::from(is_listed_anew);
+        state.deleting += u64::from(is_newly_listed);
         if let Some(total) = old.map(|_| &mut state.totals[from as usize]) {
             (total.files, total.bytes) = (total.files - 1, total.bytes - size);
         }

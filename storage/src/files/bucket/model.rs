@@ -9,7 +9,7 @@ use crate::files::model::{FileId, FileUsage};
 /// Longest address of a bucket with its prefix, in bytes. S3 allows 1,024 for an object's whole name.
 pub const MAX_BUCKET_URL_BYTES: usize = 512;
 
-/// Where one cluster's objects are.
+/// The location of one cluster's objects.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Destination {
@@ -17,7 +17,7 @@ pub struct Destination {
     pub url: String,
     /// Drawn at random, so that no two clusters share an object.
     pub folder: u64,
-    /// What the objects are encrypted with.
+    /// The objects' encryption key.
     pub key: Option<[u8; 32]>,
 }
 
@@ -42,7 +42,7 @@ impl fmt::Debug for Destination {
     }
 }
 
-/// Where a file's bytes are.
+/// The location of a file's bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Stage {
@@ -57,7 +57,7 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// All of them.
+    /// All stages.
     pub const ALL: [Self; 4] = [Self::Disk, Self::Copying, Self::Moved, Self::Returning];
 
     /// Whether the bucket has a verified copy.
@@ -178,7 +178,7 @@ impl BucketState {
         self.total(&[Stage::Moved, Stage::Returning])
     }
 
-    /// The files that have yet to go where the setting says, whatever their age.
+    /// The files not yet at the configured location, regardless of age.
     pub fn waiting(&self) -> FileUsage {
         if self.is_on { self.total(&[Stage::Disk, Stage::Copying]) } else { self.in_bucket() }
     }

@@ -51,7 +51,7 @@ impl View<'_> {
         relocation(self)
     }
 
-    /// Where a file is, if it may move.
+    /// The placement of a movable file.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -78,7 +78,7 @@ impl View<'_> {
         Ok(self.bucket()?.destination.map(|to| (to, placement.current())))
     }
 
-    /// At most so many placements at a stage, the oldest first.
+    /// A page of placements at a stage, the oldest first.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -91,7 +91,7 @@ impl View<'_> {
         at_stage(self, stage, after, limit)
     }
 
-    /// At most so many placements, in the order of their files' IDs.
+    /// A page of placements, in the order of their files' IDs.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -101,7 +101,7 @@ impl View<'_> {
         entries.iter().map(|(_, value)| decode(value)).collect()
     }
 
-    /// At most so many pending deletions, in order.
+    /// A page of pending deletions, in order.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -1,4 +1,4 @@
-//! Changes that wait for a sync, and what a crash makes of them.
+//! Unsynced changes, and their outcome in a simulated crash.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -51,18 +51,22 @@ impl ContentChange {
         }
     }
 
-    pub(super) fn apply_part(&self, bytes: &mut Vec<u8>, fate: &mut impl FnMut(usize) -> Fate) {
+    pub(super) fn apply_part(
+        &self,
+        bytes: &mut Vec<u8>,
+        fate: &mut impl FnMut(usize) -> CrashOutcome,
+    ) {
         let Self::Write { offset, bytes: written } = self else {
-            if fate(0) == Fate::Kept {
+            if fate(0) == CrashOutcome::Kept {
                 self.apply(bytes);
             }
             return;
         };
         match fate(written.len()) {
-            Fate::Kept => put(bytes, *offset, written),
-            Fate::Lost => {}
-            Fate::Front(len) => put(bytes, *offset, &written[..len]),
-            Fate::Back(from) => put(bytes, *offset + from as u64, &written[from..]),
+            CrashOutcome::Kept => put(bytes, *offset, written),
+            CrashOutcome::Lost => {}
+            CrashOutcome::Front(len) => put(bytes, *offset, &written[..len]),
+            CrashOutcome::Back(from) => put(bytes, *offset + from as u64, &written[from..]),
         }
     }
 }
@@ -91,9 +95,9 @@ impl NameChange {
     }
 }
 
-/// What becomes of one unsynced change.
+/// The outcome of one unsynced change in a crash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum CrashOutcome {
     Kept,
     Lost,
     Front(usize),
@@ -112,16 +116,16 @@ impl Random {
     }
 
     /// A fate for a change of `len` bytes; 0 for one that can't be cut.
-    pub(super) fn fate(&mut self, len: usize) -> Fate {
+    pub(super) fn fate(&mut self, len: usize) -> CrashOutcome {
         let choice = self.next() % 4;
         let cut = |random: &mut Self| to_usize(random.next() % len as u64);
         match choice {
-            0 => Fate::Lost,
-            1 => Fate::Kept,
-            2 if len > 0 => Fate::Front(cut(self)),
-            3 if len > 0 => Fate::Back(cut(self)),
-            2 => Fate::Lost,
-            _ => Fate::Kept,
+            0 => CrashOutcome::Lost,
+            1 => CrashOutcome::Kept,
+            2 if len > 0 => CrashOutcome::Front(cut(self)),
+            3 if len > 0 => CrashOutcome::Back(cut(self)),
+            2 => CrashOutcome::Lost,
+            _ => CrashOutcome::Kept,
         }
     }
 }

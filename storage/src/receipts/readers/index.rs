@@ -47,7 +47,7 @@ impl Histogram {
         Self(steps.collect())
     }
 
-    /// Where a value belongs, and how many values are below it.
+    /// A value's position, and the number of smaller values.
     fn find(&self, value: u64) -> (usize, usize) {
         let at = self.0.partition_point(|(known, _)| *known < value);
         (at, self.0[..at].last().map_or(0, |(_, total)| *total))

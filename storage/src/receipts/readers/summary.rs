@@ -47,7 +47,7 @@ impl PositionChange {
     }
 }
 
-/// What the cache of summaries keeps for a conversation.
+/// A conversation's entry in the summary cache.
 pub(crate) type ReadSummary = Arc<Mutex<Subscription>>;
 
 #[derive(Debug, Default)]
@@ -129,21 +129,21 @@ impl Writer<'_> {
 }
 
 impl View<'_> {
-    /// Looks at a conversation's current index. `look` must be short, and must not read the store.
+    /// Looks at a conversation's current index. `read` must be short, and must not read the store.
     pub(super) fn with_read_index<T>(
         &self,
         id: &ConversationId,
-        look: impl FnOnce(&ReadIndex) -> T,
+        read: impl FnOnce(&ReadIndex) -> T,
     ) -> Result<T, Fault> {
         let members = self.member_count(id)?;
         // As for a user with few conversations, a summary is not worth its memory.
         if members < self.thresholds().summary_conversations {
-            return Ok(look(&self.load_positions(id)?));
+            return Ok(read(&self.load_positions(id)?));
         }
         let work = |known: Option<ReadSummary>| {
             let current = known.filter(|known| known.lock().renew(members));
             let summary = current.map_or_else(|| self.build_read_summary(id, members), Ok)?;
-            let answer = summary.lock().index.as_ref().map(look);
+            let answer = summary.lock().index.as_ref().map(read);
             Ok((summary, answer.ok_or_else(|| Fault::invariant("a summary has no index"))?))
         };
         self.summaries.readers.with_large(id, work, |summary| {

@@ -22,7 +22,7 @@ use crate::{Fault, codec, planted, version};
 #[derive(Debug, Serialize, Deserialize)]
 struct Session {
     batch: u64,
-    /// How far the log had come when it was applied.
+    /// The log index when it was applied.
     index: u64,
     /// [`Replies`], which only a repetition decodes.
     replies: Bytes,
@@ -156,7 +156,7 @@ fn forget_oldest(tx: &mut Tx<'_>) -> Result<(), Fault> {
     if all.len() < MAX_ORIGINS {
         return Ok(());
     }
-    let aged = all.into_iter().map(|(key, note)| Ok((session(&note)?, key)));
+    let aged = all.into_iter().map(|(key, record)| Ok((session(&record)?, key)));
     let aged = aged.collect::<Result<Vec<_>, Fault>>()?;
     let Some((oldest, key)) = aged.into_iter().min_by_key(|(it, _)| it.index) else {
         return Ok(());

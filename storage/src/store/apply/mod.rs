@@ -61,7 +61,7 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
     tx.ledger.stamped = Stamped { before_ms: tx.ledger.state.now_ms, at_ms: batch.at_ms };
     tx.ledger.state.stamp(batch.at_ms);
     let mut outcomes = Vec::with_capacity(batch.commands.len());
-    feed::seat(tx)?;
+    feed::load_feed_queue(tx)?;
     tx.ledger.garbage_budget = tx.hot.thresholds.garbage_per_entry;
     let mut commands = batch.commands.into_iter();
     while let Some(command) = commands.next() {

@@ -1,7 +1,8 @@
-//! The beginning of a history that was restored from a backup.
+//! Starts a new history after a restore from a backup.
 //!
-//! The lost history has gone on assigning IDs, and backends and clients still have them. Another restore of the same backup
-//! may have too. So each restore moves the counters ahead by a large random distance, and a lost ID leads nowhere.
+//! The lost history has gone on assigning IDs, and backends and clients still have them. Another restore of the same
+//! backup may have too. So each restore moves the counters ahead by a large random distance, and a lost ID leads
+//! nowhere.
 
 use crate::catalogue::ID_COUNTERS;
 use crate::command::Reply;

@@ -59,7 +59,7 @@ fn every_table_keeps_its_bytes() {
 }
 
 #[test]
-fn the_notes_of_the_tenth_rules_keep_their_keys() {
+fn the_metadata_records_of_version_10_keep_their_keys() {
     let user_id: UserId = "bob".parse().unwrap();
     let id: ConversationId = "g-0-1".parse().unwrap();
     let golden = [

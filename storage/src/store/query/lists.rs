@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use crate::Fault;
-use crate::conversations::query::PASSED_OVER;
+use crate::conversations::query::MIN_SCAN_BATCH;
 use crate::members::MembershipRecord;
 use crate::model::{ConversationId, UserId};
 use crate::store::hot::UserEntry;
@@ -15,19 +15,19 @@ type Overlay = BTreeMap<ConversationId, Option<MembershipRecord>>;
 
 /// Conversations of users, for handlers and queries.
 pub(crate) trait Listed: Lookup {
-    /// The first `wanted` memberships above `after`.
+    /// The first `limit` memberships above `after`.
     fn memberships(
         &self,
         user: &UserId,
         after: Option<&ConversationId>,
-        wanted: usize,
+        limit: usize,
     ) -> Result<Vec<(ConversationId, MembershipRecord)>, Fault> {
         let end = keys::after_prefix(keys::memberships_of(user));
         let mut after = after.cloned();
         let (mut live, mut min_step) = (Vec::new(), 0);
         loop {
             // Read a page from each tier. The merge is complete up to the earliest page end.
-            let missing = wanted - live.len();
+            let missing = limit - live.len();
             let step = missing.max(min_step);
             let mut known_to: Option<ConversationId> = None;
             let mut broken_off = |id: &ConversationId| {
@@ -72,10 +72,10 @@ pub(crate) trait Listed: Lookup {
                 .filter(|(id, _)| !ended.contains(id))
                 .take_while(|(id, _)| known_to.as_ref().is_none_or(|last| id <= last));
             live.extend(known.filter_map(|(id, record)| Some((id, record?))).take(missing));
-            if known_to.is_none() || live.len() == wanted {
+            if known_to.is_none() || live.len() == limit {
                 return Ok(live);
             }
-            (after, min_step) = (known_to, PASSED_OVER);
+            (after, min_step) = (known_to, MIN_SCAN_BATCH);
         }
     }
 

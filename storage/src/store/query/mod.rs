@@ -72,8 +72,8 @@ impl View<'_> {
 }
 
 impl Lookup for View<'_> {
-    fn in_hot<T>(&self, look: impl FnOnce(&Hot) -> T) -> T {
-        look(&self.hot.read())
+    fn in_hot<T>(&self, read: impl FnOnce(&Hot) -> T) -> T {
+        read(&self.hot.read())
     }
 
     fn recent(&self) -> &Recent {

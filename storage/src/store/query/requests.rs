@@ -1,4 +1,4 @@
-//! Which requests the dedup window knows.
+//! Queries of the dedup window.
 
 use super::View;
 use crate::Fault;
@@ -13,8 +13,8 @@ use crate::store::{keys, records};
 const MARGIN_MS: u64 = 60_000;
 
 impl View<'_> {
-    /// Whether a request of this name was accepted, and its answer is given again for a while. `clock_ms` is the
-    /// time now, in milliseconds since the Unix epoch: the log's time stands still while nothing is written.
+    /// Whether the dedup window has an accepted request with this ID. `clock_ms` is the current time in milliseconds
+    /// since the Unix epoch, since log time does not advance without writes.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -49,8 +49,8 @@ impl View<'_> {
         key: DedupKeyRef<'_>,
         head: u64,
     ) -> Result<Option<(u64, u64)>, Fault> {
-        let place = keys::dedup(&key.hash());
-        let number: Option<u64> = stored(self.cold(), "a place in the dedup index", &place)?;
+        let target = keys::dedup(&key.hash());
+        let number: Option<u64> = stored(self.cold(), "a place in the dedup index", &target)?;
         let Some(number) = number.filter(|number| *number >= head) else { return Ok(None) };
         let (start, end) = (keys::dedup_records(0), keys::dedup_records(number + 1));
         // A checkpoint may have removed it meanwhile.
@@ -59,7 +59,7 @@ impl View<'_> {
         };
         let first = keys::Parts::of(&first)?.last_number()?;
         let segment = records::dedup(&bytes)?;
-        let record = usize::try_from(number - first).ok().and_then(|place| segment.get(place));
+        let record = usize::try_from(number - first).ok().and_then(|target| segment.get(target));
         Ok(record.filter(|record| key.names(&record.key)).map(|record| (number, record.at_ms)))
     }
 }

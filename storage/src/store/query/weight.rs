@@ -68,7 +68,7 @@ impl View<'_> {
         Ok(entries)
     }
 
-    /// What a deletion costs at most, in references trimmed.
+    /// An upper bound of a deletion's cost, in trimmed references.
     fn work_of(&self, command: &Command) -> Result<u64, Fault> {
         Ok(match command {
             Command::TrimDue { user, head } => head.saturating_sub(self.queue_bounds(user)?.head),

@@ -33,14 +33,14 @@ use crate::threads::summary::ThreadSummary;
 pub(crate) const READ_REFERENCES: u64 = 1_000;
 /// New references from which on a summary is built again instead of being brought up to date.
 const MAX_NEW_REFERENCES: u64 = 100_000;
-/// What a summary takes in memory besides its conversations, about.
+/// Approximate memory overhead of a summary, excluding its conversations.
 pub(crate) const SUMMARY_BYTES: usize = 384;
 
 /// The newest changes of one kind.
 #[derive(Debug)]
 pub(crate) struct Journal<T> {
     entries: VecDeque<T>,
-    /// How many it ever had.
+    /// The total ever appended.
     pub(crate) end: u64,
 }
 
@@ -59,20 +59,20 @@ impl<T> Journal<T> {
         self.end += 1;
     }
 
-    /// The entries after so many; `None` if some of them are no longer kept.
+    /// The entries after the first `known`; `None` if some were dropped.
     pub(crate) fn after(&self, known: u64) -> Option<impl Iterator<Item = &T>> {
         let new = usize::try_from(self.end - known).ok()?;
         Some(self.entries.range(self.entries.len().checked_sub(new)?..))
     }
 }
 
-/// What changes summaries without an item in anybody's queue.
+/// Journals of changes that affect summaries but add no queue item.
 #[derive(Debug, Default)]
 pub(crate) struct Journals {
     /// Conversations that released messages, or in which a message ended otherwise than was noted.
     pub(crate) fewer_unread: Journal<ConversationId>,
     /// The members of imported conversations, and of direct ones that were created without a message.
-    pub(crate) untold_joins: Journal<(UserId, ConversationId)>,
+    pub(crate) silent_joins: Journal<(UserId, ConversationId)>,
     /// Replies in threads that lost their content before they were due.
     pub(crate) removed_replies: Journal<(ConversationId, u64)>,
     pub(crate) read_positions: ReadSubscriptions,
@@ -110,8 +110,8 @@ impl<K: Eq + Hash + Clone, T> SummaryCache<K, T> {
         self.0.contains_key(key)
     }
 
-    /// Works on a summary, which is `None` at first; `size` says in how many bytes it is kept then, if at all.
-    /// Other queries for the same key wait, instead of building it again.
+    /// Updates a summary, which is initially `None`. `size` returns its cache weight, if it is to be kept. Concurrent
+    /// queries for the key wait instead of rebuilding it.
     pub(crate) fn with<A>(
         &self,
         key: &K,
@@ -158,11 +158,11 @@ pub(crate) struct Summaries {
 
 impl Summaries {
     /// One that keeps up to about `bytes`, half as much again of read positions, and a quarter of threads.
-    pub(crate) fn with_room(bytes: usize) -> Self {
+    pub(crate) fn with_capacity(bytes: usize) -> Self {
         Self {
             unread: SummaryCache(bounded(bytes / 8 * 3)),
             activity: SummaryCache(bounded(bytes / 2)),
-            endings: EndingSummaries::with_room(bytes / 8),
+            endings: EndingSummaries::with_capacity(bytes / 8),
             readers: SummaryCache(bounded(bytes / 2)),
             threads: SummaryCache(bounded(bytes / 4)),
         }

@@ -1,4 +1,4 @@
-//! The vectors of the tenth rules and later ones.
+//! Golden vectors for version 10 and later.
 
 use bytes::Bytes;
 use roost_storage::command::{
@@ -120,7 +120,7 @@ pub(super) fn records(vectors: &mut Vectors) {
     vectors.add("Report of a message", &Report { message: Some((group(), message)), ..report });
 }
 
-/// The command of the eleventh rules.
+/// The command of version 11.
 pub(super) fn link() -> Command {
     let message = Relayed {
         sender: user("bob"),

@@ -1,4 +1,4 @@
-//! The vectors of stored records and notes.
+//! Golden vectors of stored records and metadata.
 
 use std::collections::BTreeMap;
 
@@ -85,14 +85,14 @@ pub(super) fn records(vectors: &mut Vectors) {
         blocks: false,
     };
     vectors.add("Relation", &relation);
-    let wishes = Wishes {
+    let preferences = Wishes {
         is_quiet: true,
         is_pinned: false,
         hidden_at: Some(300),
         unread_at: None,
         cleared_to: 251,
     };
-    vectors.add("Wishes", &wishes);
+    vectors.add("Wishes", &preferences);
     vectors.add("Stay", &Stay { after: 7, to: Some(251) });
     let card = Card { version: 3, picture: None, data: BTreeMap::new(), pinned: vec![7, 251] };
     vectors.add("Card", &card);

@@ -57,7 +57,7 @@ impl Model {
         }
     }
 
-    /// What an opened log holds.
+    /// Reads the contents of an open log.
     pub(crate) fn of(log: &Log) -> Self {
         let entries = log.read(0, u64::MAX, usize::MAX).unwrap();
         Self {

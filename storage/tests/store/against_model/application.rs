@@ -1,5 +1,5 @@
-//! Compares what came with the tenth rules: threads, streaming messages, reports, keys, and the lists of users and
-//! conversations. Also the links of the eleventh.
+//! Compares the features of version 10 with the model: threads, streaming messages, reports, keys, and user and
+//! conversation lists. Also version 11's links.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -12,7 +12,7 @@ use super::compare::{page_size, pages, same};
 use crate::model::Model;
 use crate::support::plain;
 
-/// The threads of a conversation, and the changes in a queue, that are looked at.
+/// The number of threads per conversation, and of changes per queue, to sample.
 const SAMPLE: usize = 6;
 
 pub(super) fn all(
@@ -144,7 +144,7 @@ fn lists(store: &Store, model: &Model) {
     let is_waiting = store.view(|view| view.has_unindexed_names()).unwrap();
     assert_eq!(
         is_indexed != is_waiting,
-        store.rules() >= version::DIRECTORY,
+        store.active_version() >= version::DIRECTORY,
         "whether names are indexed"
     );
     let users = |prefix: Prefix<'_>, count| {

@@ -1,4 +1,4 @@
-//! The seeds of a test's runs, and what becomes of one that fails: it is shrunk, and reported with its seed.
+//! Seeds for the model test. A failing run is shrunk and reported with its seed.
 //!
 //! `ROOST_TEST_SEED` chooses the runs, `ROOST_TEST_BREADTH` multiplies their number, and `ROOST_TEST_CASE` picks one.
 
@@ -12,7 +12,7 @@ use roost_storage::store::Thresholds;
 
 use super::compare::brief;
 use super::plan::Plan;
-use super::rig::{Medium, Rig, Setup, Step};
+use super::rig::{Harness, Medium, Setup, Step};
 
 pub(super) const CASE: &str = "ROOST_TEST_CASE";
 /// The name of a planted bug to run with.
@@ -21,7 +21,7 @@ pub(super) const PLANTED: &str = "ROOST_TEST_PLANTED";
 /// Steps and commands that shrinking may replay in all, unless `ROOST_TEST_SHRINK` says otherwise.
 const SHRINK_BUDGET: usize = 30_000;
 /// Lines of a run that a report shows, from its end.
-const SHOWN: usize = 80;
+const MAX_SHOWN_LINES: usize = 80;
 
 thread_local!(static IS_SHRINKING: Cell<bool> = const { Cell::new(false) });
 
@@ -99,7 +99,7 @@ fn without(steps: &[Step], first: usize, count: usize) -> Vec<Step> {
     left
 }
 
-/// Leaves out ever smaller parts of a run, as long as it fails in the same way.
+/// Shrinks a run by removing ever smaller ranges, as long as it fails in the same way.
 fn shrink(setup: &Setup, mut steps: Vec<Step>, mut failure: String) -> (Vec<Step>, String) {
     static QUIET: Once = Once::new();
     QUIET.call_once(|| {
@@ -123,9 +123,9 @@ fn shrink(setup: &Setup, mut steps: Vec<Step>, mut failure: String) -> (Vec<Step
             let fewer = without(&steps, first, end - first);
             spent += size(&fewer) + 20;
             let again = failure_of(|| {
-                let mut rig = Rig::new(setup);
-                fewer.iter().for_each(|step| drop(rig.take(step)));
-                rig.finish();
+                let mut harness = Harness::new(setup);
+                fewer.iter().for_each(|step| drop(harness.take(step)));
+                harness.finish();
             });
             if let Some(again) = again.filter(|again| sort(again) == sort(&failure)) {
                 (steps, failure) = (fewer, again);
@@ -148,6 +148,6 @@ fn report(steps: &[Step]) -> String {
             lines.push(format!("{step:?}"));
         }
     }
-    let left_out = lines.len().saturating_sub(SHOWN);
+    let left_out = lines.len().saturating_sub(MAX_SHOWN_LINES);
     format!("({left_out} earlier lines)\n{}", lines[left_out..].join("\n"))
 }

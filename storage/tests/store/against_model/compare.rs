@@ -6,8 +6,7 @@ use std::fmt::Debug;
 use roost_storage::command::Effect;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, ConversationKind, Item, Message, UserId};
-use roost_storage::note::About;
-use roost_storage::store::{Activity, HistoryPage, HistoryRange, Store};
+use roost_storage::store::{Activity, HistoryPage, HistoryRange, MetadataKey, Store};
 
 use crate::model::{Causes, Listed, Model};
 use crate::support::*;
@@ -15,7 +14,7 @@ use crate::support::*;
 /// Users and conversations of which a sample has all, and as many again of the rest.
 const SAMPLE: usize = 10;
 
-/// How much is read back.
+/// How thoroughly the store is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
     /// All of a small state. Of a large one: the longest queues and conversations, and others in turn.
@@ -26,7 +25,7 @@ pub(super) enum Depth {
 
 /// A value for a report, with long runs of text cut.
 pub(super) fn brief(value: &impl Debug) -> String {
-    let cut = |text: &str, most| match text.char_indices().nth(most) {
+    let cut = |text: &str, max| match text.char_indices().nth(max) {
         Some((end, _)) => format!("{}…({} bytes)", &text[..end], text.len()),
         None => text.to_owned(),
     };
@@ -104,10 +103,14 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
             own_view(store, model, who, id);
         }
     }
-    let unset = users.iter().flat_map(|&who| [About::User(who.clone()), About::Queue(who.clone())]);
-    for about in model.notes().keys().cloned().chain(unset).chain([About::Queues, About::Oldest]) {
-        let found = store.view(|view| view.note(&about)).unwrap();
-        same(&format!("note: {about:?}"), &[found.as_ref()], &[model.notes().get(&about)]);
+    let unset = users
+        .iter()
+        .flat_map(|&who| [MetadataKey::User(who.clone()), MetadataKey::Queue(who.clone())]);
+    for key in
+        model.notes().keys().cloned().chain(unset).chain([MetadataKey::Queues, MetadataKey::Oldest])
+    {
+        let found = store.view(|view| view.metadata(&key)).unwrap();
+        same(&format!("note: {key:?}"), &[found.as_ref()], &[model.notes().get(&key)]);
     }
     assert_eq!(store.view(|view| view.eviction()).unwrap(), model.eviction());
     users.iter().for_each(|who| reach(store, model, who));
@@ -173,18 +176,18 @@ fn reach(store: &Store, model: &Model, who: &UserId) {
         let own = (who.clone(), device.clone());
         let found = store.view(|view| view.signed_out_ms(who, &device)).unwrap();
         assert_eq!(found.as_ref(), due.signed_out.get(&own), "sign-out of {own:?}");
-        if let Some(note) = model.notes().get(&About::Device(who.clone(), device.clone())) {
-            let found = store.view(|view| view.is_push_token_taken(who, &device, note)).unwrap();
-            assert_eq!(found, due.push_owners.get(note).is_some_and(|last| *last != own));
+        if let Some(record) = model.notes().get(&MetadataKey::Device(who.clone(), device.clone())) {
+            let found = store.view(|view| view.is_push_token_taken(who, &device, record)).unwrap();
+            assert_eq!(found, due.push_owners.get(record).is_some_and(|last| *last != own));
         }
     }
     for (id, ..) in model.webhooks() {
         let found = store.view(|view| view.answered(who, &id)).unwrap();
         assert_eq!(found, due.ranges(who, &id), "what {id} replied to as {who}");
         let found = store.view(|view| view.badges(who, &id)).unwrap();
-        let badges = model.notes().iter().filter_map(|(about, note)| match about {
-            About::Badge(user, device, hook) if (user, hook) == (who, &id) => {
-                Some((device.clone(), note.clone()))
+        let badges = model.notes().iter().filter_map(|(key, record)| match key {
+            MetadataKey::Badge(user, device, hook) if (user, hook) == (who, &id) => {
+                Some((device.clone(), record.clone()))
             }
             _ => None,
         });
@@ -192,7 +195,7 @@ fn reach(store: &Store, model: &Model, who: &UserId) {
     }
 }
 
-/// What is read in place equals the page.
+/// An inline read must equal the page.
 fn newest_messages(store: &Store, who: &UserId, after: u64, now_ms: u64) {
     let item = |plain: &roost_storage::queues::PlainMessage<'_>| {
         let (conversation, mut message) = (plain.conversation.clone(), plain.message.clone());
@@ -248,10 +251,10 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     let mut found = found.into_iter().peekable();
     for (last, mut due) in model.feed_after(after, model.now_ms) {
         while let Some(item) = found.next_if(|item| item.seq <= last) {
-            let place = due.iter().position(|content| *content == item.content);
-            let place =
-                place.unwrap_or_else(|| panic!("feed: {} for {}", brief(&item), brief(&due)));
-            due.remove(place);
+            let index = due.iter().position(|content| *content == item.content);
+            let index =
+                index.unwrap_or_else(|| panic!("feed: {} for {}", brief(&item), brief(&due)));
+            due.remove(index);
         }
     }
     assert!(found.next().is_none());
@@ -259,13 +262,13 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
 
 /// Checks that the store lacks no more than the model sees a cause for. It asks the store itself, not the model's `apply`.
 pub(super) fn losses(store: &Store, causes: &Causes) {
-    for (id, most) in &causes.messages {
+    for (id, max) in &causes.messages {
         let gone_to = store.conversation(id).unwrap().map_or(0, |record| record.gone_to());
-        assert!(gone_to <= *most, "deleted without a cause: message {} of {id}", most + 1);
+        assert!(gone_to <= *max, "deleted without a cause: message {} of {id}", max + 1);
     }
-    for (who, most) in &causes.items {
+    for (who, max) in &causes.items {
         let gone_to = store.queue_bounds(who).unwrap().head - 1;
-        assert!(gone_to <= *most, "trimmed without a cause: item {} of {who}", most + 1);
+        assert!(gone_to <= *max, "trimmed without a cause: item {} of {who}", max + 1);
     }
     for id in &causes.kept_reports {
         assert!(
@@ -295,7 +298,7 @@ pub(super) fn erased(store: &Store, model: &Model) {
     }
 }
 
-/// Compares what a member sees of a conversation, and how it wants it.
+/// Compares a member's view of a conversation, and its preferences.
 fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     let now_ms = model.now_ms;
     let found = store.view(|view| view.conversation_of(who, id, now_ms)).unwrap();
@@ -359,28 +362,29 @@ fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], 
         let (page, more) = store
             .view(|view| view.conversations_by_activity(who, listed.last(), size, now_ms))
             .unwrap();
-        for (place, summary) in page {
-            let members = model.members(&place.id);
+        for (position, summary) in page {
+            let members = model.members(&position.id);
             assert_eq!(summary.members, members.len());
             let other = members.iter().map(|(user, _)| user).find(|user| *user != who);
             let direct = summary.record.kind == ConversationKind::Direct;
             assert_eq!(summary.with.as_ref(), direct.then_some(other.unwrap_or(who)));
-            listed.push(place);
+            listed.push(position);
         }
         if !more {
             break;
         }
     }
     assert!(listed.is_sorted());
-    for place in &listed {
-        let due_ms = model.imported_activity_ms(who, &place.id);
+    for position in &listed {
+        let due_ms = model.imported_activity_ms(who, &position.id);
         assert!(
-            due_ms.is_none_or(|ms| ms == place.at_ms.0),
-            "imported activity: {place:?} of {who}"
+            due_ms.is_none_or(|ms| ms == position.at_ms.0),
+            "imported activity: {position:?} of {who}"
         );
     }
-    let by_queue: Vec<_> = listed.iter().filter(|place| !model.is_as_imported(&place.id)).collect();
-    // What was active later comes first, but for what came at one time; then what nothing was ever said in.
+    let by_queue: Vec<_> =
+        listed.iter().filter(|position| !model.is_as_imported(&position.id)).collect();
+    // Most recently active first, with ties in any order; then conversations without messages.
     let newest: BTreeMap<_, _> = model.newest_activity(who);
     for two in by_queue.windows(2) {
         let (first, second) = (newest.get(&two[0].id), newest.get(&two[1].id));
@@ -388,7 +392,7 @@ fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], 
             two[0].at_ms == two[1].at_ms || first > second || (first, second) == (None, None);
         assert!(in_order, "activity: {two:?} of {who}");
     }
-    let mut ids: Vec<_> = listed.into_iter().map(|place| place.id).collect();
+    let mut ids: Vec<_> = listed.into_iter().map(|position| position.id).collect();
     ids.sort();
     same(&format!("active conversations: of {who}"), &ids, due);
 }

@@ -17,7 +17,7 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
         let id = record.upload.file.id;
         same(&format!("parts: of {id}"), &store.view(|view| view.parts(id)).unwrap(), parts);
     }
-    let places = model.file_places();
+    let references = model.file_references();
     store.view(|view| bucket(view, model)).unwrap();
     store.view(|view| lifecycle(view, model, users, now_ms)).unwrap();
     for reader in users.iter().copied().map(Some).chain([None]) {
@@ -34,7 +34,7 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
         let may_read = |id, holder| {
             store.view(|view| view.readable_file(reader, id, holder, now_ms)).unwrap().is_some()
         };
-        for (holder, id) in &places {
+        for (holder, id) in &references {
             let due = model.sees(reader, holder, *id, now_ms);
             assert_eq!(
                 may_read(*id, Some(holder)),
@@ -127,7 +127,7 @@ fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId], now_ms: u64) -> 
         );
     }
     let mut lists = BTreeMap::<_, Vec<_>>::new();
-    for (holder, file) in model.file_places() {
+    for (holder, file) in model.file_references() {
         let (id, seq) = match &holder {
             Holder::Message(id, seq) => (id, *seq),
             Holder::Conversation(id) => (id, 0),

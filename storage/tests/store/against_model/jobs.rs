@@ -1,4 +1,4 @@
-//! The store's own searches for what to delete, one step at a time, as a leader runs them.
+//! Runs the store's garbage collection scans step by step, like a leader.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -47,8 +47,8 @@ impl Job {
     ];
 }
 
-/// A search that is under way.
-enum Search {
+/// A scan in progress.
+enum Scan {
     Messages(ReleaseSearch),
     Expired(ExpirySearch),
     Queues(TrimSearch),
@@ -63,8 +63,8 @@ enum Search {
 
 pub(super) struct Jobs {
     release_step: usize,
-    searches: BTreeMap<Job, Search>,
-    /// What they found, and is not applied yet.
+    searches: BTreeMap<Job, Scan>,
+    /// Commands found but not yet applied.
     found: BTreeMap<Job, VecDeque<Command>>,
 }
 
@@ -77,48 +77,48 @@ impl Jobs {
     pub(super) fn search(&mut self, job: Job, store: &Store) {
         let now_ms = store.times().settled_ms;
         let search = self.searches.entry(job).or_insert_with(|| match job {
-            Job::Release => Search::Messages(ReleaseSearch::in_steps_of(self.release_step)),
-            Job::Expiry => Search::Expired(ExpirySearch::default()),
-            Job::Trimming => Search::Queues(TrimSearch::default()),
-            Job::Indexing => Search::Traces(TraceSearch::default()),
-            Job::Streams => Search::Streams(StreamSearch::default()),
-            Job::Files => Search::Files(FileSearch::default()),
-            Job::Names => Search::Names,
-            Job::Reports => Search::Reports,
-            Job::Garbage => Search::Garbage,
-            Job::Erasure => Search::Deleted,
-            Job::QueueEviction => Search::Queues(TrimSearch::for_eviction()),
-            Job::MessageEviction => Search::Messages(ReleaseSearch::for_eviction()),
+            Job::Release => Scan::Messages(ReleaseSearch::in_steps_of(self.release_step)),
+            Job::Expiry => Scan::Expired(ExpirySearch::default()),
+            Job::Trimming => Scan::Queues(TrimSearch::default()),
+            Job::Indexing => Scan::Traces(TraceSearch::default()),
+            Job::Streams => Scan::Streams(StreamSearch::default()),
+            Job::Files => Scan::Files(FileSearch::default()),
+            Job::Names => Scan::Names,
+            Job::Reports => Scan::Reports,
+            Job::Garbage => Scan::Garbage,
+            Job::Erasure => Scan::Deleted,
+            Job::QueueEviction => Scan::Queues(TrimSearch::for_eviction()),
+            Job::MessageEviction => Scan::Messages(ReleaseSearch::for_eviction()),
         });
         let step = store.view(|view| {
             Ok(match search {
-                Search::Messages(search) => (view.needless(search, now_ms)?, search.has_ended()),
-                Search::Expired(search) => match view.expiry_migration_steps()? {
+                Scan::Messages(search) => (view.needless(search, now_ms)?, search.has_ended()),
+                Scan::Expired(search) => match view.expiry_migration_steps()? {
                     steps if steps.is_empty() => {
                         (view.expired(search, now_ms)?, search.has_ended())
                     }
                     steps => (steps, false),
                 },
-                Search::Queues(search) => (view.overfull(search, now_ms)?, search.has_ended()),
-                Search::Files(search) => (view.unheld_files(search, now_ms)?, search.has_ended()),
-                Search::Traces(search) => (view.unindexed(search)?, search.has_ended()),
-                Search::Streams(search) => match view.stream_steps() {
+                Scan::Queues(search) => (view.overfull(search, now_ms)?, search.has_ended()),
+                Scan::Files(search) => (view.unheld_files(search, now_ms)?, search.has_ended()),
+                Scan::Traces(search) => (view.unindexed(search)?, search.has_ended()),
+                Scan::Streams(search) => match view.stream_steps() {
                     steps if steps.is_empty() => (view.stream_upkeep(search)?, search.has_ended()),
                     steps => (steps, false),
                 },
-                Search::Names => match view.has_unindexed_names()? {
+                Scan::Names => match view.has_unindexed_names()? {
                     true => (vec![Command::IndexNames], false),
                     false => (Vec::new(), true),
                 },
-                Search::Reports => match view.expired_reports(now_ms)? {
+                Scan::Reports => match view.expired_reports(now_ms)? {
                     Some(command) => (vec![command], false),
                     None => (Vec::new(), true),
                 },
-                Search::Garbage => match view.garbage_step()? {
+                Scan::Garbage => match view.garbage_step()? {
                     Some(command) => (vec![command], false),
                     None => (Vec::new(), true),
                 },
-                Search::Deleted => {
+                Scan::Deleted => {
                     let steps = view.erasures()?;
                     let has_ended = steps.is_empty();
                     (steps, has_ended)

@@ -1,22 +1,22 @@
-//! Draws the steps of a run while it goes on, so that the generator learns from each.
+//! Generates a run's steps as it executes, so that the generator can observe each result.
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng};
 use roost_storage::command::{Actor, Command};
 use roost_storage::eviction::EvictStep;
 use roost_storage::limits::{DEDUP_WINDOW_MS, EXPIRED_KEPT_MS, MAX_TTL_MS, TARGET_BATCH_BYTES};
 use roost_storage::model::Retention;
-use roost_storage::note::{About, Kept};
-use roost_storage::store::{EvictionSurvey, NEWEST_RULES};
+use roost_storage::note::Kept;
+use roost_storage::store::{EvictionSurvey, MetadataKey, NEWEST_VERSION};
 
 use super::jobs::Job;
-use super::rig::{Rig, Setup, Step};
+use super::rig::{Harness, Setup, Step};
 
 const DAY_MS: i64 = DEDUP_WINDOW_MS as i64;
 /// Steps of one search after which it counts as endless.
-const MOST_SEARCH_STEPS: usize = 2_000;
+const MAX_SEARCH_STEPS: usize = 2_000;
 
 pub(super) struct Plan<'a> {
-    rig: Rig,
+    rig: Harness,
     generator: Generator,
     rng: Rng,
     /// Whether the leader's clock jumps by days, and back.
@@ -26,16 +26,16 @@ pub(super) struct Plan<'a> {
 }
 
 impl<'a> Plan<'a> {
-    /// Starts a run, in one case of three under older rules.
+    /// Starts a run, in one case of three under an older version.
     pub(super) fn begin(seed: u64, setup: &Setup, steps: &'a mut Vec<Step>) -> Self {
         let mut rng = Rng::new(seed);
         let options =
             Options { users: rng.pick(&[3, 4, 6]), large: rng.pick(&[2, 8]), ..Options::default() };
         let generator = Generator::new(rng.number(), options);
-        let older = 1 + rng.below(u64::from(NEWEST_RULES - 1)) as u32;
-        let version = rng.weighted(&[(6, NEWEST_RULES), (1, NEWEST_RULES - 1), (2, older)]);
+        let older = 1 + rng.below(u64::from(NEWEST_VERSION - 1)) as u32;
+        let version = rng.weighted(&[(6, NEWEST_VERSION), (1, NEWEST_VERSION - 1), (2, older)]);
         let mut plan =
-            Self { rig: Rig::new(setup), generator, clock_jumps: rng.chance(40), rng, steps };
+            Self { rig: Harness::new(setup), generator, clock_jumps: rng.chance(40), rng, steps };
         plan.apply(1_000 * DAY_MS, vec![Command::Rules { version }]);
         plan
     }
@@ -57,7 +57,7 @@ impl<'a> Plan<'a> {
     }
 
     pub(super) fn upgrade(&mut self) {
-        self.apply(1, vec![Command::Rules { version: NEWEST_RULES }]);
+        self.apply(1, vec![Command::Rules { version: NEWEST_VERSION }]);
     }
 
     /// Adds `entries` entries of arbitrary commands.
@@ -95,7 +95,7 @@ impl<'a> Plan<'a> {
                 79..81 => self.take(Step::Backup),
                 81..83 => self.take(Step::Restore),
                 83..88 => self.take(Step::Check),
-                // What these find may wait for long.
+                // These scans' commands may be applied much later.
                 88..91 => self.take(Step::Search(job)),
                 91..94 => self.take(Step::Propose(job, 4)),
                 94..97 => self.job(),
@@ -111,17 +111,17 @@ impl<'a> Plan<'a> {
     pub(super) fn burst(&mut self, burst: Burst, count: usize) {
         self.generator.begin(burst, count);
         // The first command may make the group that the others need.
-        let mut most = 1;
+        let mut max = 1;
         while self.generator.in_burst() {
             let (mut commands, mut bytes) = (Vec::new(), 0);
-            while self.generator.in_burst() && commands.len() < most && bytes < TARGET_BATCH_BYTES {
+            while self.generator.in_burst() && commands.len() < max && bytes < TARGET_BATCH_BYTES {
                 let command = self.generator.draw(self.rig.model.now_ms);
                 bytes += command.encoded_len();
                 commands.push(command);
             }
             self.apply(1, commands);
-            most = 1 + self.rng.index(count);
-            most = most.min(500);
+            max = 1 + self.rng.index(count);
+            max = max.min(500);
         }
     }
 
@@ -175,7 +175,7 @@ impl<'a> Plan<'a> {
         }
         let later_ms = self.rng.pick(&[1, 1, 2_000, 2 * EXPIRED_KEPT_MS as i64]);
         self.apply(later_ms, vec![Command::Clock { shared: true, ran_ms: 0 }]);
-        for _ in 0..MOST_SEARCH_STEPS {
+        for _ in 0..MAX_SEARCH_STEPS {
             self.take(Step::Search(job));
             let has_ended = !self.rig.jobs.is_searching(job);
             while self.rig.jobs.has_found(job) {
@@ -193,7 +193,7 @@ impl<'a> Plan<'a> {
         panic!("endless search: {job:?}");
     }
 
-    /// Writes that may take away the reason for what a job has decided.
+    /// Writes that may invalidate a job's pending decision.
     fn interfere(&mut self) {
         const KINDS: &[Kind] = &[
             Kind::Send,
@@ -260,7 +260,7 @@ impl<'a> Plan<'a> {
         self.apply(1, retain.into_iter().collect());
         self.run(Job::Release);
         let value = Some(Kept { items: Some(1), ms: None }.note());
-        self.apply(1, vec![Command::Note { about: About::Queues, value }]);
+        self.apply(1, vec![Command::Note { about: MetadataKey::Queues, value }]);
         self.every_job();
         self.writes(10);
     }

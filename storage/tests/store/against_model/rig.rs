@@ -1,4 +1,4 @@
-//! The store, one that never checkpoints, and the model side by side, and the steps that they take together.
+//! Runs each step on the store, on a store that never checkpoints, and on the model.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ use crate::support::*;
 /// The name of a backup on the disk that keeps it.
 const BACKUP: &str = "backup";
 
-/// What is under a store.
+/// The storage behind a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Medium {
     Memory,
@@ -38,7 +38,7 @@ pub(super) enum Medium {
     Sled,
 }
 
-/// How the stores of a run are made.
+/// The store configuration of a run.
 #[derive(Debug, Clone)]
 pub(super) struct Setup {
     /// Each new store takes the next of these.
@@ -67,14 +67,14 @@ pub(super) enum Step {
     Cool,
     /// Closes store and engine, opens them again, and replays the log.
     Reopen,
-    /// Goes on with another store that is sent a snapshot: an empty one, or the one that was left behind last.
+    /// Switches to another store through a snapshot: an empty one, or the one last left behind.
     Snapshot {
         is_empty: bool,
     },
     Backup,
-    /// Goes on with a store made from the last backup and the log since.
+    /// Switches to a store restored from the last backup and the later log.
     Restore,
-    /// One step of a job's search. What it finds waits.
+    /// One step of a job's scan. Its commands are queued.
     Search(Job),
     /// Applies this many of the commands that a job has found.
     Propose(Job, usize),
@@ -88,8 +88,8 @@ struct Placed {
     path: PathBuf,
 }
 
-pub(super) struct Rig {
-    /// A checkpoint that is held, and what lets it go on.
+pub(super) struct Harness {
+    /// A paused checkpoint, and the channel that resumes it.
     held: Option<(Sender<()>, JoinHandle<()>)>,
     current: Placed,
     left_behind: Option<Placed>,
@@ -101,7 +101,7 @@ pub(super) struct Rig {
     pause: Pause,
     stores: usize,
     checks: usize,
-    /// Whether anything was written under rules by which a deletion may miss it.
+    /// Whether anything was written under a version whose user deletion may miss it.
     has_old_data: bool,
     /// The streams of each user, as a node knows them that goes by effects.
     streams: BTreeMap<UserId, Vec<ConversationId>>,
@@ -131,7 +131,7 @@ impl Placed {
     }
 }
 
-impl Rig {
+impl Harness {
     pub(super) fn new(setup: &Setup) -> Self {
         let (folder, pause) = (tempfile::tempdir().unwrap(), Pause::default());
         Self {
@@ -186,12 +186,12 @@ impl Rig {
 
     fn apply(&mut self, later_ms: i64, commands: &[Command]) -> Vec<(Command, Outcome)> {
         let model = &mut self.model;
-        // Only a majority's word leads behind the settled time: what the dedup window let go of by then depends
-        // on how far it had come.
+        // Only a majority-confirmed clock moves time behind the settled time: what the dedup window has expired by then
+        // depends on its progress.
         let at_ms = model.now_ms.saturating_add_signed(later_ms).max(model.settled_ms());
         let before: BTreeMap<UserId, u64> =
             model.users().map(|who| (who.clone(), model.tail(who))).collect();
-        let (told_before, rules) = (model.feed_tail(), self.shadow.store.rules());
+        let (told_before, rules) = (model.feed_tail(), self.shadow.store.active_version());
         let applied = self.current.node.apply_at(at_ms, commands.to_vec());
         let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
         same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
@@ -245,7 +245,7 @@ impl Rig {
         self.held = Some((go_on, checkpoint));
     }
 
-    /// Lets a held checkpoint end; says whether there was one.
+    /// Resumes a paused checkpoint. Returns whether there was one.
     fn release_checkpoint(&mut self) -> bool {
         let Some((go_on, checkpoint)) = self.held.take() else { return false };
         go_on.send(()).unwrap();

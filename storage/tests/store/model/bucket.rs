@@ -73,9 +73,9 @@ impl Model {
 
     pub(super) fn settle_bucket(&mut self) {
         let bucket = &mut self.lifecycle.bucket;
-        for (id, place) in &self.uploads.messages {
-            let files = self.conversations[id].messages[*place].files();
-            if !files.is_empty() && bucket.seen.insert((id.clone(), *place)) {
+        for (id, index) in &self.uploads.messages {
+            let files = self.conversations[id].messages[*index].files();
+            if !files.is_empty() && bucket.seen.insert((id.clone(), *index)) {
                 files.iter().for_each(|file| bucket.add(file.id, file.size, self.now_ms));
             }
         }

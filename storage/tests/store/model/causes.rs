@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use roost_storage::eviction::Eviction;
 use roost_storage::limits::REPORT_KEPT_MS;
 use roost_storage::model::{ConversationId, Message, Progress, Retention, UserId};
-use roost_storage::note::{About, Kept, Oldest};
+use roost_storage::note::{Kept, Oldest};
+use roost_storage::store::MetadataKey;
 
 use super::feed::Event;
 use super::{Model, Reference, User};
@@ -48,15 +49,16 @@ impl Model {
         }
         let kept = self.reports().filter(|report| {
             self.settled_ms() < report.at_ms + REPORT_KEPT_MS
-                && self.check_there([&report.reporter]).is_ok()
-                && (self.threads.knows_stops || self.check_there([&report.user]).is_ok())
+                && self.check_exist([&report.reporter]).is_ok()
+                && (self.threads.knows_stops || self.check_exist([&report.user]).is_ok())
         });
         Causes { kept_reports: kept.map(|report| report.id).collect(), ..causes }
     }
 
     /// Eviction needs to be switched on, a running round, and the minimum age.
     fn evicted_before_ms(&self) -> u64 {
-        let is_on = self.notes().get(&About::Oldest).is_some_and(|note| Oldest::read(note).goes);
+        let is_on =
+            self.notes().get(&MetadataKey::Oldest).is_some_and(|record| Oldest::read(record).goes);
         let Eviction { cutoff_ms, min_age_ms, .. } = self.eviction();
         match (is_on, min_age_ms) {
             (false, _) => 0,
@@ -65,7 +67,7 @@ impl Model {
         }
     }
 
-    /// How many messages each conversation has before the first that a reader has yet to take.
+    /// For each conversation, the number of messages before the first unacknowledged one.
     fn first_awaited(&self) -> BTreeMap<&ConversationId, u64> {
         let hooks = || self.feed.webhooks.values();
         let mut untaken: Vec<(Option<&UserId>, &Reference)> = Vec::new();
@@ -83,14 +85,14 @@ impl Model {
         }
         let mut first = BTreeMap::new();
         for (reader, reference) in untaken {
-            if let Reference::Message(id, place)
-            | Reference::Revision(id, place)
-            | Reference::Reaction(id, place, ..) = reference
+            if let Reference::Message(id, index)
+            | Reference::Revision(id, index)
+            | Reference::Reaction(id, index, ..) = reference
                 && reader.is_none_or(|user| self.is_member(user, id))
-                && *place >= self.conversations[id].gone
+                && *index >= self.conversations[id].gone
             {
                 let known = first.entry(id).or_insert(u64::MAX);
-                *known = (*place as u64).min(*known);
+                *known = (*index as u64).min(*known);
             }
         }
         first
@@ -98,18 +100,21 @@ impl Model {
 
     /// How many items of a queue may be gone.
     fn trimmable(&self, id: &UserId, user: &User, evicted_before_ms: u64) -> usize {
-        if self.check_there([id]).is_err() {
+        if self.check_exist([id]).is_err() {
             return usize::MAX;
         }
-        let note = self.notes().get(&About::Queue(id.clone())).or(self.notes().get(&About::Queues));
-        let Kept { items, ms } = note.map(|note| Kept::read(note)).unwrap_or_default();
+        let record = self
+            .notes()
+            .get(&MetadataKey::Queue(id.clone()))
+            .or(self.notes().get(&MetadataKey::Queues));
+        let Kept { items, ms } = record.map(|record| Kept::read(record)).unwrap_or_default();
         let by_count = items.map_or(0, |items| user.queue.len().saturating_sub(items as usize));
         let is_old = |at_ms: &u64| {
             *at_ms < evicted_before_ms
                 || ms.is_some_and(|ms| at_ms.saturating_add(ms) <= self.settled_ms())
         };
-        // What came before an old item is old too, whatever a clock said at the time.
-        let by_age = user.times.iter().rposition(is_old).map_or(0, |place| place + 1);
+        // Items before an expired one are expired too, regardless of their timestamps.
+        let by_age = user.times.iter().rposition(is_old).map_or(0, |index| index + 1);
         user.trimmed.max(by_count).max(by_age)
     }
 }

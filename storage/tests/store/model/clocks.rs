@@ -1,4 +1,4 @@
-//! The model's times: the newest stamp, and the one by which things are let go of.
+//! The model's clocks: the newest timestamp, and the settled time that governs deletion.
 
 use roost_storage::command::{Outcome, Reply};
 
@@ -9,7 +9,7 @@ const DAY: u64 = 24 * 60 * MINUTE;
 
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
-    /// Whether the second rules are in force.
+    /// Whether version 2 is active.
     second: bool,
     settled_ms: u64,
     waited_ms: u64,
@@ -18,7 +18,7 @@ pub(super) struct Clocks {
     before_ms: u64,
     /// The last stamps before they jumped ahead.
     jumps: Vec<u64>,
-    /// The highest stamp from which they came back.
+    /// The highest timestamp before a rollback.
     peak_ms: u64,
 }
 
@@ -37,7 +37,7 @@ impl Model {
     pub(super) fn stamp(&mut self, at_ms: u64) {
         (self.clocks.at_ms, self.clocks.before_ms) = (at_ms, self.now_ms);
         if self.clocks.second && at_ms >= self.clocks.settled_ms && self.now_ms > at_ms + MINUTE {
-            return self.come_back(at_ms);
+            return self.roll_back(at_ms);
         }
         if self.clocks.second && at_ms > self.now_ms + MINUTE {
             self.clocks.jumps.push(self.now_ms);
@@ -45,7 +45,7 @@ impl Model {
         self.now_ms = self.now_ms.max(at_ms);
     }
 
-    fn come_back(&mut self, clock_ms: u64) {
+    fn roll_back(&mut self, clock_ms: u64) {
         let newest_first = self.clocks.jumps.iter().rev().take(16);
         let known = newest_first.filter(|from| **from <= clock_ms + MINUTE).max();
         let at_ms = clock_ms.max(known.copied().unwrap_or(0));
@@ -57,7 +57,7 @@ impl Model {
         }
     }
 
-    pub(super) fn second_rules(&mut self) -> Outcome {
+    pub(super) fn activate_version_2(&mut self) -> Outcome {
         if !self.clocks.second {
             let before_ms = self.clocks.before_ms;
             self.clocks.settled_ms = if before_ms == 0 { self.now_ms } else { before_ms };
@@ -66,7 +66,7 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    pub(super) fn hear_clock(&mut self, shared: bool, ran_ms: u64) -> Outcome {
+    pub(super) fn apply_clock_report(&mut self, shared: bool, ran_ms: u64) -> Outcome {
         self.clocks.done()?;
         let at_ms = self.clocks.at_ms;
         let passed_ms = self.clocks.settled_ms.saturating_add(ran_ms).min(self.now_ms);
@@ -79,7 +79,7 @@ impl Model {
             }
         }
         if self.now_ms > at_ms + MINUTE {
-            self.come_back(at_ms);
+            self.roll_back(at_ms);
         }
         self.clocks.settled_ms = self.now_ms;
         self.clocks.waited_ms = 0;

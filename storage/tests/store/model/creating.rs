@@ -16,7 +16,7 @@ use super::describe::check_data;
 use super::retries::Request;
 use super::{Conversation, Model, bad, too_large};
 
-/// What both commands that create a conversation ask for.
+/// The fields shared by both conversation creation commands.
 pub(super) struct New {
     pub(super) owner: UserId,
     pub(super) kind: ConversationKind,
@@ -64,7 +64,7 @@ impl Conversation {
             released: 0,
             changes: BTreeMap::new(),
             departures: BTreeMap::new(),
-            unnoted: BTreeSet::new(),
+            unrecorded: BTreeSet::new(),
             reacted: BTreeSet::new(),
             name: None,
             card: Card::default(),
@@ -72,7 +72,7 @@ impl Conversation {
             muted: BTreeMap::new(),
             delivered_to: 0,
             banned: BTreeSet::new(),
-            wishes: BTreeMap::new(),
+            preferences: BTreeMap::new(),
             joined: BTreeMap::new(),
             former_members: BTreeSet::new(),
             left_after: BTreeMap::new(),
@@ -95,7 +95,7 @@ impl Model {
             let id = self.direct(all.first().unwrap(), all.last().unwrap());
             let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
             if self.is_free(&id) || self.was_left(&id, &owner, peer) {
-                self.check_there(&all)?;
+                self.check_exist(&all)?;
                 self.check_welcome(&owner, &all)?;
                 self.check_not_held(&id)?;
                 drop(self.delete_conversation(&id));
@@ -103,12 +103,12 @@ impl Model {
                 self.live(&id)?.name = new.name;
             } else {
                 self.live(&id)?;
-                self.check_there_since_sixth(&all)?;
+                self.check_exist_since_v6(&all)?;
                 duplicate = true;
             }
             id
         } else {
-            self.check_there(&all)?;
+            self.check_exist(&all)?;
             self.check_welcome(&owner, &all)?;
             self.make_group(new, &all)
         };
@@ -125,7 +125,7 @@ impl Model {
             retention,
             client_id,
             attempt,
-            by_back_end,
+            by_back_end: by_backend,
             details,
         } = creation;
         let new = New { owner: owner.clone(), kind, members, name, retention };
@@ -149,11 +149,11 @@ impl Model {
             let reply = Reply::Created { conversation: id.clone(), duplicate: true };
             return self.remember(owner, client_id, request, attempt, reply);
         }
-        self.check_there(&all)?;
+        self.check_exist(&all)?;
         self.check_welcome(&owner, &all)?;
         let file = picture.as_deref().and_then(FileId::of_picture);
         if let Some(id) = file {
-            self.usable(Some(&owner).filter(|_| !by_back_end), &FileRef { id, from: None })?;
+            self.usable(Some(&owner).filter(|_| !by_backend), &FileRef { id, from: None })?;
         }
         let id = self.make_group(new, &all);
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
@@ -165,7 +165,7 @@ impl Model {
         self.remember(owner, client_id, request, attempt, reply)
     }
 
-    /// Whether a direct conversation may begin: the first time, or anew.
+    /// Whether a direct conversation can be created or recreated.
     pub(super) fn is_free(&self, id: &ConversationId) -> bool {
         let second = self.clocks.done().is_ok();
         self.conversations.get(id).is_none_or(|known| known.deleted && second)
@@ -176,7 +176,7 @@ impl Model {
         let id = ConversationId::assigned(new.kind, ShardId(0), self.assigned);
         self.make(&id, new.kind, new.retention, all, Some(&new.owner));
         for member in all {
-            self.tell_member(member, &id, member, MemberChange::Joined);
+            self.notify_member(member, &id, member, MemberChange::Joined);
         }
         self.live(&id).unwrap().name = new.name;
         id

@@ -12,14 +12,14 @@ use super::{Model, not_yet};
 
 #[derive(Debug, Default)]
 pub(super) struct Large {
-    /// Whether the eighth rules are in force.
+    /// Whether version 8 is active.
     pub(super) is_known: bool,
-    /// The members of deleted conversations of whom the feed has not heard yet.
+    /// The members of deleted conversations whose removal is not yet in the feed.
     unreported: BTreeMap<ConversationId, VecDeque<UserId>>,
 }
 
 impl Large {
-    /// The outcome of a command of the eighth rules that no reader can tell.
+    /// The outcome of a version 8 command that has no visible effect.
     pub(super) fn done(&self) -> Outcome {
         if self.is_known { Ok(Reply::Done) } else { Err(not_yet()) }
     }
@@ -35,9 +35,9 @@ impl Model {
         (gone.deleted, gone.gone) = (true, gone.messages.len());
         gone.deleted_to = gone.gone;
         (gone.card, gone.banned, gone.cleared) = Default::default();
-        (gone.muted, gone.wishes, gone.joined) = Default::default();
+        (gone.muted, gone.preferences, gone.joined) = Default::default();
         for member in members.keys() {
-            self.tell_member(member, id, member, MemberChange::Removed);
+            self.notify_member(member, id, member, MemberChange::Removed);
         }
         let is_large = self.large.is_known && members.len() > self.thresholds.stream_members;
         self.large.unreported.insert(id.clone(), members.into_keys().collect());

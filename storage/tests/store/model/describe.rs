@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use compact_str::CompactString;
-use roost_storage::command::{Actor, Description, Outcome, Rejection, Reply};
+use roost_storage::command::{Actor, Outcome, Rejection, Reply};
+use roost_storage::conversations::ConversationUpdate;
 use roost_storage::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_storage::model::{Card, ConversationId, FileId, FileRef, Role, Terms, UserId};
 
@@ -21,10 +22,10 @@ impl Model {
         actor: &Actor,
         id: &ConversationId,
         version: Option<u64>,
-        wanted: Description,
+        update: ConversationUpdate,
     ) -> Outcome {
-        let Description { name, picture, data, terms } = wanted;
-        let long = |text: Option<&CompactString>, most| text.is_some_and(|text| text.len() > most);
+        let ConversationUpdate { name, picture, data, terms } = update;
+        let long = |text: Option<&CompactString>, max| text.is_some_and(|text| text.len() > max);
         if long(name.as_ref(), MAX_NAME_BYTES) || long(picture.as_ref(), MAX_PICTURE_BYTES) {
             return Err(too_large());
         }
@@ -75,7 +76,7 @@ impl Model {
             Some(None) => drop(self.uploads.pictures.remove(id)),
             None => {}
         }
-        self.tell_members(id, &Reference::Changed(id.clone()));
+        self.notify_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Described { version, done: true })
     }
 
@@ -103,7 +104,7 @@ impl Model {
             }
         }
         members.get_mut(user).expect("a member").0 = role;
-        self.tell_members(id, &Reference::Changed(id.clone()));
+        self.notify_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
     }
 
@@ -111,7 +112,7 @@ impl Model {
         self.conversations.get(id).filter(|known| !known.deleted).map(|known| known.terms)
     }
 
-    /// What a conversation shows of itself.
+    /// A conversation's displayed details.
     pub(crate) fn shown_of(&self, id: &ConversationId) -> (Option<&String>, Card) {
         let known = self.conversations.get(id).filter(|known| !known.deleted);
         known.map_or((None, Card::default()), |known| (known.name.as_ref(), known.card.clone()))

@@ -18,12 +18,12 @@ impl Model {
         device: &DeviceId,
         kind: DeviceKind,
     ) -> Outcome {
-        self.check_there([user])?;
+        self.check_exist([user])?;
         let now_ms = self.now_ms;
         let known = self.users.entry(user.clone()).or_default();
         if !known.devices.contains_key(device) {
             if known.devices.len() == MAX_DEVICES_PER_USER {
-                // Since the second rules the one that was unused for longest makes room.
+                // Since version 2, the least recently used device is evicted.
                 self.clocks.done().map_err(|_| too_large())?;
                 let unused = known.devices.keys().min_by_key(|device| known.used_ms[*device]);
                 let unused = unused.unwrap().clone();
@@ -38,7 +38,7 @@ impl Model {
         let (known_kind, cursor) = devices.entry(device.clone()).or_insert((kind, 0));
         *known_kind = kind;
         let cursor = *cursor;
-        self.note_use(user, device);
+        self.record_use(user, device);
         Ok(Reply::Cursor { cursor })
     }
 
@@ -52,7 +52,7 @@ impl Model {
             return Ok(Reply::Cursor { cursor: *cursor });
         }
         *cursor = seq;
-        self.note_use(user, device);
+        self.record_use(user, device);
         Ok(Reply::Cursor { cursor: seq })
     }
 
@@ -64,7 +64,7 @@ impl Model {
         Ok(Reply::Deleted)
     }
 
-    fn note_use(&mut self, user: &UserId, device: &DeviceId) {
+    fn record_use(&mut self, user: &UserId, device: &DeviceId) {
         let used_ms = self.users.get_mut(user).unwrap().used_ms.get_mut(device).unwrap();
         if self.clocks.done().is_ok() && *used_ms + DEVICE_USE_MS <= self.now_ms {
             *used_ms = self.now_ms;

@@ -1,4 +1,4 @@
-//! The model's lists of users and conversations. It has no index: each list is made from all that there is.
+//! The model's user and conversation lists, computed by full scans.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use compact_str::CompactString;
 use roost_storage::command::{Outcome, Reply};
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationId, ConversationKind, UserId};
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 
 use super::{Model, too_large};
 
@@ -28,12 +28,12 @@ fn name_in(profile: &[u8]) -> Option<String> {
 }
 
 impl Model {
-    pub(super) fn note_seen(&mut self, users: Vec<UserId>) -> Outcome {
+    pub(super) fn record_seen(&mut self, users: Vec<UserId>) -> Outcome {
         if users.len() > MAX_MEMBERS_PER_COMMAND {
             return Err(too_large());
         }
         for user in users {
-            if self.users.contains_key(&user) && self.check_there([&user]).is_ok() {
+            if self.users.contains_key(&user) && self.check_exist([&user]).is_ok() {
                 self.directory.seen_ms.insert(user, self.now_ms);
             }
         }
@@ -52,8 +52,8 @@ impl Model {
 
     /// The users that are not deleted, each with its name if it has one.
     pub(crate) fn listed_users(&self) -> BTreeMap<UserId, Option<String>> {
-        let name = |user: &UserId| name_in(self.notes().get(&About::User(user.clone()))?);
-        let there = self.users.keys().filter(|user| self.check_there([*user]).is_ok());
+        let name = |user: &UserId| name_in(self.notes().get(&MetadataKey::User(user.clone()))?);
+        let there = self.users.keys().filter(|user| self.check_exist([*user]).is_ok());
         there.map(|user| (user.clone(), name(user))).collect()
     }
 

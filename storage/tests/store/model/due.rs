@@ -8,16 +8,17 @@ use roost_storage::limits::{
     EXPIRED_KEPT_MS, MAX_FAN_OUT, MAX_TTL_MS, RELEASED_PER_COMMAND, TRIM_STEP,
 };
 use roost_storage::model::{ConversationId, Message, Retention, UserId};
-use roost_storage::note::{About, Kept, Oldest};
+use roost_storage::note::{Kept, Oldest};
+use roost_storage::store::MetadataKey;
 
 use super::{Model, Reference, bad, no_conversation, not_yet};
 
 #[derive(Debug, Default)]
 pub(super) struct Due {
-    /// Whether the sixth rules are in force.
+    /// Whether version 6 is active.
     pub(super) is_known: bool,
     eviction: Eviction,
-    /// Of each conversation: up to which place its released messages were sent by which time.
+    /// For each conversation: the times by which its released messages, up to an index, were sent.
     marks: BTreeMap<ConversationId, Vec<(usize, u64)>>,
 }
 
@@ -31,7 +32,10 @@ impl Model {
     }
 
     pub(super) fn oldest(&self) -> Oldest {
-        self.notes().get(&About::Oldest).map(|note| Oldest::read(note)).unwrap_or_default()
+        self.notes()
+            .get(&MetadataKey::Oldest)
+            .map(|record| Oldest::read(record))
+            .unwrap_or_default()
     }
 
     pub(super) fn set_eviction(
@@ -50,7 +54,7 @@ impl Model {
             (eviction.min_age_ms, eviction.cutoff_ms, eviction.waiting) = (min_age_ms, 0, None);
         }
         eviction.version += 1;
-        self.note(About::Oldest, Some(Oldest { goes, ..before }.note()))
+        self.note(MetadataKey::Oldest, Some(Oldest { goes, ..before }.note()))
     }
 
     pub(super) fn evict(&mut self, version: u64, step: EvictStep) -> Outcome {
@@ -66,7 +70,7 @@ impl Model {
                 eviction.rounds += 1;
                 eviction.waiting = Some(Shortage { node, held });
                 let before_ms = oldest.before_ms.max(eviction.cutoff_ms);
-                self.note(About::Oldest, Some(Oldest { before_ms, ..oldest }.note()))?;
+                self.note(MetadataKey::Oldest, Some(Oldest { before_ms, ..oldest }.note()))?;
             }
             EvictStep::Finish => eviction.cutoff_ms = 0,
             EvictStep::Recovered => (eviction.cutoff_ms, eviction.waiting) = (0, None),
@@ -85,8 +89,8 @@ impl Model {
     pub(super) fn release_due(&mut self, id: &ConversationId, to: u64) -> Outcome {
         self.due_known()?;
         let known = self.conversations.get(id).ok_or_else(no_conversation)?;
-        let most = known.messages.len().min(known.released + RELEASED_PER_COMMAND as usize);
-        let last = most.min(to as usize);
+        let max = known.messages.len().min(known.released + RELEASED_PER_COMMAND as usize);
+        let last = max.min(to as usize);
         let is_over = |message: &Message| {
             let ends_ms = known.retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
             ends_ms.is_some_and(|ends_ms| ends_ms + EXPIRED_KEPT_MS <= self.settled_ms())
@@ -98,7 +102,7 @@ impl Model {
             let share = (MAX_FAN_OUT / known.members.len().max(1)).min(TRIM_STEP as usize);
             let streaming = self.streaming().into_iter().filter(|(of, ..)| of == id);
             let streaming =
-                streaming.map(|(_, seq, _)| seq as usize - 1).find(|place| *place >= to);
+                streaming.map(|(_, seq, _)| seq as usize - 1).find(|index| *index >= to);
             let mut delivered = last.min(streaming.unwrap_or(last));
             for (_, seq, _) in
                 self.awaited_media().iter().filter(|it| it.0 == *id && it.1 > to as u64)
@@ -111,12 +115,12 @@ impl Model {
             to = self.delivered(id, to..delivered, &self.feed_backlog(), TRIM_STEP as usize);
         }
         let unplaced = known.released..to.min(known.messages.len().saturating_sub(1));
-        let sent: Vec<_> = unplaced.map(|place| (place, known.messages[place].at_ms)).collect();
+        let sent: Vec<_> = unplaced.map(|index| (index, known.messages[index].at_ms)).collect();
         mark(self.due.marks.entry(id.clone()).or_default(), sent);
         self.release(id, to as u64)
     }
 
-    /// What some reader of a user's queue has not acknowledged.
+    /// The items that some reader of a user's queue has not acknowledged.
     fn backlog(&self, user: &UserId) -> Vec<Option<&Reference>> {
         let known = &self.users[user];
         let devices = known.devices.iter().map(|(id, device)| (id.as_str(), device.1));
@@ -126,74 +130,76 @@ impl Model {
         known.queue.iter().skip(from).map(Some).collect()
     }
 
-    /// Where the run of these places ends that a reader with this backlog does not await. Of a long backlog, only the
+    /// Where the run of these indexes ends that a reader with this backlog does not await. Of a long backlog, only the
     /// first items are inspected, and the rest is judged by time.
     fn delivered(
         &self,
         id: &ConversationId,
-        places: std::ops::Range<usize>,
+        indexes: std::ops::Range<usize>,
         backlog: &[Option<&Reference>],
         inspected: usize,
     ) -> usize {
         let seen = backlog.iter().take(inspected).flatten();
         let awaited = seen.clone().filter_map(|reference| match reference {
-            Reference::Message(of, place)
-            | Reference::Revision(of, place)
-            | Reference::Reaction(of, place, ..) => (of == id).then_some(*place),
+            Reference::Message(of, index)
+            | Reference::Revision(of, index)
+            | Reference::Reaction(of, index, ..) => (of == id).then_some(*index),
             _ => None,
         });
-        let end = awaited.fold(places.end, usize::min).max(places.start);
+        let end = awaited.fold(indexes.end, usize::min).max(indexes.start);
         if backlog.len() <= inspected {
             return end;
         }
         let mut messages = seen.filter_map(|reference| match reference {
-            Reference::Message(of, place) => Some((&self.conversations[of], *place)),
+            Reference::Message(of, index) => Some((&self.conversations[of], *index)),
             _ => None,
         });
-        let newest = messages.next_back().filter(|(of, place)| *place >= of.released);
-        let newest_ms = newest.map(|(of, place)| of.messages[place].at_ms);
+        let newest = messages.next_back().filter(|(of, index)| *index >= of.released);
+        let newest_ms = newest.map(|(of, index)| of.messages[index].at_ms);
         let from_ms = newest_ms.filter(|at_ms| self.peak_ms() < *at_ms).unwrap_or(0);
         let known = &self.conversations[id];
-        let may_be_awaited = |place: &usize| {
-            let message = &known.messages[*place];
+        let may_be_awaited = |index: &usize| {
+            let message = &known.messages[*index];
             let has_reactions = message.more.as_ref().is_some_and(|it| !it.reactions.is_empty());
             message.at_ms >= from_ms
-                || known.changes.contains_key(place)
+                || known.changes.contains_key(index)
                 || has_reactions
                 || message.replies().last > 0
         };
-        (places.start..end).find(may_be_awaited).unwrap_or(end)
+        (indexes.start..end).find(may_be_awaited).unwrap_or(end)
     }
 
     pub(super) fn trim_due(&mut self, user: &UserId, head: u64) -> Outcome {
         self.due_known()?;
         let known = self.users.get(user).ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
-        let note =
-            self.notes().get(&About::Queue(user.clone())).or(self.notes().get(&About::Queues));
-        let Kept { items, ms } = note.map(|note| Kept::read(note)).unwrap_or_default();
-        let wanted = (head as usize).saturating_sub(1).min(known.queue.len());
-        let is_old = match known.queue[..wanted].last() {
-            Some(Reference::Message(id, place)) => {
-                let at_ms = self.sent_by_ms(id, *place);
+        let record = self
+            .notes()
+            .get(&MetadataKey::Queue(user.clone()))
+            .or(self.notes().get(&MetadataKey::Queues));
+        let Kept { items, ms } = record.map(|record| Kept::read(record)).unwrap_or_default();
+        let requested = (head as usize).saturating_sub(1).min(known.queue.len());
+        let is_old = match known.queue[..requested].last() {
+            Some(Reference::Message(id, index)) => {
+                let at_ms = self.sent_by_ms(id, *index);
                 ms.is_some_and(|ms| ms <= self.settled_ms() && at_ms <= self.settled_ms() - ms)
                     || self.is_evicted(at_ms)
             }
             _ => false,
         };
         let surplus = items.map_or(0, |items| known.queue.len().saturating_sub(items as usize));
-        let to = if is_old { wanted } else { wanted.min(surplus) };
+        let to = if is_old { requested } else { requested.min(surplus) };
         let known = self.users.get_mut(user).unwrap();
         known.trimmed = to.clamp(known.trimmed, known.trimmed + TRIM_STEP as usize);
         Ok(Reply::Done)
     }
 
     /// When a message was sent at the latest, as far as that is still known.
-    fn sent_by_ms(&self, id: &ConversationId, place: usize) -> u64 {
+    fn sent_by_ms(&self, id: &ConversationId, index: usize) -> u64 {
         let known = &self.conversations[id];
-        let mark = self.due.marks.get(id).into_iter().flatten().find(|(to, _)| place <= *to);
+        let mark = self.due.marks.get(id).into_iter().flatten().find(|(to, _)| index <= *to);
         let at_ms =
-            mark.map_or(known.messages[place.max(known.released)].at_ms, |(_, at_ms)| *at_ms);
-        let restarted_ms = self.imports.restarted_ms.get(id).filter(|_| place < known.released);
+            mark.map_or(known.messages[index.max(known.released)].at_ms, |(_, at_ms)| *at_ms);
+        let restarted_ms = self.imports.restarted_ms.get(id).filter(|_| index < known.released);
         at_ms.max(restarted_ms.copied().unwrap_or(0))
     }
 }
@@ -203,9 +209,9 @@ fn mark(marks: &mut Vec<(usize, u64)>, sent: Vec<(usize, u64)>) {
     if sent.is_empty() {
         return;
     }
-    for (place, at_ms) in sent {
+    for (index, at_ms) in sent {
         marks.retain(|(_, earlier_ms)| *earlier_ms < at_ms);
-        marks.push((place, at_ms));
+        marks.push((index, at_ms));
     }
     let newest_ms = marks[marks.len() - 1].1;
     let mut middle = 1;

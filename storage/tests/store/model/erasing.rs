@@ -1,8 +1,8 @@
-//! The model's users that are deleted, in the steps in which that is done.
+//! The model's stepwise user deletion.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use roost_storage::command::{Outcome, Rejection, Relating, Reply};
+use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::{
     ERASE_STEP_WORK, ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND, ERASED_RELATIONS,
     MAX_TRACES, TRIM_STEP,
@@ -11,7 +11,8 @@ use roost_storage::model::{
     ConversationId, ConversationKind, Erasing, MemberChange, Message, Relation, Role, Trace,
     UserChange, UserId,
 };
-use roost_storage::note::About;
+use roost_storage::relations::RelationUpdate;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::feed::Event;
@@ -20,11 +21,11 @@ use super::{Model, Reference, bad, not_yet, shown, too_large};
 
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
-    /// Whether the sixth rules are in force, by which a reused name starts afresh.
+    /// Whether version 6 is active, in which a reused name inherits nothing.
     pub(super) are_thorough: bool,
-    /// Whether the messages of who was deleted stay, and whose they are then.
+    /// For each deleted user: whether its messages are kept, and their placeholder sender.
     pub(super) all: BTreeMap<UserId, (bool, UserId)>,
-    under_way: BTreeMap<UserId, Erasing>,
+    in_progress: BTreeMap<UserId, Erasing>,
     /// The successor of each reused name's last owner, and the event at which the name was given again.
     reused: BTreeMap<UserId, (UserId, u64)>,
     /// When each name was last deleted.
@@ -40,12 +41,17 @@ fn no_user() -> Rejection {
     Rejection::NotFound("user".to_owned())
 }
 
-fn nothing() -> Relating {
-    Relating { contact: Some(false), text: None, remark: Some("".into()), blocks: Some(false) }
+fn nothing() -> RelationUpdate {
+    RelationUpdate {
+        contact: Some(false),
+        text: None,
+        remark: Some("".into()),
+        blocks: Some(false),
+    }
 }
 
 impl Model {
-    pub(super) fn check_there<'a>(
+    pub(super) fn check_exist<'a>(
         &self,
         users: impl IntoIterator<Item = &'a UserId>,
     ) -> Result<(), Rejection> {
@@ -53,12 +59,12 @@ impl Model {
         if gone { Err(no_user()) } else { Ok(()) }
     }
 
-    /// The same, where older rules did not look.
-    pub(super) fn check_there_since_sixth<'a>(
+    /// Checks that the users exist, where versions before 6 did not.
+    pub(super) fn check_exist_since_v6<'a>(
         &self,
         users: impl IntoIterator<Item = &'a UserId>,
     ) -> Result<(), Rejection> {
-        if self.deletions.are_thorough { self.check_there(users) } else { Ok(()) }
+        if self.deletions.are_thorough { self.check_exist(users) } else { Ok(()) }
     }
 
     /// Refuses a member's send if it, or the other one in a direct conversation, was deleted.
@@ -69,9 +75,9 @@ impl Model {
     ) -> Result<(), Rejection> {
         match self.conversations.get(id).filter(|known| known.members.contains_key(sender)) {
             Some(known) if known.kind == ConversationKind::Direct => {
-                self.check_there_since_sixth(known.members.keys())
+                self.check_exist_since_v6(known.members.keys())
             }
-            Some(_) => self.check_there_since_sixth([sender]),
+            Some(_) => self.check_exist_since_v6([sender]),
             None => Ok(()),
         }
     }
@@ -85,9 +91,9 @@ impl Model {
 
     /// The users whose deletion has ended, and whose name was not given again.
     pub(crate) fn erased(&self) -> impl Iterator<Item = &UserId> {
-        let Deletions { all, under_way, .. } = &self.deletions;
+        let Deletions { all, in_progress, .. } = &self.deletions;
         let deleted = all.iter().filter(|(user, (_, successor))| *user != successor);
-        deleted.map(|(user, _)| user).filter(|user| !under_way.contains_key(user))
+        deleted.map(|(user, _)| user).filter(|user| !in_progress.contains_key(user))
     }
 
     /// Whether both are in this conversation.
@@ -119,8 +125,8 @@ impl Model {
     }
 
     /// Notes that a ban or a remark begins or ends.
-    pub(super) fn trace(&mut self, user: &UserId, trace: Trace, is_there: bool) {
-        if is_there && self.deletions.are_thorough {
+    pub(super) fn trace(&mut self, user: &UserId, trace: Trace, exists: bool) {
+        if exists && self.deletions.are_thorough {
             self.deletions.traces.insert((user.clone(), trace));
         } else {
             self.deletions.traces.remove(&(user.clone(), trace));
@@ -147,7 +153,7 @@ impl Model {
                 Trace::Banned(_) | Trace::Remarked(_) => self.trace(&user, trace, true),
             }
             if successor.is_some() {
-                self.deletions.under_way.insert(user, Erasing::Conversations);
+                self.deletions.in_progress.insert(user, Erasing::Conversations);
             }
         }
         self.deletions.is_unindexed &= !done;
@@ -171,7 +177,7 @@ impl Model {
     }
 
     pub(super) fn delete_user(&mut self, user: UserId, keeps_messages: bool) -> Outcome {
-        if !self.lets_go {
+        if !self.releases_messages {
             return Err(not_yet());
         }
         if self.deletions.all.contains_key(&user) {
@@ -192,18 +198,18 @@ impl Model {
             self.deletions.all.insert(gone.clone(), (keeps_messages, successor.clone()));
         }
         self.deletions.at_ms.insert(user.clone(), self.now_ms);
-        self.deletions.under_way.insert(user, Erasing::Conversations);
+        self.deletions.in_progress.insert(user, Erasing::Conversations);
         Ok(Reply::Done)
     }
 
     pub(super) fn restore_user(&mut self, user: &UserId) -> Outcome {
-        if !self.lets_go {
+        if !self.releases_messages {
             return Err(not_yet());
         }
-        let Deletions { are_thorough, all, under_way, is_unindexed, .. } = &self.deletions;
+        let Deletions { are_thorough, all, in_progress, is_unindexed, .. } = &self.deletions;
         let successor =
             all.get(user).filter(|_| *are_thorough).map(|(_, successor)| successor.clone());
-        if under_way.contains_key(user)
+        if in_progress.contains_key(user)
             || successor.as_ref().is_some_and(|one| one == user || *is_unindexed)
         {
             return Err(bad());
@@ -225,22 +231,22 @@ impl Model {
     }
 
     pub(super) fn erase(&mut self, user: &UserId, work: u32) -> Outcome {
-        if !self.lets_go {
+        if !self.releases_messages {
             return Err(not_yet());
         }
         let known = self.deletions.all.get(user);
         let (keeps, successor) =
             known.cloned().ok_or_else(|| Rejection::NotFound("deletion".to_owned()))?;
         let mut done = 0;
-        while let Some(step) = self.deletions.under_way.remove(user) {
+        while let Some(step) = self.deletions.in_progress.remove(user) {
             let (next, cost) = match step {
                 Erasing::Conversations | Erasing::Leaving(_) => self.leave_next(user, &successor),
                 Erasing::Messages(id, seq) => self.disown(user, &successor, keeps, id, seq),
-                Erasing::Relations => self.part_ways(user),
+                Erasing::Relations => self.end_relations(user),
                 Erasing::Queue => self.forget_user(user, &successor, keeps),
             };
             let Some(next) = next else { break };
-            self.deletions.under_way.insert(user.clone(), next);
+            self.deletions.in_progress.insert(user.clone(), next);
             done += ERASE_STEP_WORK + cost;
             if done >= work.min(ERASE_WORK) as usize {
                 return Ok(Reply::Done);
@@ -272,7 +278,7 @@ impl Model {
         }
         self.report_profile(user, None);
         self.directory.seen_ms.remove(user);
-        self.forget_about(&[About::User(user.clone()), About::Queue(user.clone())]);
+        self.remove_metadata(&[MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())]);
         (None, 0)
     }
 
@@ -287,11 +293,11 @@ impl Model {
             self.part(&id, &gone, MemberChange::Left).unwrap();
             return (Some(Erasing::Conversations), others);
         }
-        let (event, is_seventh) = (self.event(), self.checks_all_rights);
+        let (event, is_v7) = (self.event(), self.checks_all_rights);
         let conversation = self.conversations.get_mut(&id).unwrap();
         let tail = conversation.messages.len() as u64;
         conversation.departures.extend(event.map(|event| (user.clone(), event)));
-        conversation.forget_wishes(user, is_seventh);
+        conversation.forget_preferences(user, is_v7);
         conversation.members.remove(user);
         conversation.members.values_mut().for_each(|(role, _)| *role = Role::Muted);
         let stays = !conversation.members.is_empty();
@@ -300,11 +306,11 @@ impl Model {
             conversation.joined.insert(successor.clone(), tail);
         }
         self.report_members(&id, [user], MemberChange::Left);
-        self.tell_member(user, &id, user, MemberChange::Left);
+        self.notify_member(user, &id, user, MemberChange::Left);
         if stays {
             self.report_members(&id, [successor], MemberChange::Joined);
-            self.tell_member(successor, &id, successor, MemberChange::Joined);
-            self.tell_members(&id, &Reference::Changed(id.clone()));
+            self.notify_member(successor, &id, successor, MemberChange::Joined);
+            self.notify_members(&id, &Reference::Changed(id.clone()));
         }
         (Some(Erasing::Conversations), others)
     }
@@ -327,28 +333,28 @@ impl Model {
     ) -> (Option<Erasing>, usize) {
         let known = &self.conversations[&id];
         let (tail, first) = (known.messages.len(), known.released.max(seq as usize - 1));
-        let (mut place, mut work) = (first, 0);
-        while place < tail.min(first + ERASED_PER_COMMAND as usize) && work < ERASE_WORK as usize {
+        let (mut index, mut work) = (first, 0);
+        while index < tail.min(first + ERASED_PER_COMMAND as usize) && work < ERASE_WORK as usize {
             work += 1;
-            let old = self.conversations[&id].messages[place].clone();
-            let is_told = self.disown_one(user, successor, keeps, &id, place);
+            let old = self.conversations[&id].messages[index].clone();
+            let is_notified = self.disown_one(user, successor, keeps, &id, index);
             let known = &self.conversations[&id];
             if self.links.is_known
-                && known.messages[place] != old
-                && !known.emptied.contains(&place)
+                && known.messages[index] != old
+                && !known.emptied.contains(&index)
             {
                 let data = old.more.iter().flat_map(|more| &more.extras.data);
                 let data: usize = data.map(|(key, value)| key.len() + value.len()).sum();
                 work += (old.body.len() + data) / ERASE_WORK_BYTES;
             }
-            if is_told {
+            if is_notified {
                 work += self.conversations[&id].members.len();
-                self.tell_members(&id, &Reference::Revision(id.clone(), place));
+                self.notify_members(&id, &Reference::Revision(id.clone(), index));
             }
-            place += 1;
+            index += 1;
         }
-        if place < tail || work > 0 && !self.deletions.are_thorough {
-            return (Some(Erasing::Messages(id, place as u64 + 1)), work);
+        if index < tail || work > 0 && !self.deletions.are_thorough {
+            return (Some(Erasing::Messages(id, index as u64 + 1)), work);
         }
         let known = self.conversations.get_mut(&id).unwrap();
         known.joined.remove(user);
@@ -360,20 +366,20 @@ impl Model {
         (Some(self.next_left(user, Some(&id))), work)
     }
 
-    /// Takes a user out of a message; says whether members are told of a recall.
+    /// Removes a user from a message. Returns whether members are notified of a recall.
     fn disown_one(
         &mut self,
         user: &UserId,
         successor: &UserId,
         keeps: bool,
         id: &ConversationId,
-        place: usize,
+        index: usize,
     ) -> bool {
         let shown_ms = self.shown_ms();
         let conversation = self.conversations.get_mut(id).unwrap();
         let lifetimes = conversation.lifetimes();
-        let message = &mut conversation.messages[place];
-        let was_shown = place >= conversation.gone && shown(&seen(message, lifetimes), shown_ms);
+        let message = &mut conversation.messages[index];
+        let was_shown = index >= conversation.gone && shown(&seen(message, lifetimes), shown_ms);
         let is_removed = message.sender == *user && !keeps;
         if is_removed {
             let Message { body, content_type, expires_at_ms, more, .. } = message;
@@ -388,14 +394,14 @@ impl Model {
                 *mentioned = successor.clone();
             }
             for (which, reaction) in more.reactions.iter_mut().enumerate() {
-                let own = conversation.reacted.remove(&(place, user.clone(), which));
+                let own = conversation.reacted.remove(&(index, user.clone(), which));
                 reaction.count -= u32::from(own);
             }
         }
         is_removed && was_shown && self.deletions.are_thorough
     }
 
-    fn part_ways(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
+    fn end_relations(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
         let relations = self.relations.iter().filter(|(_, known)| **known != Relation::default());
         let own =
             relations.clone().filter(|((own, _), _)| own == user).map(|((_, other), _)| other);
@@ -439,7 +445,8 @@ impl Model {
 
     /// Whether one of the two was deleted since they talked.
     pub(super) fn was_left(&self, id: &ConversationId, sender: &UserId, peer: &UserId) -> bool {
-        let known = self.conversations.get(id).filter(|known| !known.deleted && self.lets_go);
+        let known =
+            self.conversations.get(id).filter(|known| !known.deleted && self.releases_messages);
         known.is_some_and(|known| {
             let role = known.members.get(sender).map(|(role, _)| *role);
             role.is_none() || role == Some(Role::Muted) && !known.members.contains_key(peer)

@@ -1,5 +1,4 @@
-//! The model's feed of all that happens. The order among the events of one command is the store's affair; what they are
-//! is not.
+//! The model's event feed. It specifies a command's events, but not their order.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +22,7 @@ pub(super) enum Event {
 }
 
 impl Event {
-    /// What members' queues may have of it too.
+    /// The reference that members' queues may also contain.
     pub(super) fn reference(&self) -> Option<&Reference> {
         if let Self::Told(reference) | Self::Finished(reference) = self {
             Some(reference)
@@ -35,17 +34,17 @@ impl Event {
 
 #[derive(Debug, Default)]
 pub(super) struct Feed {
-    /// How much is kept, while there is one.
+    /// The feed's retention, if there is a feed.
     pub(super) kept: Option<FeedKept>,
-    /// Whether rules are in force that know one.
+    /// Whether the active version has a feed.
     pub(super) is_known: bool,
     has_begun: bool,
     pub(super) events: Vec<Event>,
     /// How many of them were trimmed.
     pub(super) trimmed: usize,
-    /// How many there were after each command that had any.
+    /// The event count after each command that added any.
     ends: Vec<usize>,
-    /// How many there were at some times.
+    /// Event counts with their timestamps.
     marks: Vec<(usize, u64)>,
     pub(super) webhooks: BTreeMap<WebhookId, Webhook>,
     /// How many users have appeared.
@@ -72,7 +71,7 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    /// Whether the owner of the feed's queue counts as a user, as it does once a feed has ended before the sixth rules.
+    /// Whether the owner of the feed's queue counts as a user, as it does once a feed has ended before version 6.
     pub(super) fn counts_feed_as_user(&self) -> bool {
         self.feed.has_begun && self.feed.kept.is_none() && self.feed.marks.is_empty()
     }
@@ -111,7 +110,7 @@ impl Model {
         }
     }
 
-    /// After each entry: a whole step of what is past the feed's bounds goes, or of a feed that has ended, what is left.
+    /// After each entry, trims one full step beyond the feed's limits, or the remainder of a disabled feed.
     pub(super) fn trim_feed(&mut self) {
         let now_ms = self.settled_ms();
         let Feed { kept, events, trimmed, marks, .. } = &mut self.feed;

@@ -106,10 +106,11 @@ impl Model {
                 {
                     record.keeping = Keeping::Unsent(until_ms);
                 }
-                return attempt.map_or(Ok(reply), |attempt| self.go_on(id, attempt, true));
+                return attempt
+                    .map_or(Ok(reply), |attempt| self.continue_upload(id, attempt, true));
             }
-            FileCommand::Admit { id, attempt } => return self.go_on(id, attempt, true),
-            FileCommand::Renew { id, attempt } => return self.go_on(id, attempt, false),
+            FileCommand::Admit { id, attempt } => return self.continue_upload(id, attempt, true),
+            FileCommand::Renew { id, attempt } => return self.continue_upload(id, attempt, false),
             FileCommand::Abandon { id, attempt } => {
                 if let (Ok(record), Some(all)) =
                     (self.uploads.live(id), self.lifecycle.attempts.get_mut(&id))
@@ -130,7 +131,7 @@ impl Model {
                 return self.drop_files(upload.file.thumbnail.as_slice());
             }
             FileCommand::SetQuota { user, quota } => {
-                self.check_there([&user])?;
+                self.check_exist([&user])?;
                 self.users.entry(user.clone()).or_default();
                 self.lifecycle.quotas.remove(&user);
                 self.lifecycle.quotas.extend(quota.map(|quota| (user, quota)));
@@ -170,7 +171,7 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    fn go_on(&mut self, id: FileId, attempt: u64, is_new: bool) -> Outcome {
+    fn continue_upload(&mut self, id: FileId, attempt: u64, is_new: bool) -> Outcome {
         let FileRecord { upload, received, .. } = self.uploads.live(id)?.clone();
         if received < upload.file.size {
             if is_new {

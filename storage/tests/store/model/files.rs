@@ -1,4 +1,4 @@
-//! The model's files. It counts nothing: after each command it looks at everything that could hold one.
+//! The model's files. It has no reference counts: it scans all possible holders after each command.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use roost_storage::model::{
     Attachment, ConversationId, FileId, FileRecord, FileRef, Files, Holder, Keeping, Part,
     Retention, Upload, UserId,
 };
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 
 use super::releasing::seen;
 use super::{Model, bad, forbidden, not_yet, shown, too_large};
@@ -29,10 +29,10 @@ pub(super) struct Delivered {
 
 #[derive(Debug, Default)]
 pub(super) struct Uploads {
-    /// Whether the ninth rules are in force.
+    /// Whether version 9 is active.
     pub(super) is_known: bool,
     pub(super) all: BTreeMap<FileId, (FileRecord, Vec<Part>)>,
-    /// The messages whose content with files is still stored, by their places.
+    /// The messages whose content with files is still stored, by index.
     pub(super) messages: BTreeSet<(ConversationId, usize)>,
     pub(super) delivered: BTreeMap<(ConversationId, usize), Delivered>,
     pub(super) profiles: BTreeMap<UserId, FileId>,
@@ -54,7 +54,7 @@ pub(super) fn no_file() -> Rejection {
     Rejection::NotFound("file".to_owned())
 }
 
-/// What needs no state.
+/// Stateless validation.
 pub(super) fn check_asked(files: &Files) -> Result<(), Rejection> {
     let Files::Asked(asked) = files else {
         return if *files == Files::None { Ok(()) } else { Err(bad()) };
@@ -72,8 +72,8 @@ impl Model {
         self.uploads.all.values()
     }
 
-    /// Everything that ever named a file and could be asked about it, with that file.
-    pub(crate) fn file_places(&self) -> Vec<(Holder, FileId)> {
+    /// Every holder that ever referenced a file, with that file.
+    pub(crate) fn file_references(&self) -> Vec<(Holder, FileId)> {
         let mut all = Vec::new();
         for (id, known) in &self.conversations {
             for message in &known.messages {
@@ -94,7 +94,7 @@ impl Model {
         all
     }
 
-    /// Whether a user, or a back end, sees a file at a place.
+    /// Whether a user or a backend can read a file through this reference.
     pub(crate) fn sees(
         &self,
         user: Option<&UserId>,
@@ -110,18 +110,18 @@ impl Model {
             Holder::Profile(of) => self.uploads.profiles.get(of) == Some(&file),
             Holder::Conversation(id) => is_in(id) && self.uploads.pictures.get(id) == Some(&file),
             Holder::Message(id, seq) => {
-                let place = (*seq as usize).wrapping_sub(1);
+                let index = (*seq as usize).wrapping_sub(1);
                 let known = self
                     .conversations
                     .get(id)
-                    .filter(|known| is_in(id) && place >= known.deleted_to);
+                    .filter(|known| is_in(id) && index >= known.deleted_to);
                 let Some((known, message)) =
-                    known.and_then(|it| Some((it, it.messages.get(place)?)))
+                    known.and_then(|it| Some((it, it.messages.get(index)?)))
                 else {
                     return false;
                 };
-                let own = (id.clone(), place);
-                let is_shown = place >= known.gone
+                let own = (id.clone(), index);
+                let is_shown = index >= known.gone
                     && self.uploads.messages.contains(&own)
                     && shown(&seen(message, known.lifetimes()), now_ms);
                 let is_kept =
@@ -165,25 +165,25 @@ impl Model {
     /// Finds what holds each file now.
     pub(super) fn settle_files(&mut self) {
         let Self { uploads, conversations, .. } = self;
-        uploads.messages.retain(|(id, place)| !conversations[id].messages[*place].is_recalled());
+        uploads.messages.retain(|(id, index)| !conversations[id].messages[*index].is_recalled());
         let sent = uploads
             .messages
             .iter()
-            .flat_map(|(id, place)| conversations[id].messages[*place].files());
+            .flat_map(|(id, index)| conversations[id].messages[*index].files());
         let mut held: Vec<FileId> = sent.map(|file| file.id).collect();
         held.extend(uploads.delivered.values().flat_map(|it| &it.files));
         held.extend(uploads.profiles.values().chain(uploads.pictures.values()));
         held.extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
         self.lifecycle.removed.retain(|id| held.contains(id));
-        let is_discarded = |(id, place): &&(ConversationId, usize)| {
-            Some(place) < self.corrections.discarded.get(id)
+        let is_discarded = |(id, index): &&(ConversationId, usize)| {
+            Some(index) < self.corrections.discarded.get(id)
         };
         let discarded = Vec::from_iter(
             uploads
                 .messages
                 .iter()
                 .filter(is_discarded)
-                .flat_map(|(id, place)| conversations[id].messages[*place].files()),
+                .flat_map(|(id, index)| conversations[id].messages[*index].files()),
         );
         for (id, (record, _)) in &mut uploads.all {
             let holders = held.iter().filter(|one| *one == id).count();
@@ -221,7 +221,7 @@ impl Model {
         if file.size.div_ceil(upload.part_bytes.into()) > MAX_PARTS.into() {
             return Err(too_large());
         }
-        self.check_there([&owner])?;
+        self.check_exist([&owner])?;
         if self.lifecycle.removed.contains(&file.id) || self.lifecycle.kept.contains_key(&file.id) {
             return Err(no_file());
         }
@@ -273,7 +273,7 @@ impl Model {
             return Err(too_large());
         }
         let FileRecord { upload, received, .. } = self.uploads.live(id)?.clone();
-        let (full, place) = (u64::from(upload.part_bytes), first as usize);
+        let (full, index) = (u64::from(upload.part_bytes), first as usize);
         let end = u64::from(first) * full + new.iter().map(|part| u64::from(part.len)).sum::<u64>();
         let fits = |(n, part): (usize, &Part)| {
             part.len == upload.part_bytes
@@ -287,12 +287,8 @@ impl Model {
         let keeping = self.unsent(&upload, end);
         let (record, parts) = self.uploads.all.get_mut(&id).unwrap();
         if offset != received {
-            let is_there = parts.get(place..place + new.len()) == Some(new);
-            return if is_there {
-                Ok(Reply::File { id, received })
-            } else {
-                Err(Rejection::Changed)
-            };
+            let exists = parts.get(index..index + new.len()) == Some(new);
+            return if exists { Ok(Reply::File { id, received }) } else { Err(Rejection::Changed) };
         }
         if new.iter().any(|part| !self.lifecycle.admits(id, part.attempt)) {
             return Err(Rejection::Changed);
@@ -301,7 +297,7 @@ impl Model {
             self.lifecycle.attempts.remove(&id);
             self.lifecycle.completed.insert(id, self.lifecycle.entry);
         }
-        parts.splice(place.., new.iter().copied());
+        parts.splice(index.., new.iter().copied());
         (record.received, record.keeping) = (end, keeping);
         Ok(Reply::File { id, received: end })
     }
@@ -341,22 +337,22 @@ impl Model {
         if self.uploads.profiles.get(&user) != Some(&picture) {
             self.usable(Some(&user), &FileRef { id: picture, from: None })?;
         }
-        self.note(About::User(user.clone()), Some(profile))?;
+        self.note(MetadataKey::User(user.clone()), Some(profile))?;
         self.uploads.profiles.insert(user, picture);
         Ok(Reply::Done)
     }
 
-    fn has_ended(&self, (id, place): &(ConversationId, usize), until_ms: u64) -> bool {
+    fn has_ended(&self, (id, index): &(ConversationId, usize), until_ms: u64) -> bool {
         let known = &self.conversations[id];
         until_ms + EXPIRED_KEPT_MS <= self.settled_ms()
-            || self.is_evicted(known.messages[*place].at_ms)
-            || *place < known.deleted_to
+            || self.is_evicted(known.messages[*index].at_ms)
+            || *index < known.deleted_to
     }
 
     /// The content of a conversation's messages is about to go, up to this one.
     pub(super) fn release_files(&mut self, id: &ConversationId, to: usize) {
         let going: Vec<_> =
-            self.uploads.messages.extract_if(.., |(of, place)| of == id && *place < to).collect();
+            self.uploads.messages.extract_if(.., |(of, index)| of == id && *index < to).collect();
         for own in going {
             let known = &self.conversations[id];
             let message = seen(&known.messages[own.1], known.lifetimes());
@@ -393,7 +389,7 @@ impl Model {
         self.settle_files();
         let sent = self.uploads.delivered.iter().filter(|(_, it)| it.sender.as_ref() == Some(user));
         let mut sent: Vec<_> = sent.map(|(own, _)| own.clone()).collect();
-        sent.sort_by_key(|(id, place)| (id.as_str().len(), id.clone(), *place));
+        sent.sort_by_key(|(id, index)| (id.as_str().len(), id.clone(), *index));
         sent.truncate(ERASED_RELATIONS);
         for own in &sent {
             match keeps_messages {

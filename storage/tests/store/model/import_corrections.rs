@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{Discriminant, discriminant};
 
-use roost_storage::command::{Command, Outcome, Reach, Rejection, Reply, Wanted};
+use roost_storage::command::{Command, Outcome, Reach, Rejection, Reply};
 use roost_storage::files::FileCommand;
 use roost_storage::imports::*;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationId, FileId, Retention, Terms, UserId};
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 
 use super::imports::valid;
 use super::{Model, not_yet};
@@ -34,8 +35,8 @@ pub(super) fn used_by(command: &Command) -> Option<ConversationId> {
         (
             Command::Send { .. }
             | Command::ReleaseDue { .. }
-            | Command::Post { wanted: Wanted::Message { .. }, .. }
-            | Command::PostKeepingUnread { wanted: Wanted::Message { .. }, .. },
+            | Command::Post { wanted: PostRequest::Message { .. }, .. }
+            | Command::PostKeepingUnread { wanted: PostRequest::Message { .. }, .. },
             _,
         ) => None,
         (Command::Wish { conversation, wanted, .. }, _) => {
@@ -74,7 +75,7 @@ impl Model {
                     (Some(profile), Some(picture)) => {
                         self.set_profile(user.clone(), profile, picture)?
                     }
-                    (profile, _) => self.note(About::User(user.clone()), profile)?,
+                    (profile, _) => self.note(MetadataKey::User(user.clone()), profile)?,
                 };
                 self.corrections.profiles.insert(user);
                 Ok(Reply::Done)
@@ -121,7 +122,7 @@ impl Model {
 
     fn restrict(&mut self, user: UserId, restriction: Restriction) -> Outcome {
         let fact = (user.clone(), discriminant(&restriction));
-        if self.check_there([&user]).is_err() || self.corrections.restrictions.contains(&fact) {
+        if self.check_exist([&user]).is_err() || self.corrections.restrictions.contains(&fact) {
             return Ok(Reply::Done);
         }
         match restriction {

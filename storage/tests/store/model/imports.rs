@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{Discriminant, discriminant};
 
-use roost_storage::command::{Outcome, Rejection, Relating, Reply};
+use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::imports::*;
 use roost_storage::limits::*;
-use roost_storage::messages::MAX_OWN_UNREAD;
+use roost_storage::messages::{MAX_OWN_UNREAD, MessageDetails};
 use roost_storage::model::{
-    ConversationId, ConversationKind, FileId, FileRef, Message, More, Progress, Reaction,
-    Retention, Role, ShardId, Terms, Trace, UserId, Wishes,
+    ConversationId, ConversationKind, FileId, FileRef, Message, Progress, Reaction, Retention,
+    Role, ShardId, Terms, Trace, UserId,
 };
-use roost_storage::note::About;
+use roost_storage::notifications::Preferences;
+use roost_storage::relations::RelationUpdate;
+use roost_storage::store::MetadataKey;
 
 use super::describe::check_data;
 use super::files::check_asked;
@@ -25,7 +27,7 @@ pub(crate) struct Imports {
     pub(super) restarted_ms: BTreeMap<ConversationId, u64>,
     profiles: BTreeSet<UserId>,
     relations: HashSet<(UserId, UserId, Discriminant<ImportedRelation>)>,
-    /// When each imported member joined, and the place of the item that told it.
+    /// Each imported member's join time, and the index of its join item.
     joined: BTreeMap<(UserId, ConversationId), (u64, usize)>,
 }
 
@@ -33,8 +35,8 @@ pub(super) fn valid(holds: bool) -> Result<(), Rejection> {
     holds.then_some(()).ok_or_else(bad)
 }
 
-fn fits(size: usize, most: usize) -> Result<(), Rejection> {
-    (size <= most).then_some(()).ok_or_else(too_large)
+fn fits(size: usize, max: usize) -> Result<(), Rejection> {
+    (size <= max).then_some(()).ok_or_else(too_large)
 }
 
 impl Model {
@@ -62,33 +64,33 @@ impl Model {
             .is_some_and(|it| it.base + it.position.messages == self.sent_to(id))
     }
 
-    /// The time that such a conversation must have in the list of a member who was imported with it, and whose queue still says so.
+    /// The activity time that an imported member's list must show, while its join item is still in the queue.
     pub(crate) fn imported_activity_ms(&self, user: &UserId, id: &ConversationId) -> Option<u64> {
-        let &(joined_ms, place) = self.imports.joined.get(&(user.clone(), id.clone()))?;
+        let &(joined_ms, index) = self.imports.joined.get(&(user.clone(), id.clone()))?;
         let record = self
             .imports
             .all
             .get(id)
             .filter(|it| self.is_as_imported(id) && joined_ms <= it.changed_ms)?;
-        let is_newest = self.newest_activity(user).get(id) < Some(&place);
+        let is_newest = self.newest_activity(user).get(id) < Some(&index);
         let (queue, at_ms) = (&self.users[user], joined_ms.max(record.newest_ms));
-        let clock_came_back = queue.times[place..].iter().any(|later_ms| *later_ms < at_ms);
-        (is_newest && place >= queue.trimmed && !clock_came_back).then_some(at_ms)
+        let clock_came_back = queue.times[index..].iter().any(|later_ms| *later_ms < at_ms);
+        (is_newest && index >= queue.trimmed && !clock_came_back).then_some(at_ms)
     }
 
     fn import_step(&mut self, import: Import) -> Outcome {
         match import {
             Import::User { user, profile, picture } => {
                 fits(profile.as_ref().map_or(0, |it| it.len()), MAX_NOTE_BYTES)?;
-                self.check_there([&user])?;
-                let about = About::User(user.clone());
+                self.check_exist([&user])?;
+                let key = MetadataKey::User(user.clone());
                 let is_new =
-                    !self.notes().contains_key(&about) && !self.imports.profiles.contains(&user);
+                    !self.notes().contains_key(&key) && !self.imports.profiles.contains(&user);
                 match (profile.clone().filter(|_| is_new), picture) {
                     (Some(profile), Some(picture)) => {
                         self.set_profile(user.clone(), profile, picture)?
                     }
-                    (Some(profile), None) => self.note(about, Some(profile))?,
+                    (Some(profile), None) => self.note(key, Some(profile))?,
                     (None, _) => Reply::Done,
                 };
                 if is_new && profile.is_some() && self.corrections.are_known {
@@ -119,7 +121,7 @@ impl Model {
         fact: &ImportedRelation,
     ) -> Outcome {
         let (own, theirs) = (self.relation(user, other), self.relation(other, user));
-        let (mut wanted, mut applies) = (Relating::default(), !own.blocks && !theirs.blocks);
+        let (mut wanted, mut applies) = (RelationUpdate::default(), !own.blocks && !theirs.blocks);
         match fact {
             ImportedRelation::Contact => wanted.contact = Some(true),
             ImportedRelation::Request(text) => {
@@ -133,7 +135,7 @@ impl Model {
             _ => (wanted.blocks, applies) = (Some(true), true),
         }
         valid(user != other)?;
-        self.check_there([user, other])?;
+        self.check_exist([user, other])?;
         if self.imports.relations.insert((user.clone(), other.clone(), discriminant(fact)))
             && applies
         {
@@ -170,7 +172,7 @@ impl Model {
         began_ms: u64,
     ) -> Result<(), Rejection> {
         valid(users.into_iter().all(|user| {
-            (self.check_there([user]).is_ok() || user.as_str().starts_with("deleted-"))
+            (self.check_exist([user]).is_ok() || user.as_str().starts_with("deleted-"))
                 && self.deletions.earlier_ms.get(user) < Some(&began_ms)
         }))
     }
@@ -327,25 +329,26 @@ impl Model {
     }
 
     fn import_message(&mut self, id: &ConversationId, base: u64, it: ImportedMessage) {
-        let (place, mut extras) = (self.sent_to(id) as usize, it.extras);
+        let (index, mut extras) = (self.sent_to(id) as usize, it.extras);
         let is_root =
             |seq: &u64| self.visible(None, id, *seq).is_ok_and(|it| it.thread().is_none());
         extras.reply_to = extras.reply_to.map(|number| base + number);
         extras.thread = extras.thread.map(|number| base + number).filter(is_root);
-        self.threads.sent(id, place as u64 + 1, &extras);
-        self.uploads.messages.extend(extras.files.attached().first().map(|_| (id.clone(), place)));
+        self.threads.sent(id, index as u64 + 1, &extras);
+        self.uploads.messages.extend(extras.files.attached().first().map(|_| (id.clone(), index)));
         let known = self.conversations.get_mut(id).unwrap();
         for user in it.reactions.iter().flat_map(|(_, users)| users).chain([&it.sender]) {
             known.departures.entry(user.clone()).or_insert(0);
             self.users.entry(user.clone()).or_default();
         }
-        let mut more = More { extras, edited_at_ms: it.edited_at_ms, reactions: Vec::new() };
+        let mut more =
+            MessageDetails { extras, edited_at_ms: it.edited_at_ms, reactions: Vec::new() };
         for (which, (text, users)) in it.reactions.into_iter().enumerate() {
             more.reactions.push(Reaction { text, count: users.len() as u32 });
-            known.reacted.extend(users.into_iter().map(|user| (place, user, which)));
+            known.reacted.extend(users.into_iter().map(|user| (index, user, which)));
         }
         known.messages.push(Message {
-            seq: place as u64 + 1,
+            seq: index as u64 + 1,
             sender: it.sender,
             at_ms: it.at_ms,
             body: it.body,
@@ -353,7 +356,7 @@ impl Model {
             client_id: it.client_id,
             expires_at_ms: it.ttl_ms.map(|ttl_ms| it.at_ms + ttl_ms),
             changed: None,
-            more: (more != More::default()).then(|| Box::new(more)),
+            more: (more != MessageDetails::default()).then(|| Box::new(more)),
         });
     }
 
@@ -419,7 +422,7 @@ impl Model {
         unread: &BTreeSet<UserId>,
     ) {
         let (base, is_held, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
-        for (place, it) in members.iter().enumerate() {
+        for (index, it) in members.iter().enumerate() {
             let (user, own) = (&it.user, (it.user.clone(), id.clone()));
             let is_blocked = self.check_welcome(user, members.iter().map(|it| &it.user)).is_err()
                 || self.corrections.are_known
@@ -435,7 +438,7 @@ impl Model {
             let role = if known.kind == ConversationKind::Direct {
                 if is_blocked { Role::Muted } else { Role::Member }
             } else if it.role.runs() {
-                if is_held && place == 0 { it.role } else { Role::Admin }
+                if is_held && index == 0 { it.role } else { Role::Admin }
             } else if it.muted_until_ms > now_ms {
                 known.muted.insert(user.clone(), it.muted_until_ms);
                 Role::Muted
@@ -444,18 +447,18 @@ impl Model {
             };
             known.members.insert(user.clone(), (role, base + it.read));
             known.joined.insert(user.clone(), base + it.joined_after);
-            let wishes = Wishes {
+            let preferences = Preferences {
                 is_quiet: it.is_quiet || it.mentions_only,
                 is_pinned: it.is_pinned,
                 hidden_at: it.is_hidden.then_some(base + record.position.messages),
                 unread_at: unread.contains(user).then_some(base + it.read),
                 cleared_to: it.cleared_to + base * u64::from(it.cleared_to > 0),
             };
-            known.wishes.insert(user.clone(), wishes);
+            known.preferences.insert(user.clone(), preferences);
             self.reach.mentions_only.extend(it.mentions_only.then(|| own.clone()));
             self.threads.own_unread.insert(own.clone(), it.own.iter().map(|n| base + n).collect());
             self.imports.joined.insert(own, (it.joined_at_ms, self.tail(user) as usize));
-            self.tell(user, Reference::Imported(id.clone()));
+            self.notify(user, Reference::Imported(id.clone()));
         }
     }
 }

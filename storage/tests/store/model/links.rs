@@ -6,12 +6,12 @@ use roost_storage::command::{Link, Linking, Outcome, Rejection, Relayed, Reply, 
 use roost_storage::limits::MAX_LINK_BYTES;
 use roost_storage::model::{ConversationId, DeviceId, DeviceKind, FileId, FileRef, Files, UserId};
 
-use super::messages::Said;
+use super::messages::Outgoing;
 use super::{Model, not_yet, too_large};
 
 #[derive(Debug, Default)]
 pub(super) struct Links {
-    /// Whether the eleventh rules are in force.
+    /// Whether version 11 is active.
     pub(super) is_known: bool,
     all: BTreeMap<DeviceId, Link>,
     /// Whether version 13 is active.
@@ -44,14 +44,14 @@ impl Model {
             return Err(Rejection::Changed);
         }
         let [old, new] = [&expected, &link].map(|it| it.as_ref().and_then(|it| it.user.clone()));
-        self.check_there(&new)?;
+        self.check_exist(&new)?;
         let mut reply = Reply::Done;
         if let Some(Relayed { sender, recipient, client_id, attempt, body, content_type, extras }) =
             message
         {
             let target = Target::User(recipient);
-            let said = Said { target, body, content_type, ttl_ms: None, extras };
-            reply = self.send(sender, client_id, attempt, said, Some([0; 16]))?;
+            let request = Outgoing { target, body, content_type, ttl_ms: None, extras };
+            reply = self.send(sender, client_id, attempt, request, Some([0; 16]))?;
         }
         if let Reply::Sent { duplicate: true, .. } = reply {
             return Ok(reply);
@@ -96,12 +96,12 @@ impl Model {
             }
             let files = self
                 .attached(&message.sender, &Files::Asked(vec![FileRef { id: file, from: None }]))?;
-            let place = seq as usize - 1;
+            let index = seq as usize - 1;
             let known = self.live(&id)?;
-            known.changes.entry(place).or_insert(0);
-            known.messages[place].more.get_or_insert_default().extras.files = files;
-            self.uploads.messages.extend([(id.clone(), place)]);
-            self.tell_of_revision(&id, place, false);
+            known.changes.entry(index).or_insert(0);
+            known.messages[index].more.get_or_insert_default().extras.files = files;
+            self.uploads.messages.extend([(id.clone(), index)]);
+            self.notify_of_revision(&id, index, false);
         }
         self.links.awaited.remove(&(id, seq));
         Ok(Reply::Done)

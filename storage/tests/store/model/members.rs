@@ -1,4 +1,4 @@
-//! The model's memberships: who joins, leaves and is removed, and who is told.
+//! The model's memberships: joins, departures, removals and their notifications.
 
 use std::collections::BTreeSet;
 
@@ -8,8 +8,9 @@ use roost_storage::limits::{
     MAX_MEMBERS_WITHOUT_STREAMS,
 };
 use roost_storage::model::{
-    ConversationId, ConversationKind, MemberChange, Retention, Role, UserId, Wishes,
+    ConversationId, ConversationKind, MemberChange, Retention, Role, UserId,
 };
+use roost_storage::notifications::Preferences;
 
 use super::people::lets;
 use super::{Model, Reference, forbidden, too_large};
@@ -31,7 +32,7 @@ impl Model {
         }
         let new: BTreeSet<UserId> =
             members.into_iter().filter(|user| !conversation.members.contains_key(user)).collect();
-        self.check_there(&new)?;
+        self.check_exist(&new)?;
         if let Actor::User(actor) = actor {
             self.check_welcome(actor, &new)?;
         }
@@ -40,7 +41,7 @@ impl Model {
 
     pub(super) fn join(&mut self, user: UserId, id: &ConversationId) -> Outcome {
         self.live(id)?;
-        self.check_there([&user])?;
+        self.check_exist([&user])?;
         let known = self.live(id)?;
         if known.members.contains_key(&user) {
             return Ok(Reply::Members { count: known.members.len() as u32 });
@@ -54,7 +55,7 @@ impl Model {
     /// Makes these members; the first one owns a conversation that had none, if it `may_own`.
     fn admit(&mut self, id: &ConversationId, new: &BTreeSet<UserId>, may_own: bool) -> Outcome {
         let old: Vec<UserId> = self.live(id)?.members.keys().cloned().collect();
-        let most = if self.large.is_known { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
+        let max = if self.large.is_known { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
         let (now_ms, is_noted) = (self.now_ms, self.notes.known().is_ok());
         let conversation = self.live(id)?;
         if !conversation.banned.is_disjoint(new) {
@@ -62,7 +63,7 @@ impl Model {
         }
         let count = old.len() + new.len();
         let waits = matches!(conversation.retention, Retention::UntilDelivered { .. });
-        if count > if is_noted && !waits { most } else { MAX_MEMBERS_TOLD_OF_CHANGES } {
+        if count > if is_noted && !waits { max } else { MAX_MEMBERS_TOLD_OF_CHANGES } {
             return Err(too_large());
         }
         self.check_notices(old.len(), new.len())?;
@@ -81,12 +82,12 @@ impl Model {
             }
             if let Some(cleared_to) = conversation.cleared.remove(user) {
                 conversation
-                    .wishes
-                    .insert(user.clone(), Wishes { cleared_to, ..Wishes::default() });
+                    .preferences
+                    .insert(user.clone(), Preferences { cleared_to, ..Preferences::default() });
             }
             conversation.members.insert(user.clone(), (role, tail));
         }
-        self.tell_of_changes(id, &old, new, MemberChange::Joined);
+        self.notify_of_changes(id, &old, new, MemberChange::Joined);
         Ok(Reply::Members { count: count as u32 })
     }
 
@@ -144,7 +145,7 @@ impl Model {
         gone: &BTreeSet<UserId>,
         change: MemberChange,
     ) -> Outcome {
-        let (event, now_ms, is_seventh) = (self.event(), self.now_ms, self.checks_all_rights);
+        let (event, now_ms, is_v7) = (self.event(), self.now_ms, self.checks_all_rights);
         let tail = self.notes.known().is_ok().then(|| self.sent_to(id));
         let conversation = self.live(id)?;
         let mut owned = false;
@@ -152,37 +153,37 @@ impl Model {
             conversation.departures.extend(event.map(|event| (user.clone(), event)));
             conversation.former_members.insert(user.clone());
             conversation.left_after.extend(tail.map(|tail| (user.clone(), tail)));
-            conversation.forget_wishes(user, is_seventh);
+            conversation.forget_preferences(user, is_v7);
             let (role, _) = conversation.members.remove(user).unwrap();
             owned |= role == Role::Owner;
         }
         if owned {
             let admin = conversation.members.iter().find(|(_, (role, _))| *role == Role::Admin);
             let mut all = conversation.members.iter();
-            let unmuted = all
-                .find(|(user, _)| is_seventh && conversation.role_at(user, now_ms) != Role::Muted);
-            let heir = admin
+            let unmuted =
+                all.find(|(user, _)| is_v7 && conversation.role_at(user, now_ms) != Role::Muted);
+            let next_owner = admin
                 .or(unmuted)
                 .or(conversation.members.iter().next())
                 .map(|(user, _)| user.clone());
-            if let Some(heir) = heir {
-                conversation.members.get_mut(&heir).unwrap().0 = Role::Owner;
+            if let Some(next_owner) = next_owner {
+                conversation.members.get_mut(&next_owner).unwrap().0 = Role::Owner;
             }
         }
         let left: Vec<UserId> = conversation.members.keys().cloned().collect();
-        self.tell_of_changes(id, &left, gone, change);
+        self.notify_of_changes(id, &left, gone, change);
         Ok(Reply::Members { count: left.len() as u32 })
     }
 
-    /// The first rules refuse a change of which they cannot tell every member.
+    /// Version 1 rejects a change if it cannot notify every member.
     fn check_notices(&self, others: usize, changed: usize) -> Result<(), Rejection> {
         let fits = self.clocks.done().is_ok() || (others + 1) * changed <= MAX_FAN_OUT;
         if fits { Ok(()) } else { Err(too_large()) }
     }
 
-    /// Those who come or go are told so. The others are told of each, once of all where that is too much, and not at all
-    /// where they are many.
-    fn tell_of_changes(
+    /// Notifies those who join or leave. The others get an item per change, one summary if that is too many, or nothing
+    /// in a large conversation.
+    fn notify_of_changes(
         &mut self,
         id: &ConversationId,
         others: &[UserId],
@@ -190,15 +191,15 @@ impl Model {
         change: MemberChange,
     ) {
         self.report_members(id, changed, change);
-        for told in others.iter().filter(|_| others.len() <= MAX_MEMBERS_TOLD_OF_CHANGES) {
+        for recipient in others.iter().filter(|_| others.len() <= MAX_MEMBERS_TOLD_OF_CHANGES) {
             if (others.len() + 1) * changed.len() <= MAX_FAN_OUT {
-                changed.iter().for_each(|user| self.tell_member(told, id, user, change));
+                changed.iter().for_each(|user| self.notify_member(recipient, id, user, change));
             } else if self.notes.known().is_ok() {
-                self.tell(told, Reference::Changed(id.clone()));
+                self.notify(recipient, Reference::Changed(id.clone()));
             }
         }
         for user in changed {
-            self.tell_member(user, id, user, change);
+            self.notify_member(user, id, user, change);
         }
     }
 

@@ -8,9 +8,9 @@ use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_MENTIONS,
     MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED, MAX_TTL_MS,
 };
+use roost_storage::messages::MessageDetails;
 use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, Extras, Message, More, Reaction, Retention, Role,
-    UserId,
+    ClientId, ConversationId, ConversationKind, Extras, Message, Reaction, Retention, Role, UserId,
 };
 
 use super::describe::check_data;
@@ -22,8 +22,8 @@ use super::retries::Request;
 use super::threads::{check_new, edit, no_root};
 use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
 
-/// What somebody sends.
-pub(super) struct Said {
+/// The content of a send.
+pub(super) struct Outgoing {
     pub(super) target: Target,
     pub(super) body: Bytes,
     pub(super) content_type: Option<compact_str::CompactString>,
@@ -37,10 +37,10 @@ impl Model {
         sender: UserId,
         client_id: ClientId,
         attempt: Attempt,
-        said: Said,
+        message: Outgoing,
         asked: Option<Fingerprint>,
     ) -> Outcome {
-        let Said { target, body, content_type, ttl_ms, mut extras } = said;
+        let Outgoing { target, body, content_type, ttl_ms, mut extras } = message;
         let Extras { mentions, data, files, .. } = &extras;
         if body.len() > MAX_BODY_BYTES
             || content_type.as_ref().is_some_and(|text| text.len() > MAX_CONTENT_TYPE_BYTES)
@@ -75,22 +75,22 @@ impl Model {
         if let Target::User(peer) = &target
             && (self.is_free(&id) || self.was_left(&id, &sender, peer))
         {
-            // What answers nothing that is there makes no conversation.
+            // A reply to a missing message creates no conversation.
             extras.thread.map_or(Ok(()), |_| Err(no_root()))?;
             check_answered(&extras, 0, 0)?;
             let members = BTreeSet::from([sender.clone(), peer.clone()]);
-            self.check_there(&members)?;
+            self.check_exist(&members)?;
             self.check_welcome(&sender, &members)?;
             self.check_not_held(&id)?;
             drop(self.delete_conversation(&id));
             self.make(&id, ConversationKind::Direct, Retention::Forever, &members, None);
         }
-        let (now_ms, is_sixth) = (self.now_ms, self.due.is_known);
-        let (is_noted, lets_go) = (self.clocks.done().is_ok(), self.lets_go);
+        let (now_ms, is_v6) = (self.now_ms, self.due.is_known);
+        let (is_noted, releases) = (self.clocks.done().is_ok(), self.releases_messages);
         let is_member = self.live(&id)?.members.contains_key(&sender);
         if !is_member && matches!(target, Target::Announcement(_)) {
             self.check_not_held(&id)?;
-            self.check_there([&sender])?;
+            self.check_exist([&sender])?;
         } else {
             let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
             self.check_muted(&sender, &id)?;
@@ -111,17 +111,17 @@ impl Model {
         let conversation = self.live(&id)?;
         match conversation.members.get_mut(&sender) {
             Some((_, read)) => *read = seq,
-            // Its deletion has to come here, as if it had left before anything happened.
+            // The sender's deletion must visit this conversation, as if it had left at the start.
             None => drop(conversation.departures.entry(sender.clone()).or_insert(0)),
         }
-        // Before the fifth rules it was forgotten whose wish the shorter lifetime was.
+        // Before version 5, the source of the shorter lifetime was not recorded.
         let kept_ms = conversation.retention.ttl_ms().unwrap_or(u64::MAX);
-        let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if lets_go { u64::MAX } else { kept_ms });
-        if is_sixth && ttl_ms == Some(kept_ms) {
+        let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if releases { u64::MAX } else { kept_ms });
+        if is_v6 && ttl_ms == Some(kept_ms) {
             conversation.former.get_or_insert((seq - 1, kept_ms));
         }
         let has_files = !extras.files.attached().is_empty();
-        let more = More { extras, ..More::default() };
+        let more = MessageDetails { extras, ..MessageDetails::default() };
         conversation.messages.push(Message {
             seq,
             sender: sender.clone(),
@@ -131,13 +131,13 @@ impl Model {
             client_id: client_id.clone(),
             expires_at_ms: (lifetime_ms < u64::MAX).then(|| now_ms + lifetime_ms),
             changed: None,
-            more: (more != More::default()).then(|| Box::new(more)),
+            more: (more != MessageDetails::default()).then(|| Box::new(more)),
         });
         if lifetime_ms < kept_ms && !is_noted {
-            conversation.unnoted.insert(seq as usize - 1);
+            conversation.unrecorded.insert(seq as usize - 1);
         }
         self.uploads.messages.extend(has_files.then(|| (id.clone(), seq as usize - 1)));
-        self.tell_members(&id, &Reference::Message(id.clone(), seq as usize - 1));
+        self.notify_members(&id, &Reference::Message(id.clone(), seq as usize - 1));
         let reply = Reply::Sent { conversation: id, seq, at_ms: now_ms, duplicate: false };
         self.remember(sender, client_id, request, attempt, reply)
     }
@@ -154,11 +154,11 @@ impl Model {
         if matches!(&revision, Revision::Edit { body } if body.len() > MAX_BODY_BYTES) {
             return Err(too_large());
         }
-        let by_back_end = revision == Revision::TakeDown;
-        if by_back_end && !self.checks_all_rights {
+        let by_backend = revision == Revision::TakeDown;
+        if by_backend && !self.checks_all_rights {
             return Err(not_yet());
         }
-        let revision = if by_back_end { Revision::Recall } else { revision };
+        let revision = if by_backend { Revision::Recall } else { revision };
         let is_recall = revision == Revision::Recall;
         let request = Request::Revise(id.clone(), seq, revision.clone());
         let request = asked.map_or(request, Request::Asked);
@@ -174,10 +174,10 @@ impl Model {
         if !is_recall {
             self.check_muted(&user, id)?;
         }
-        if !by_back_end {
+        if !by_backend {
             self.check_visible(&user, id, seq)?;
         }
-        if is_recall && self.recall_delivered((!by_back_end).then_some(&user), id, seq)? {
+        if is_recall && self.recall_delivered((!by_backend).then_some(&user), id, seq)? {
             let reply = Reply::Revised { seq: self.tail(&user), at_ms };
             return self.remember(user, client_id, request, attempt, reply);
         }
@@ -197,7 +197,7 @@ impl Model {
             Revision::Edit { .. } if message.sender != user || is_stopped => {
                 return Err(forbidden());
             }
-            Revision::Recall if message.sender != user && !role.runs() && !by_back_end => {
+            Revision::Recall if message.sender != user && !role.runs() && !by_backend => {
                 return Err(forbidden());
             }
             Revision::Edit { body } if is_noted => {
@@ -213,10 +213,10 @@ impl Model {
         }
         match event {
             Some(event) => drop(conversation.changes.insert(seq as usize - 1, event)),
-            None if is_recall => drop(conversation.unnoted.insert(seq as usize - 1)),
+            None if is_recall => drop(conversation.unrecorded.insert(seq as usize - 1)),
             None => {}
         }
-        self.tell_of_revision(id, seq as usize - 1, ends);
+        self.notify_of_revision(id, seq as usize - 1, ends);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };
         self.remember(user, client_id, request, attempt, reply)
     }
@@ -241,11 +241,11 @@ impl Model {
         }
         self.check_muted(user, id)?;
         self.check_visible(user, id, seq)?;
-        let is_seventh = self.checks_all_rights;
+        let is_v7 = self.checks_all_rights;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
-        let place = (seq as usize).wrapping_sub(1);
-        let there = conversation.messages.get_mut(place).filter(|_| place >= conversation.gone);
+        let index = (seq as usize).wrapping_sub(1);
+        let there = conversation.messages.get_mut(index).filter(|_| index >= conversation.gone);
         let message = there
             .filter(|message| shown(&seen(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
@@ -255,15 +255,15 @@ impl Model {
             None if !on => return Ok(Reply::Done),
             None if known.clone().count() == MAX_REACTIONS => return Err(too_large()),
             None => {
-                let introduced = conversation.introduced.entry((place, user.clone())).or_default();
+                let introduced = conversation.introduced.entry((index, user.clone())).or_default();
                 if *introduced == MAX_REACTIONS_INTRODUCED {
                     return Err(too_large());
                 }
-                *introduced += usize::from(is_seventh);
+                *introduced += usize::from(is_v7);
                 known.count()
             }
         };
-        let own = (place, user.clone(), which);
+        let own = (index, user.clone(), which);
         if conversation.reacted.contains(&own) == on {
             return Ok(Reply::Done);
         }
@@ -278,14 +278,15 @@ impl Model {
             all[which].count -= 1;
             conversation.reacted.remove(&own);
         }
-        let reference = Reference::Reaction(id.clone(), place, user.clone(), which, on);
+        let reference = Reference::Reaction(id.clone(), index, user.clone(), which, on);
         if conversation.members.len() <= MAX_MEMBERS_TOLD_OF_REACTIONS {
-            self.tell_members(id, &reference);
+            self.notify_members(id, &reference);
             return Ok(Reply::Done);
         }
-        for told in BTreeSet::from([user.clone(), conversation.messages[place].sender.clone()]) {
-            if self.is_member(&told, id) {
-                self.tell(&told, reference.clone());
+        for recipient in BTreeSet::from([user.clone(), conversation.messages[index].sender.clone()])
+        {
+            if self.is_member(&recipient, id) {
+                self.notify(&recipient, reference.clone());
             }
         }
         self.report(Event::Told(reference));
@@ -293,10 +294,10 @@ impl Model {
     }
 
     /// Tells all members of a conversation, and the feed.
-    pub(super) fn tell_members(&mut self, id: &ConversationId, reference: &Reference) {
+    pub(super) fn notify_members(&mut self, id: &ConversationId, reference: &Reference) {
         let members: Vec<UserId> = self.conversations[id].members.keys().cloned().collect();
         for member in members {
-            self.tell(&member, reference.clone());
+            self.notify(&member, reference.clone());
         }
         self.report(Event::Told(reference.clone()));
     }
@@ -305,6 +306,6 @@ impl Model {
 fn check_answered(extras: &Extras, gone: usize, tail: usize) -> Result<(), Rejection> {
     let missing = || Rejection::NotFound("the message that this one answers".to_owned());
     let there = gone as u64 + 1..=tail as u64;
-    let is_there = extras.reply_to.is_none_or(|answered| there.contains(&answered));
-    is_there.then_some(()).ok_or_else(missing)
+    let exists = extras.reply_to.is_none_or(|answered| there.contains(&answered));
+    exists.then_some(()).ok_or_else(missing)
 }

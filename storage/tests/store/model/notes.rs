@@ -1,4 +1,4 @@
-//! The model's notes: each goes with what it is about.
+//! The model's metadata records. Each is deleted with its subject.
 
 use std::collections::BTreeMap;
 
@@ -6,84 +6,86 @@ use bytes::Bytes;
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::{MAX_NOTE_BYTES, MAX_SETTINGS};
 use roost_storage::model::{DeviceId, UserChange, UserId};
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::feed::Event;
 use super::{Model, not_yet, too_large};
 
 #[derive(Debug, Default)]
-pub(super) struct Notes {
-    /// Whether rules are in force that know any.
+pub(super) struct Metadata {
+    /// Whether the active version has metadata records.
     pub(super) are_known: bool,
-    all: BTreeMap<About, Bytes>,
+    all: BTreeMap<MetadataKey, Bytes>,
     /// When each was last set, since version 13.
-    times: BTreeMap<About, u64>,
-    /// How often a setting changed, under rules that count it.
+    times: BTreeMap<MetadataKey, u64>,
+    /// The number of setting changes, in versions that count them.
     pub(super) settings_version: Option<u64>,
 }
 
-impl Notes {
-    pub(super) fn raise_rules(&mut self, version: u32) {
+impl Metadata {
+    pub(super) fn raise_version(&mut self, version: u32) {
         self.are_known |= version >= version::METADATA;
         self.settings_version =
             self.settings_version.or((version >= version::CONDITIONS).then_some(0));
     }
 
-    /// Refuses what rules without notes refuse.
+    /// Rejects the command if the active version has no metadata records.
     pub(super) fn known(&self) -> Result<(), Rejection> {
         if self.are_known { Ok(()) } else { Err(not_yet()) }
     }
 }
 
 impl Model {
-    pub(super) fn note(&mut self, about: About, value: Option<Bytes>) -> Outcome {
+    pub(super) fn note(&mut self, key: MetadataKey, value: Option<Bytes>) -> Outcome {
         self.notes.known()?;
         if value.as_ref().is_some_and(|value| value.len() > MAX_NOTE_BYTES) {
             return Err(too_large());
         }
-        let is_setting = |about: &&About| matches!(about, About::Setting(_));
-        let is_new = is_setting(&&about) && value.is_some() && !self.notes.all.contains_key(&about);
+        let is_setting = |key: &&MetadataKey| matches!(key, MetadataKey::Setting(_));
+        let is_new = is_setting(&&key) && value.is_some() && !self.notes.all.contains_key(&key);
         if is_new && self.notes.all.keys().filter(is_setting).count() == MAX_SETTINGS {
             return Err(too_large());
         }
-        if about == About::Oldest && !self.lets_go {
+        if key == MetadataKey::Oldest && !self.releases_messages {
             return Err(not_yet());
         }
-        if matches!(about, About::WebhookBacklog(_)) {
+        if matches!(key, MetadataKey::WebhookBacklog(_)) {
             self.large.done()?;
         }
-        let is_of_webhook =
-            matches!(about, About::Webhook(_) | About::WebhookDrops(_) | About::WebhookBacklog(_));
-        if is_of_webhook || matches!(about, About::Badge(..)) {
+        let is_of_webhook = matches!(
+            key,
+            MetadataKey::Webhook(_) | MetadataKey::WebhookDrops(_) | MetadataKey::WebhookBacklog(_)
+        );
+        if is_of_webhook || matches!(key, MetadataKey::Badge(..)) {
             self.reach.known()?;
         }
-        if !self.is_there(&about) {
+        if !self.is_there(&key) {
             let what = if is_of_webhook { "webhook" } else { "device" };
             return Err(Rejection::NotFound(what.to_owned()));
         }
-        if let (About::Device(user, device), Some(token)) = (&about, &value)
+        if let (MetadataKey::Device(user, device), Some(token)) = (&key, &value)
             && self.reach.is_known
         {
             self.reach.push_owners.insert(token.clone(), (user.clone(), device.clone()));
         }
-        if let About::User(user) | About::Queue(user) = &about {
-            self.check_there([user])?;
+        if let MetadataKey::User(user) | MetadataKey::Queue(user) = &key {
+            self.check_exist([user])?;
             self.users.entry(user.clone()).or_default();
         }
-        if matches!(about, About::Setting(_)) && self.notes.all.get(&about) != value.as_ref() {
+        if matches!(key, MetadataKey::Setting(_)) && self.notes.all.get(&key) != value.as_ref() {
             self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
         }
-        if let About::User(user) = &about {
+        if let MetadataKey::User(user) = &key {
             self.uploads.profiles.remove(user);
             self.report_profile(user, value.as_ref());
         }
         if self.links.knows_media {
-            self.notes.times.insert(about.clone(), self.now_ms);
+            self.notes.times.insert(key.clone(), self.now_ms);
         }
         match value {
-            Some(value) => drop(self.notes.all.insert(about, value)),
-            None => drop(self.notes.all.remove(&about)),
+            Some(value) => drop(self.notes.all.insert(key, value)),
+            None => drop(self.notes.all.remove(&key)),
         }
         Ok(Reply::Done)
     }
@@ -92,49 +94,49 @@ impl Model {
         if !self.links.knows_media {
             return Err(not_yet());
         }
-        let about = About::Device(user, device);
-        if self.notes.all.contains_key(&about) && self.notes.times.get(&about) > Some(&at_ms) {
+        let key = MetadataKey::Device(user, device);
+        if self.notes.all.contains_key(&key) && self.notes.times.get(&key) > Some(&at_ms) {
             return Err(Rejection::Changed);
         }
-        self.note(about, None)
+        self.note(key, None)
     }
 
     /// Tells the feed if a user's profile is about to change.
     pub(super) fn report_profile(&mut self, user: &UserId, new: Option<&Bytes>) {
-        if self.threads.is_known && self.notes.all.get(&About::User(user.clone())) != new {
+        if self.threads.is_known && self.notes.all.get(&MetadataKey::User(user.clone())) != new {
             self.corrections.profiles.remove(user);
             self.report(Event::User(user.clone(), UserChange::Profile));
         }
     }
 
-    fn is_there(&self, about: &About) -> bool {
-        match about {
-            About::Setting(_)
-            | About::User(_)
-            | About::Queues
-            | About::Queue(_)
-            | About::Oldest => true,
-            About::Webhook(id) | About::WebhookDrops(id) | About::WebhookBacklog(id) => {
-                self.feed.webhooks.contains_key(id)
-            }
-            About::Device(user, device) | About::Badge(user, device, _) => {
+    fn is_there(&self, key: &MetadataKey) -> bool {
+        match key {
+            MetadataKey::Setting(_)
+            | MetadataKey::User(_)
+            | MetadataKey::Queues
+            | MetadataKey::Queue(_)
+            | MetadataKey::Oldest => true,
+            MetadataKey::Webhook(id)
+            | MetadataKey::WebhookDrops(id)
+            | MetadataKey::WebhookBacklog(id) => self.feed.webhooks.contains_key(id),
+            MetadataKey::Device(user, device) | MetadataKey::Badge(user, device, _) => {
                 self.users.get(user).is_some_and(|user| user.devices.contains_key(device))
             }
         }
     }
 
-    /// Lets go of notes about what is no longer there.
-    pub(super) fn forget_notes(&mut self) {
-        let mut notes = std::mem::take(&mut self.notes.all);
-        notes.retain(|about, _| self.is_there(about));
-        self.notes.all = notes;
+    /// Removes records whose subject no longer exists.
+    pub(super) fn prune_metadata(&mut self) {
+        let mut records = std::mem::take(&mut self.notes.all);
+        records.retain(|key, _| self.is_there(key));
+        self.notes.all = records;
     }
 
-    pub(super) fn forget_about(&mut self, all: &[About]) {
-        self.notes.all.retain(|about, _| !all.contains(about));
+    pub(super) fn remove_metadata(&mut self, all: &[MetadataKey]) {
+        self.notes.all.retain(|key, _| !all.contains(key));
     }
 
-    pub(crate) fn notes(&self) -> &BTreeMap<About, Bytes> {
+    pub(crate) fn notes(&self) -> &BTreeMap<MetadataKey, Bytes> {
         &self.notes.all
     }
 }

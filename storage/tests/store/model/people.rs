@@ -1,21 +1,24 @@
-//! The model's relations between users, and what members may do and want.
+//! The model's user relations, member permissions and preferences.
 
 use std::collections::BTreeSet;
 
-use roost_storage::command::{Actor, Outcome, Rejection, Relating, Reply, Restraint, Wanting};
+use roost_storage::command::{Actor, Outcome, Rejection, Reply};
 use roost_storage::limits::{
     MAX_BANNED, MAX_GREETING_BYTES, MAX_MEMBERS_TOLD_OF_READS, MAX_NAME_BYTES, MAX_PINNED,
 };
+use roost_storage::members::MuteOrBan;
 use roost_storage::model::{
     Contact, ConversationId, ConversationKind, MemberChange, Relation, Role, Terms, Trace, UserId,
-    Who, Wishes,
+    Who,
 };
+use roost_storage::notifications::{Preferences, PreferencesUpdate};
+use roost_storage::relations::RelationUpdate;
 
 use super::feed::Event;
 use super::releasing::seen;
 use super::{Conversation, Model, Reference, bad, forbidden, shown, too_large};
 
-/// Whether a role lets its member do what the terms say this of.
+/// Whether the conversation's terms grant this permission to a role.
 pub(super) fn lets(
     conversation: &Conversation,
     role: Role,
@@ -27,7 +30,7 @@ pub(super) fn lets(
 }
 
 impl Model {
-    /// What one user is to another.
+    /// One user's relation to another.
     pub(crate) fn relation(&self, user: &UserId, other: &UserId) -> Relation {
         self.relations.get(&(user.clone(), other.clone())).cloned().unwrap_or_default()
     }
@@ -42,18 +45,23 @@ impl Model {
         barred.map_or(Ok(()), |other| Err(Rejection::Blocked(other.clone())))
     }
 
-    pub(super) fn relate(&mut self, user: &UserId, other: &UserId, wanted: Relating) -> Outcome {
-        self.relate_without(&[], user, other, wanted)
+    pub(super) fn relate(
+        &mut self,
+        user: &UserId,
+        other: &UserId,
+        update: RelationUpdate,
+    ) -> Outcome {
+        self.relate_without(&[], user, other, update)
     }
 
     pub(super) fn relate_without(
         &mut self,
-        untold: &[UserId],
+        unreported: &[UserId],
         user: &UserId,
         other: &UserId,
-        wanted: Relating,
+        update: RelationUpdate,
     ) -> Outcome {
-        let Relating { contact, text, remark, blocks } = wanted;
+        let RelationUpdate { contact, text, remark, blocks } = update;
         if text.as_ref().is_some_and(|text| text.len() > MAX_GREETING_BYTES)
             || remark.as_ref().is_some_and(|remark| remark.len() > MAX_NAME_BYTES)
         {
@@ -66,7 +74,7 @@ impl Model {
         let (mut own, mut theirs) = old.clone();
         let text = text.filter(|text| !text.is_empty());
         let ends = blocks == Some(true) && own.contact == Contact::Wanted && contact.is_none();
-        let (ours, yours, said) = match (contact, own.contact) {
+        let (ours, yours, notice) = match (contact, own.contact) {
             (Some(true), _) if theirs.blocks => return Err(Rejection::Blocked(other.clone())),
             (Some(true), Contact::No | Contact::Asked) => (Contact::Asked, Contact::Wanted, text),
             (Some(true), Contact::Wanted | Contact::Yes) => (Contact::Yes, Contact::Yes, None),
@@ -75,7 +83,7 @@ impl Model {
             (None, known) => (known, theirs.contact, own.text.clone()),
         };
         (own.contact, theirs.contact) = (ours, yours);
-        (own.text, theirs.text) = (said.clone(), said);
+        (own.text, theirs.text) = (notice.clone(), notice);
         own.remark = remark.map_or(own.remark, |remark| (!remark.is_empty()).then_some(remark));
         own.blocks = blocks.unwrap_or(own.blocks);
         if own == old.0 {
@@ -93,12 +101,12 @@ impl Model {
                 known.0 = role;
             }
         }
-        let tells_other = theirs != old.1;
+        let notifies_other = theirs != old.1;
         self.relations.insert((user.clone(), other.clone()), own);
         self.relations.insert((other.clone(), user.clone()), theirs);
-        for (whose, with, has_changed) in [(user, other, true), (other, user, tells_other)] {
-            if has_changed && !untold.contains(whose) {
-                self.tell(whose, Reference::Relation(whose.clone(), with.clone()));
+        for (whose, with, has_changed) in [(user, other, true), (other, user, notifies_other)] {
+            if has_changed && !unreported.contains(whose) {
+                self.notify(whose, Reference::Relation(whose.clone(), with.clone()));
             } else {
                 self.users.entry(whose.clone()).or_default();
             }
@@ -116,7 +124,7 @@ impl Model {
         if conversation.kind == ConversationKind::Direct {
             let other = conversation.members.keys().find(|member| *member != user);
             let other = other.expect("who blocks");
-            self.check_there([other])?;
+            self.check_exist([other])?;
             return Err(Rejection::Blocked(other.clone()));
         }
         let until_ms = conversation.muted.get(user).copied().unwrap_or(0);
@@ -128,20 +136,20 @@ impl Model {
         actor: &Actor,
         id: &ConversationId,
         user: &UserId,
-        wanted: Restraint,
+        request: MuteOrBan,
     ) -> Outcome {
         if !self.change_rights(actor, id)?.runs() {
             return Err(forbidden());
         }
         let now_ms = self.now_ms;
-        let is_there = self.check_there_since_sixth([user]);
+        let exists = self.check_exist_since_v6([user]);
         let conversation = self.live(id)?;
         let role = conversation.members.get(user).map(|member| member.0);
         if role.is_some_and(Role::runs) {
             return Err(forbidden());
         }
-        match wanted {
-            Restraint::Muted { until_ms } => {
+        match request {
+            MuteOrBan::Muted { until_ms } => {
                 let known = role.ok_or(Rejection::NotAMember)?;
                 let is_muted = until_ms > now_ms;
                 let old_ms = conversation.muted.get(user).copied().unwrap_or(0);
@@ -154,11 +162,11 @@ impl Model {
                     false => drop(conversation.muted.remove(user)),
                 }
                 conversation.members.get_mut(user).expect("a member").0 = role;
-                self.tell(user, Reference::Changed(id.clone()));
+                self.notify(user, Reference::Changed(id.clone()));
             }
-            Restraint::Banned { on } => {
+            MuteOrBan::Banned { on } => {
                 if on {
-                    is_there?;
+                    exists?;
                 }
                 let banned = &mut conversation.banned;
                 if on && banned.len() == MAX_BANNED && !banned.contains(user) {
@@ -195,12 +203,12 @@ impl Model {
         self.check_not_held(id)?;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
-        let is_there = |seq: u64| {
-            let place = (seq as usize).wrapping_sub(1);
-            let message = conversation.messages.get(place).filter(|_| place >= conversation.gone);
+        let exists = |seq: u64| {
+            let index = (seq as usize).wrapping_sub(1);
+            let message = conversation.messages.get(index).filter(|_| index >= conversation.gone);
             message.is_some_and(|message| shown(&seen(message, lifetimes), shown_ms))
         };
-        if on && !is_there(seq) {
+        if on && !exists(seq) {
             return Err(Rejection::NotFound("message".to_owned()));
         }
         let mut pinned = conversation.card.pinned.clone();
@@ -208,7 +216,7 @@ impl Model {
             return Ok(Reply::Done);
         }
         if on {
-            pinned.retain(|seq| is_there(*seq));
+            pinned.retain(|seq| exists(*seq));
             if pinned.len() == MAX_PINNED {
                 return Err(too_large());
             }
@@ -217,41 +225,51 @@ impl Model {
             pinned.retain(|known| *known != seq);
         }
         conversation.card.pinned = pinned;
-        self.tell_members(id, &Reference::Changed(id.clone()));
+        self.notify_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
     }
 
-    pub(super) fn wish(&mut self, user: &UserId, id: &ConversationId, wanted: Wanting) -> Outcome {
+    pub(super) fn update_preferences(
+        &mut self,
+        user: &UserId,
+        id: &ConversationId,
+        update: PreferencesUpdate,
+    ) -> Outcome {
         let conversation = self.live(id)?;
         let tail = conversation.messages.len() as u64;
         if !conversation.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }
-        let Wanting { notifications, pinned, hidden, unread, cleared_to } = wanted;
+        let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = update;
         if let Some(seq) = cleared_to {
             self.read(user, id, seq, self.checks_all_rights)?;
         }
         let conversation = self.live(id)?;
         let read = conversation.members[user].1;
-        let mut wishes = conversation.wishes.get(user).cloned().unwrap_or_default();
-        wishes.is_quiet = notifications.map_or(wishes.is_quiet, |on| !on);
-        wishes.is_pinned = pinned.unwrap_or(wishes.is_pinned);
-        wishes.hidden_at = hidden.map_or(wishes.hidden_at, |on| on.then_some(tail));
-        wishes.unread_at = unread.map_or(wishes.unread_at, |on| on.then_some(read));
-        wishes.cleared_to = wishes.cleared_to.max(cleared_to.unwrap_or(0));
+        let mut preferences = conversation.preferences.get(user).cloned().unwrap_or_default();
+        preferences.is_quiet = notifications.map_or(preferences.is_quiet, |on| !on);
+        preferences.is_pinned = pinned.unwrap_or(preferences.is_pinned);
+        preferences.hidden_at = hidden.map_or(preferences.hidden_at, |on| on.then_some(tail));
+        preferences.unread_at = unread.map_or(preferences.unread_at, |on| on.then_some(read));
+        preferences.cleared_to = preferences.cleared_to.max(cleared_to.unwrap_or(0));
         if notifications.is_some() {
-            self.set_mentions_only(user, id, false, &wishes);
+            self.set_mentions_only(user, id, false, &preferences);
         }
-        self.set_wishes(user, id, wishes);
+        self.set_preferences(user, id, preferences);
         Ok(Reply::Done)
     }
 
-    pub(super) fn set_wishes(&mut self, user: &UserId, id: &ConversationId, wishes: Wishes) {
+    pub(super) fn set_preferences(
+        &mut self,
+        user: &UserId,
+        id: &ConversationId,
+        preferences: Preferences,
+    ) {
         let conversation = self.conversations.get_mut(id).expect("it is there");
-        let known = conversation.wishes.entry(user.clone()).or_default();
-        if *known != wishes {
-            *known = wishes;
-            self.tell(user, Reference::Changed(id.clone()));
+        let known = conversation.preferences.entry(user.clone()).or_default();
+        if *known != preferences {
+            *known = preferences;
+            self.notify(user, Reference::Changed(id.clone()));
         }
     }
 
@@ -271,8 +289,8 @@ impl Model {
         }
         if seq <= *read {
             let read = *read;
-            let wishes = self.wishes(user, id);
-            self.set_wishes(user, id, Wishes { unread_at: None, ..wishes });
+            let preferences = self.wishes(user, id);
+            self.set_preferences(user, id, Preferences { unread_at: None, ..preferences });
             return Ok(Reply::Read { seq: read });
         }
         *read = seq;
@@ -281,16 +299,16 @@ impl Model {
         let members = conversation.members.keys().filter(|member| all || *member == user);
         for member in members.cloned().collect::<Vec<_>>() {
             if !(is_private && self.relation(user, &member).blocks) {
-                self.tell(&member, Reference::Read(id.clone(), user.clone(), seq));
+                self.notify(&member, Reference::Read(id.clone(), user.clone(), seq));
             }
         }
         self.report(Event::Told(Reference::Read(id.clone(), user.clone(), seq)));
         Ok(Reply::Read { seq })
     }
 
-    /// How a member wants a conversation.
-    pub(crate) fn wishes(&self, user: &UserId, id: &ConversationId) -> Wishes {
-        let known = self.conversations.get(id).and_then(|known| known.wishes.get(user));
+    /// A member's preferences for a conversation.
+    pub(crate) fn wishes(&self, user: &UserId, id: &ConversationId) -> Preferences {
+        let known = self.conversations.get(id).and_then(|known| known.preferences.get(user));
         known.cloned().unwrap_or_default()
     }
 
@@ -299,7 +317,7 @@ impl Model {
         self.joined_after(user, id).max(self.wishes(user, id).cleared_to)
     }
 
-    /// The newest message when somebody joined last, where newcomers don't see what was before.
+    /// The newest sequence at the user's last join, if history is hidden from new members.
     pub(super) fn joined_after(&self, user: &UserId, id: &ConversationId) -> u64 {
         let conversation = &self.conversations[id];
         let hides = conversation.terms.hides_past == Some(true);

@@ -36,7 +36,7 @@ impl Model {
         (1..).zip(queue).skip(self.trimmed(user)).map(item).collect()
     }
 
-    /// What a reference says to a user, or to the feed.
+    /// Resolves a reference for a user or the feed.
     pub(super) fn resolve(
         &self,
         user: Option<&UserId>,
@@ -58,25 +58,25 @@ impl Model {
                 ItemContent::Conversation { conversation, change: ConversationChange::Created }
             }
             Reference::Relation(user, other) => ItemContent::Relation { user, other },
-            Reference::Message(id, place)
-            | Reference::Revision(id, place)
-            | Reference::Reaction(id, place, ..) => {
+            Reference::Message(id, index)
+            | Reference::Revision(id, index)
+            | Reference::Reaction(id, index, ..) => {
                 let conversation = &self.conversations[&id];
-                let mut message = seen(&conversation.messages[place], conversation.lifetimes());
-                let changed = conversation.changes.get(&place);
-                // Who joined later learns nothing of what was said before, where newcomers don't see that.
+                let mut message = seen(&conversation.messages[index], conversation.lifetimes());
+                let changed = conversation.changes.get(&index);
+                // If history is hidden from new members, they get no events about earlier messages.
                 let is_new = matches!(reference, Reference::Message(..));
                 let is_past = user
-                    .is_some_and(|user| !is_new && place < self.joined_after(user, &id) as usize);
+                    .is_some_and(|user| !is_new && index < self.joined_after(user, &id) as usize);
                 let is_cleared = user.is_some_and(|user| {
                     let kept = conversation.cleared.get(user).copied().unwrap_or(0);
                     let cleared_to = self.wishes(user, &id).cleared_to.max(kept);
-                    !is_new && place < cleared_to as usize && message.expires_at_ms != Some(0)
+                    !is_new && index < cleared_to as usize && message.expires_at_ms != Some(0)
                 });
-                // Who has lost sight of a message sees neither later changes nor reactions.
+                // A user who can no longer see a message gets neither its changes nor its reactions.
                 let stays = user.is_none_or(|user| {
                     conversation.members.contains_key(user)
-                        && place >= self.joined_after(user, &id) as usize
+                        && index >= self.joined_after(user, &id) as usize
                 });
                 let hidden = user.is_some_and(|user| {
                     let left = conversation.departures.get(user).copied().unwrap_or(0);
@@ -86,7 +86,7 @@ impl Model {
                     more.reactions.clear();
                     more.extras.replies = Replies::default();
                 }
-                if place < conversation.gone || hidden || is_past || is_cleared {
+                if index < conversation.gone || hidden || is_past || is_cleared {
                     ItemContent::Expired
                 } else if let Reference::Reaction(_, _, user, which, on) = reference.clone() {
                     let message = Some(message).filter(|message| shown(message, now_ms));
@@ -94,7 +94,7 @@ impl Model {
                     let reaction = reactions.flat_map(|more| more.reactions).nth(which);
                     reaction.map_or(ItemContent::Expired, |reaction| ItemContent::Reaction {
                         conversation: id,
-                        message: place as u64 + 1,
+                        message: index as u64 + 1,
                         user,
                         reaction,
                         on,
@@ -175,11 +175,11 @@ impl Model {
     pub(crate) fn newest_activity(&self, user: &UserId) -> BTreeMap<&ConversationId, usize> {
         let queue = self.users.get(user).map(|user| user.queue.as_slice()).unwrap_or_default();
         let mut newest = BTreeMap::new();
-        for (place, reference) in queue.iter().enumerate().skip(self.trimmed(user)) {
+        for (index, reference) in queue.iter().enumerate().skip(self.trimmed(user)) {
             match reference {
-                Reference::Message(id, _) => drop(newest.insert(id, place)),
+                Reference::Message(id, _) => drop(newest.insert(id, index)),
                 Reference::Member(id, who, MemberChange::Joined) if who == user => {
-                    newest.insert(id, place);
+                    newest.insert(id, index);
                 }
                 _ => {}
             }
@@ -202,13 +202,13 @@ impl Model {
 
     /// Messages of a conversation that may count as unread though they have ended.
     pub(crate) fn unnoted(&self, id: &ConversationId) -> u64 {
-        self.conversations.get(id).map_or(0, |known| known.unnoted.len() as u64)
+        self.conversations.get(id).map_or(0, |known| known.unrecorded.len() as u64)
     }
 
     pub(crate) fn counts(&self) -> (u64, u64, u64, u64) {
         let live = self.conversations.values().filter(|conversation| !conversation.deleted).count();
-        let places = |known: &Conversation| known.messages.len() - known.released;
-        let messages: usize = self.conversations.values().map(places).sum();
+        let indexes = |known: &Conversation| known.messages.len() - known.released;
+        let messages: usize = self.conversations.values().map(indexes).sum();
         let references: usize =
             self.users.values().map(|user| user.queue.len() - user.trimmed).sum();
         let references = references as u64 + self.feed_tail() + 1 - self.feed_head();

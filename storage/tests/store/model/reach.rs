@@ -6,15 +6,16 @@ use bytes::Bytes;
 use roost_storage::access::Access;
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::MAX_ANSWERED_RANGES;
-use roost_storage::model::{ConversationId, DeviceId, UserId, WebhookId, Wishes};
-use roost_storage::note::About;
+use roost_storage::model::{ConversationId, DeviceId, UserId, WebhookId};
+use roost_storage::notifications::Preferences;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::{Model, Reference, not_yet};
 
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
-    /// Whether the seventh rules are in force.
+    /// Whether version 7 is active.
     pub(super) is_known: bool,
     pub(crate) access: BTreeMap<UserId, Access>,
     pub(crate) signed_out: BTreeMap<(UserId, DeviceId), u64>,
@@ -39,11 +40,11 @@ impl Reach {
         starts.zip(all.iter().copied().filter(|seq| !all.contains(&(seq + 1)))).collect()
     }
 
-    pub(super) fn note_answered(&mut self, user: &UserId, id: &WebhookId, after: u64, to: u64) {
+    pub(super) fn record_answered(&mut self, user: &UserId, id: &WebhookId, after: u64, to: u64) {
         self.answered.entry((user.clone(), id.clone())).or_default().extend(after + 1..=to);
         let ranges = self.ranges(user, id);
         if ranges.len() > MAX_ANSWERED_RANGES {
-            self.note_answered(user, id, ranges[0].1, ranges[1].0);
+            self.record_answered(user, id, ranges[0].1, ranges[1].0);
         }
     }
 
@@ -64,7 +65,7 @@ impl Model {
         if version >= version::SIGN_OUT && !std::mem::replace(&mut self.reach.is_known, true) {
             for (id, hook) in &self.feed.webhooks {
                 if let Some(user) = &hook.settings.user {
-                    self.reach.note_answered(user, id, 0, hook.taken);
+                    self.reach.record_answered(user, id, 0, hook.taken);
                 }
             }
         }
@@ -74,7 +75,7 @@ impl Model {
     pub(super) fn forget_reach(&mut self) {
         let mut reach = std::mem::take(&mut self.reach);
         reach.mentions_only.retain(|(user, id)| self.is_member(user, id));
-        for user in reach.access.clone().keys().filter(|user| self.check_there([*user]).is_err()) {
+        for user in reach.access.clone().keys().filter(|user| self.check_exist([*user]).is_err()) {
             reach.revoke_everywhere(user, None);
         }
         self.reach = reach;
@@ -91,13 +92,14 @@ impl Model {
         at_ms: u64,
     ) -> Outcome {
         self.reach.known()?;
-        self.check_there([user])?;
+        self.check_exist([user])?;
         self.count_setting();
         let Some(device) = device else {
             self.reach.revoke_everywhere(user, Some(at_ms));
             let devices = self.devices(user).into_iter();
-            let tokens: Vec<_> = devices.map(|(id, ..)| About::Device(user.clone(), id)).collect();
-            self.forget_about(&tokens);
+            let tokens: Vec<_> =
+                devices.map(|(id, ..)| MetadataKey::Device(user.clone(), id)).collect();
+            self.remove_metadata(&tokens);
             return Ok(Reply::Done);
         };
         drop(self.remove_device(user, &device));
@@ -111,7 +113,7 @@ impl Model {
     pub(super) fn suspend(&mut self, user: &UserId, on: bool) -> Outcome {
         self.reach.known()?;
         if on && !self.reach.is_suspended(user) {
-            self.check_there([user])?;
+            self.check_exist([user])?;
             self.count_setting();
         }
         let since = &mut self.reach.access.entry(user.clone()).or_default().suspended_at_ms;
@@ -124,24 +126,24 @@ impl Model {
         if !self.live(id)?.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }
-        let wishes = Wishes { is_quiet: true, ..self.wishes(user, id) };
-        self.set_mentions_only(user, id, true, &wishes);
-        self.set_wishes(user, id, wishes);
+        let preferences = Preferences { is_quiet: true, ..self.wishes(user, id) };
+        self.set_mentions_only(user, id, true, &preferences);
+        self.set_preferences(user, id, preferences);
         Ok(Reply::Done)
     }
 
-    /// The member is told of a change here, unless its other `wishes` are about to change too.
+    /// The member is notified of a change here, unless its other `preferences` are about to change too.
     pub(super) fn set_mentions_only(
         &mut self,
         user: &UserId,
         id: &ConversationId,
         on: bool,
-        wishes: &Wishes,
+        preferences: &Preferences,
     ) {
         let (all, member) = (&mut self.reach.mentions_only, (user.clone(), id.clone()));
         let has_changed = if on { all.insert(member) } else { all.remove(&member) };
-        if has_changed && self.wishes(user, id) == *wishes {
-            self.tell(user, Reference::Changed(id.clone()));
+        if has_changed && self.wishes(user, id) == *preferences {
+            self.notify(user, Reference::Changed(id.clone()));
         }
     }
 }

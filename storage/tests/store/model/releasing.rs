@@ -1,4 +1,4 @@
-//! How long the model's conversations keep messages, and what they let go of.
+//! The model's message retention and release.
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
 use roost_storage::limits::{
@@ -12,8 +12,8 @@ use super::{Conversation, Model, Reference, bad, forbidden, no_conversation, not
 /// A conversation's retention, and up to which message an earlier one may stand in each.
 pub(super) type Lifetimes = (Retention, Option<(u64, u64)>);
 
-/// Whether a message's own end is taken for that of its conversation's earlier retention. Before the fifth rules it was
-/// written into each message, and the fifth cannot tell it from a sender's.
+/// Whether a message's expiry is attributed to its conversation's earlier retention. Before version 5 that was copied
+/// into each message, where it cannot be distinguished from a sender's lifetime.
 fn is_former(message: &Message, former: Option<(u64, u64)>) -> bool {
     former.is_some_and(|(to, ttl_ms)| {
         message.seq <= to && message.expires_at_ms == Some(message.at_ms + ttl_ms)
@@ -41,7 +41,7 @@ impl Model {
         id: &ConversationId,
         retention: Retention,
     ) -> Outcome {
-        if !self.lets_go {
+        if !self.releases_messages {
             return Err(not_yet());
         }
         if retention.ttl_ms().is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
@@ -60,7 +60,7 @@ impl Model {
         if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
-        let (shown_ms, is_sixth) = (self.shown_ms(), self.due.is_known);
+        let (shown_ms, is_v6) = (self.shown_ms(), self.due.is_known);
         let old = self.live(id)?.retention;
         if old == retention {
             return Ok(Reply::Done);
@@ -71,16 +71,16 @@ impl Model {
         let conversation = self.live(id)?;
         if let Some(ttl_ms) = ordered {
             let later = conversation.messages.iter().skip(conversation.gone);
-            let over = later.take_while(|message| message.at_ms + ttl_ms <= shown_ms).count();
-            conversation.gone += over;
+            let expired = later.take_while(|message| message.at_ms + ttl_ms <= shown_ms).count();
+            conversation.gone += expired;
         }
         if was_delivering {
             conversation.delivered_to = conversation.gone;
         }
         conversation.retention = retention;
         let former = old.ttl_ms().map(|ttl_ms| (conversation.messages.len() as u64, ttl_ms));
-        conversation.former = conversation.former.or(former).or(is_sixth.then_some((0, 0)));
-        self.tell_members(id, &Reference::Changed(id.clone()));
+        conversation.former = conversation.former.or(former).or(is_v6.then_some((0, 0)));
+        self.notify_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
     }
 
@@ -89,9 +89,9 @@ impl Model {
         if known.delivered_to > known.deleted_to { known.delivered_to as u64 } else { 0 }
     }
 
-    /// Nobody sees it: what it takes away was not shown any more. But it is not shown again under a longer retention.
+    /// Has no immediate effect, since the messages were already hidden. But a longer retention no longer revives them.
     pub(super) fn expire(&mut self, id: &ConversationId, first: u64, last: u64) -> Outcome {
-        let (now_ms, lets_go) = (self.settled_ms(), self.lets_go);
+        let (now_ms, releases) = (self.settled_ms(), self.releases_messages);
         let known = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
         let there = (1..=last).contains(&first) && last <= known.messages.len() as u64;
         if !there || last - first >= MAX_EXPIRED_PER_COMMAND {
@@ -110,7 +110,7 @@ impl Model {
                 self.uploads.messages.remove(&own);
                 self.threads.stored.remove(&own);
             }
-            if !lets_go && message.expires_at_ms.is_some_and(is_over) {
+            if !releases && message.expires_at_ms.is_some_and(is_over) {
                 *message = message.emptied();
             }
         }
@@ -124,17 +124,17 @@ impl Model {
     }
 
     pub(super) fn release(&mut self, id: &ConversationId, to: u64) -> Outcome {
-        if !self.lets_go {
+        if !self.releases_messages {
             return Err(not_yet());
         }
         let known = self.conversations.get(id).ok_or_else(no_conversation)?;
         let to = to.min(known.released as u64 + RELEASED_PER_COMMAND);
         self.release_files(id, to as usize);
-        self.threads.stored.retain(|(of, place)| of != id || *place as u64 >= to);
+        self.threads.stored.retain(|(of, index)| of != id || *index as u64 >= to);
         let known = self.conversations.get_mut(id).unwrap();
         let (to, tail) = (to as usize, known.messages.len());
         known.gone = known.gone.max(to.min(tail));
-        // The newest message keeps its place.
+        // The newest message keeps its slot.
         known.emptied.extend(tail.checked_sub(1).filter(|_| to >= tail));
         known.released = known.released.max(to.min(tail.saturating_sub(1)));
         Ok(Reply::Done)

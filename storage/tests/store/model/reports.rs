@@ -52,14 +52,14 @@ impl Model {
         if reason.len() > MAX_REASON_BYTES {
             return Err(too_large());
         }
-        self.check_there([&reporter])?;
+        self.check_exist([&reporter])?;
         let own: Vec<&Report> = self.reports().filter(|it| it.reporter == reporter).collect();
         if own.iter().any(|it| it.reason == reason && subject_of(it) == subject) {
             return Ok(Reply::Done);
         }
         let (user, message) = match subject {
             Reported::User(user) if self.users.contains_key(&user) => {
-                self.check_there([&user])?;
+                self.check_exist([&user])?;
                 (user, None)
             }
             Reported::User(_) => return Err(Rejection::NotFound("user".to_owned())),
@@ -73,9 +73,9 @@ impl Model {
         self.add_report(reporter, user, reason, message)
     }
 
-    pub(super) fn report_message(&mut self, wanted: &MessageReport) -> Outcome {
+    pub(super) fn report_message(&mut self, request: &MessageReport) -> Outcome {
         let MessageReport { reporter, conversation: id, seq, reason, so_far, text, .. } =
-            wanted.clone();
+            request.clone();
         let text = text.unwrap_or_default();
         if reason.len() > MAX_REASON_BYTES
             || text.len() > MAX_BODY_BYTES
@@ -83,13 +83,13 @@ impl Model {
         {
             return Err(too_large());
         }
-        self.check_there([&reporter])?;
-        let mut seen = self.live(&id).map(drop).and_then(|()| self.seen_by_reporter(wanted));
+        self.check_exist([&reporter])?;
+        let mut seen = self.live(&id).map(drop).and_then(|()| self.seen_by_reporter(request));
         let lacks = |it: &Message| !it.body.starts_with(text.as_bytes());
         let unconfirmed = seen.as_mut().ok().filter(|it| {
             lacks(it)
                 && match it.is_recalled() {
-                    true => self.check_there([&it.sender]).is_ok(),
+                    true => self.check_exist([&it.sender]).is_ok(),
                     false => {
                         it.progress() != Progress::Whole
                             || it.more.iter().any(|it| it.edited_at_ms.is_some())
@@ -123,8 +123,8 @@ impl Model {
         self.add_report(reporter, seen.sender.clone(), reason, Some((id, seen)))
     }
 
-    fn seen_by_reporter(&self, wanted: &MessageReport) -> Result<Message, Rejection> {
-        let MessageReport { reporter, conversation: id, seq, so_far, sender, .. } = wanted;
+    fn seen_by_reporter(&self, request: &MessageReport) -> Result<Message, Rejection> {
+        let MessageReport { reporter, conversation: id, seq, so_far, sender, .. } = request;
         let (known, missing) = (&self.conversations[id], Rejection::NotFound("message".to_owned()));
         let is_member = known.members.contains_key(reporter);
         if !is_member && known.left_after.get(reporter).is_none_or(|last| last < seq) {
@@ -140,16 +140,16 @@ impl Model {
         if hidden_to.iter().any(|to| seq <= to) || *seq > self.sent_to(id) {
             return Err(missing);
         }
-        let place = *seq as usize - 1;
-        let message = &known.messages[place];
-        if place < known.gone {
+        let index = *seq as usize - 1;
+        let message = &known.messages[index];
+        if index < known.gone {
             let mut bare = message.recalled();
-            if place < known.released {
+            if index < known.released {
                 let peer = known.members.keys().find(|it| *it != reporter);
                 let named =
                     if known.kind == ConversationKind::Direct { peer } else { sender.as_ref() };
                 let named = named
-                    .filter(|it| self.users.contains_key(*it) && self.check_there([*it]).is_ok());
+                    .filter(|it| self.users.contains_key(*it) && self.check_exist([*it]).is_ok());
                 bare.sender = named.cloned().unwrap_or_else(UserId::feed);
                 (bare.at_ms, bare.client_id) = (0, "unknown".parse().unwrap());
             }
@@ -158,13 +158,13 @@ impl Model {
                 .ok_or(missing);
         }
         let missed_change = (!is_member || *seq <= joined)
-            && known.changes.get(&place).zip(left).is_some_and(|(changed, left)| changed >= left);
-        let is_gone =
-            message.is_recalled() || wanted.text.is_some() && self.visible(None, id, *seq).is_err();
+            && known.changes.get(&index).zip(left).is_some_and(|(changed, left)| changed >= left);
+        let is_gone = message.is_recalled()
+            || request.text.is_some() && self.visible(None, id, *seq).is_err();
         let message = &if is_gone { message.recalled() } else { message.clone() };
         let with_text = so_far.clone().map(|body| Message { body, ..copy_of(message) });
         if is_gone {
-            let with_text = with_text.filter(|_| self.check_there([&message.sender]).is_ok());
+            let with_text = with_text.filter(|_| self.check_exist([&message.sender]).is_ok());
             return Ok(with_text.unwrap_or_else(|| message.recalled()));
         }
         let is_edited =
@@ -202,8 +202,8 @@ impl Model {
 
     pub(super) fn expire_reports(&mut self) -> Outcome {
         let oldest = self.reports().take(REPORTS_PER_STEP);
-        let over = oldest.filter(|it| it.at_ms + REPORT_KEPT_MS <= self.settled_ms());
-        for id in over.map(|it| it.id).collect::<Vec<_>>() {
+        let expired = oldest.filter(|it| it.at_ms + REPORT_KEPT_MS <= self.settled_ms());
+        for id in expired.map(|it| it.id).collect::<Vec<_>>() {
             self.reports.open.remove(&id);
         }
         Ok(Reply::Deleted)
@@ -220,9 +220,10 @@ impl Model {
         if !has_own && self.threads.knows_stops && user == successor {
             return 0;
         }
-        let goes = |it: &&Report| if has_own { it.reporter == *user } else { it.user == *user };
+        let is_expired =
+            |it: &&Report| if has_own { it.reporter == *user } else { it.user == *user };
         let going: Vec<u64> =
-            self.reports().filter(goes).take(REPORTS_PER_STEP).map(|it| it.id).collect();
+            self.reports().filter(is_expired).take(REPORTS_PER_STEP).map(|it| it.id).collect();
         if has_own || !self.threads.knows_stops {
             self.reports.open.retain(|id, _| !going.contains(id));
             return going.len();

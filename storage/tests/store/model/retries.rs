@@ -10,7 +10,7 @@ use roost_storage::model::{ClientId, ConversationId, ConversationKind, Extras, R
 
 use super::Model;
 
-/// What a request asked for, to tell whether another one is the same.
+/// A request's content, for recognizing retries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Request {
     Send(ConversationId, Vec<u8>, Option<String>, Option<u64>, Extras),
@@ -19,7 +19,7 @@ pub(super) enum Request {
     Detailed(Box<(Self, Details)>),
     Amend(ConversationId, u64, Option<Bytes>, Option<BTreeMap<CompactString, CompactString>>, bool),
     Revise(ConversationId, u64, Revision),
-    /// One that was changed on its way, and is known by what it was before.
+    /// A rewritten request, identified by its original fingerprint.
     Asked(Fingerprint),
 }
 
@@ -62,7 +62,7 @@ impl Model {
         Some(Ok(reply))
     }
 
-    /// Somebody new has this name.
+    /// Called when the name is reused.
     pub(super) fn disown_requests(&mut self, user: &UserId) {
         let own = self.remembered.iter_mut().filter(|((sender, _), _)| sender == user);
         own.for_each(|(_, known)| known.is_inherited = true);

@@ -17,15 +17,15 @@ impl Conversation {
         }
     }
 
-    /// Forgets the wishes of a member who goes, and keeps what it had cleared if the rules say so.
-    pub(super) fn forget_wishes(&mut self, user: &UserId, keeps_cleared: bool) {
-        let wishes = self.wishes.remove(user).filter(|_| keeps_cleared);
-        self.cleared.extend(wishes.map(|wishes| (user.clone(), wishes.cleared_to)));
+    /// Removes a departing member's preferences. Keeps the cleared position if the version requires it.
+    pub(super) fn forget_preferences(&mut self, user: &UserId, keeps_cleared: bool) {
+        let preferences = self.preferences.remove(user).filter(|_| keeps_cleared);
+        self.cleared.extend(preferences.map(|preferences| (user.clone(), preferences.cleared_to)));
     }
 }
 
 impl Model {
-    /// A member's role under the rules in force.
+    /// A member's role under the active version.
     pub(super) fn role(&self, user: &UserId, id: &ConversationId) -> Result<Role, Rejection> {
         let known = &self.conversations[id];
         let stored = known.members.get(user).ok_or(Rejection::NotAMember)?.0;

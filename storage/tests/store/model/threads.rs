@@ -3,11 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use roost_storage::command::{
-    Actor, Amendment, Command, Outcome, Rejection, Reply, Target, Wanted,
-};
+use roost_storage::command::{Actor, Amendment, Command, Outcome, Rejection, Reply, Target};
 use roost_storage::limits::MAX_BODY_BYTES;
-use roost_storage::messages::{MAX_OWN_UNREAD, REPLY_LOOKBACK, StreamingEnd};
+use roost_storage::messages::{MAX_OWN_UNREAD, PostRequest, REPLY_LOOKBACK, StreamingEnd};
 use roost_storage::model::{
     ConversationId, DeviceId, Extras, Message, Progress, Replies, Retention, Tone, UserId,
 };
@@ -21,7 +19,7 @@ use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
 
 #[derive(Debug, Default)]
 pub(super) struct Threads {
-    /// Whether the tenth rules are in force.
+    /// Whether version 10 is active.
     pub(super) is_known: bool,
     /// Whether version 14 is active.
     pub(super) knows_stops: bool,
@@ -30,7 +28,7 @@ pub(super) struct Threads {
     pub(super) stopped: BTreeSet<(ConversationId, u64)>,
     /// What members sent without moving their read positions.
     pub(super) own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,
-    /// The replies and streamed messages whose content is still stored, by their places.
+    /// The replies and streamed messages whose content is still stored, by index.
     pub(super) stored: BTreeSet<(ConversationId, usize)>,
     /// The newest reply to each message that has any, both by their sequences.
     last: BTreeMap<(ConversationId, u64), u64>,
@@ -43,7 +41,7 @@ impl Threads {
         self.knows_expiry_index |= to >= version::EXPIRY_INDEX;
     }
 
-    /// Refuses the commands and values of the tenth rules under older ones.
+    /// Refuses the commands and values of version 10 under older ones.
     pub(super) fn check_known(&self, command: &Command) -> Result<(), Rejection> {
         let is_new = |target: &Target, extras: &Extras| {
             matches!(target, Target::Announcement(_))
@@ -52,7 +50,7 @@ impl Threads {
         };
         let needs_them = match command {
             Command::Send { target, .. } => is_new(target, &Extras::default()),
-            Command::Post { wanted: Wanted::Message { target, extras, .. }, .. } => {
+            Command::Post { wanted: PostRequest::Message { target, extras, .. }, .. } => {
                 is_new(target, extras)
             }
             Command::Deliver { answers, .. } => {
@@ -152,7 +150,7 @@ impl Model {
         root: u64,
     ) -> Result<(), Rejection> {
         let known = &self.conversations[id];
-        // Devices keep what was delivered to all of them.
+        // Messages released after delivery still exist on the devices.
         let on_devices = self.past(sender, id).max(known.deleted_to as u64) + 1..=known.gone as u64;
         if matches!(known.retention, Retention::UntilDelivered { .. }) && on_devices.contains(&root)
         {
@@ -173,7 +171,7 @@ impl Model {
 
     pub(super) fn stored_replies(&self, id: &ConversationId, root: u64) -> Vec<u64> {
         let stored = self.threads.stored.range((id.clone(), 0)..(id.clone(), usize::MAX));
-        let messages = stored.map(|(_, place)| &self.conversations[id].messages[*place]);
+        let messages = stored.map(|(_, index)| &self.conversations[id].messages[*index]);
         messages.filter(|it| it.thread() == Some(root)).map(|it| it.seq).collect()
     }
 
@@ -260,10 +258,10 @@ impl Model {
             return Err(forbidden());
         }
         let replaces = self.threads.knows_stops && (replaces_shown || differs);
-        let (at_ms, event, place) = (self.now_ms, self.event(), seq as usize - 1);
+        let (at_ms, event, index) = (self.now_ms, self.event(), seq as usize - 1);
         let known = self.live(&id)?;
-        known.changes.extend(event.map(|event| (place, event)));
-        let message = &mut known.messages[place];
+        known.changes.extend(event.map(|event| (index, event)));
+        let message = &mut known.messages[index];
         let ends = edit(message, body, interrupts || is_stopped, replaces, at_ms);
         if let Some(data) = data {
             message.more.get_or_insert_default().extras.data = data;
@@ -271,16 +269,16 @@ impl Model {
         if is_final && !matches!(message.progress(), Progress::Whole | Progress::Streaming) {
             self.threads.stopped.insert((id.clone(), seq));
         }
-        self.tell_of_revision(&id, place, ends);
+        self.notify_of_revision(&id, index, ends);
         let reply = Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms };
         self.remember(requester, client_id, request, attempt, reply)
     }
 
     /// Tells all members of a change, and the feed also whether it `ends` a streaming message.
-    pub(super) fn tell_of_revision(&mut self, id: &ConversationId, place: usize, ends: bool) {
-        let reference = Reference::Revision(id.clone(), place);
+    pub(super) fn notify_of_revision(&mut self, id: &ConversationId, index: usize, ends: bool) {
+        let reference = Reference::Revision(id.clone(), index);
         for (member, _) in self.members(id) {
-            self.tell(&member, reference.clone());
+            self.notify(&member, reference.clone());
         }
         self.report(if ends { Event::Finished(reference) } else { Event::Told(reference) });
     }
@@ -288,11 +286,11 @@ impl Model {
     /// Counts the stored replies of each thread.
     pub(super) fn settle_threads(&mut self) {
         let Self { threads: Threads { stored, last, .. }, conversations, .. } = self;
-        stored.retain(|(id, place)| !conversations[id].messages[*place].is_recalled());
+        stored.retain(|(id, index)| !conversations[id].messages[*index].is_recalled());
         for ((id, root), last) in last {
             let messages = &mut conversations.get_mut(id).unwrap().messages;
             let own = stored.range((id.clone(), 0)..(id.clone(), usize::MAX));
-            let count = own.filter(|(_, place)| messages[*place].thread() == Some(*root)).count();
+            let count = own.filter(|(_, index)| messages[*index].thread() == Some(*root)).count();
             let first = &mut messages[*root as usize - 1];
             if !first.is_recalled() {
                 first.more.get_or_insert_default().extras.replies =
@@ -315,8 +313,8 @@ impl Model {
 
     /// The stored messages that are streaming, with their sequences and times.
     pub(crate) fn streaming(&self) -> Vec<(ConversationId, u64, u64)> {
-        let streaming = |(id, place): &(ConversationId, usize)| {
-            let message = &self.conversations[id].messages[*place];
+        let streaming = |(id, index): &(ConversationId, usize)| {
+            let message = &self.conversations[id].messages[*index];
             (message.progress() == Progress::Streaming)
                 .then(|| (id.clone(), message.seq, message.at_ms))
         };
@@ -335,8 +333,8 @@ impl Model {
         let is_long = known.queue.len() - taken > 1_000;
         let changes =
             known.queue.iter().enumerate().filter_map(|(item, reference)| match reference {
-                Reference::Revision(id, place) => {
-                    Some(((id, *place as u64 + 1), item >= taken || is_long))
+                Reference::Revision(id, index) => {
+                    Some(((id, *index as u64 + 1), item >= taken || is_long))
                 }
                 _ => None,
             });

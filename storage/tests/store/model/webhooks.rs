@@ -1,4 +1,4 @@
-//! The model's webhooks: where each stands in the queue that it reads, and what its receiver answers.
+//! The model's webhooks: their cursors, and their receivers' replies.
 
 use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
 use roost_storage::feed::{Answer, FeedKept, FullAnswer, Webhook, WebhookSettings};
@@ -8,7 +8,7 @@ use roost_storage::limits::{
 use roost_storage::model::{UserId, WebhookId};
 
 use super::feed::Event;
-use super::messages::Said;
+use super::messages::Outgoing;
 use super::{Model, Reference, bad, forbidden, not_yet, too_large};
 
 fn no_webhook() -> Rejection {
@@ -40,7 +40,7 @@ impl Model {
         {
             return Err(too_large());
         }
-        self.check_there_since_sixth(user)?;
+        self.check_exist_since_v6(user)?;
         if known.is_none() && self.feed.webhooks.len() == MAX_WEBHOOKS {
             return Err(too_large());
         }
@@ -79,7 +79,7 @@ impl Model {
             return Err(bad());
         }
         self.feed.webhooks.insert(id.clone(), Webhook { taken, next, ..known.clone() });
-        // Answers count once: with the call that they answer.
+        // Replies are applied once, with their call.
         let Some(user) = known.settings.user.filter(|_| taken > known.taken) else {
             return Ok(Reply::Done);
         };
@@ -94,12 +94,12 @@ impl Model {
                 continue;
             }
             let Answer { target, client_id, body, content_type, ttl_ms } = answer;
-            let said = Said { target, body, content_type, ttl_ms, extras };
-            refused.extend(self.send(user.clone(), client_id, Attempt(0), said, None).err());
+            let message = Outgoing { target, body, content_type, ttl_ms, extras };
+            refused.extend(self.send(user.clone(), client_id, Attempt(0), message, None).err());
             self.end_events();
         }
         if self.reach.is_known && refused.len() < count {
-            self.reach.note_answered(&user, id, known.taken, taken);
+            self.reach.record_answered(&user, id, known.taken, taken);
         }
         Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
     }
@@ -122,7 +122,7 @@ impl Model {
             .collect()
     }
 
-    /// What some active webhook has not taken of the feed.
+    /// The feed events that some active webhook has not acknowledged.
     pub(super) fn feed_backlog(&self) -> Vec<Option<&Reference>> {
         let all = self.feed.webhooks.values();
         let active = all.filter(|hook| self.awaits_feed(&hook.settings));

@@ -13,7 +13,7 @@ const TABLE_BYTES: u64 = MIN_TABLE_BYTES / 16;
 /// Each value starts with this and its number.
 const MARK: &[u8] = b"value #";
 
-/// What an engine must hold: for each key, its value's number and length.
+/// The expected contents: for each key, its value's number and length.
 #[derive(Default, Clone)]
 struct Model {
     values: BTreeMap<u64, (u64, u64)>,
@@ -120,14 +120,14 @@ fn on_disk(engine: &FjallEngine) -> u64 {
 fn measure(engine: &FjallEngine, mut step: impl FnMut() -> bool) -> (u64, u64) {
     let (mut peak, mut written) = (0, 0);
     loop {
-        let (before, goes_on) = (files(engine), step());
+        let (before, continues) = (files(engine), step());
         let new: u64 = files(engine)
             .iter()
             .filter(|(path, _)| !before.contains_key(*path))
             .map(|(_, len)| len)
             .sum();
         (peak, written) = (peak.max(before.values().sum::<u64>() + new), written + new);
-        if !goes_on {
+        if !continues {
             return (peak, written);
         }
     }
