@@ -1,7 +1,7 @@
-//! One thread for all entries that are not applied in place.
+//! A dedicated thread for entries that are not applied inline.
 //!
-//! What `apply` allocates is freed by checkpoints, and the allocator reuses it only for the thread that allocated it. In a
-//! pool, each thread would keep the memory of a generation.
+//! What `apply` allocates is freed by checkpoints, and the allocator reuses it only for the thread that allocated it. In
+//! a pool, each thread would keep the memory of a generation.
 
 use std::io;
 use std::sync::mpsc::{self, Sender};
@@ -30,13 +30,13 @@ impl Applier {
         let ((done, outcome), runtime) = (mpsc::channel(), Handle::current());
         let job = move || {
             let _runtime = runtime.enter();
-            // Nobody waits any more if the runtime has ended.
+            // The receiver is gone if the runtime has shut down.
             let _ = done.send(work());
         };
         let ended = || io::Error::other("the thread that applies entries has ended");
         self.jobs()?.send(Box::new(job)).map_err(|_| ended())?;
         // In the runtime's pool, so that a runtime that shuts down waits for the work.
-        Ok(host::apart(move || outcome.recv()).await?.map_err(|_| ended())??)
+        Ok(host::run_blocking(move || outcome.recv()).await?.map_err(|_| ended())??)
     }
 
     fn jobs(&mut self) -> io::Result<&Sender<Job>> {
@@ -60,11 +60,12 @@ mod tests {
 
     #[tokio::test]
     async fn all_work_runs_on_one_thread_and_its_faults_come_back() {
-        let (mut applier, (told, threads)) = (Applier::default(), mpsc::channel());
+        let (mut applier, (reported, threads)) = (Applier::default(), mpsc::channel());
         for _ in 0..3 {
-            let told = told.clone();
+            let reported = reported.clone();
             let work = move || {
-                told.send((thread::current().id(), thread::current().name().map(str::to_owned)))
+                reported
+                    .send((thread::current().id(), thread::current().name().map(str::to_owned)))
                     .unwrap();
                 Ok(())
             };

@@ -24,8 +24,8 @@ use crate::types::{NodeId, TypeConfig};
 /// Entries applied since the newest checkpoint that make the next one due, at most: a restart may have
 /// to apply that many again. Not much fewer, because small checkpoints cost each message more.
 const DUE_ENTRIES: u64 = 100_000;
-/// How often the store is asked to remove files that it no longer needs.
-const TIDY_EVERY: Duration = Duration::from_secs(10);
+/// Interval between removals of the store's obsolete files.
+const TIDY_INTERVAL: Duration = Duration::from_secs(10);
 /// Checkpoint poll interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -58,7 +58,7 @@ pub(crate) async fn run(
 ) {
     let mut pressure = watch_pressure(store.clone());
     let (started, mut tidied) = (Instant::now(), Instant::now());
-    // Where the log stood at the last checkpoint that openraft was given. Others, such as a backup's, purge nothing.
+    // The log's tail at the last checkpoint that openraft was given. Others, such as a backup's, purge nothing.
     let mut covered = LogTail { entries: entries(&store.checkpoint_state()), bytes: 0 };
     let mut reclaiming = host::spawn(async {});
     loop {
@@ -77,11 +77,11 @@ pub(crate) async fn run(
             }
             log_start.purge(upto);
         }
-        let is_scarce = purge.is_scarce.load(Ordering::Relaxed);
-        if tidied.elapsed() >= TIDY_EVERY {
+        let is_scarce = purge.is_low_on_space.load(Ordering::Relaxed);
+        if tidied.elapsed() >= TIDY_INTERVAL {
             tidied = Instant::now();
             let (store, log) = (store.clone(), log.clone());
-            drop(host::apart(move || tidy(&store, &log, is_scarce)).await);
+            drop(host::run_blocking(move || tidy(&store, &log, is_scarce)).await);
         }
         let now = started.elapsed();
         if !reclaiming.is_finished() {
@@ -151,7 +151,7 @@ fn watch_pressure(store: Arc<Store>) -> mpsc::Receiver<()> {
     }
     std::thread::spawn(move || {
         while store.wait_for_pressure() {
-            // The checkpoint relieves the pressure; until it is done there is nothing to say again.
+            // No further signal is needed until the checkpoint has relieved the pressure.
             if sender.blocking_send(()).is_err() {
                 return;
             }

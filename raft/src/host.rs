@@ -60,30 +60,35 @@ where
     E: Send + 'static,
     io::Error: From<E>,
 {
-    Ok(apart(work).await??)
+    Ok(run_blocking(work).await??)
 }
 
 /// Like [`blocking`], for work with any return type.
 ///
 /// # Errors
 /// The runtime shut down.
-pub async fn apart<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+pub async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<T> {
     let done = on_thread(Box::new(move || Box::new(work()))).await?;
     Ok(*done.downcast().expect("it is what the work gave"))
 }
 
-type Anything = Box<dyn Any + Send>;
+/// The released name of [`run_blocking`].
+pub use self::run_blocking as apart;
+
+type AnyResult = Box<dyn Any + Send>;
 
 /// Not generic, so that the task machinery is compiled only once.
-async fn on_thread(work: Box<dyn FnOnce() -> Anything + Send>) -> io::Result<Anything> {
+async fn on_thread(work: Box<dyn FnOnce() -> AnyResult + Send>) -> io::Result<AnyResult> {
     if is_simulated() {
-        jobs::note_progress();
+        jobs::record_progress();
         return Ok(work());
     }
     let is_job = background::is_job();
     let work = move || if is_job { background::as_job(work) } else { work() };
     let done = tokio::task::spawn_blocking(work).await;
-    let is_supervised = jobs::note_progress();
+    let is_supervised = jobs::record_progress();
     match done {
         Err(why) if is_supervised && why.is_panic() => std::panic::resume_unwind(why.into_panic()),
         done => done.map_err(io::Error::other),
@@ -111,7 +116,7 @@ pub fn spawn(task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> 
     spawn_boxed(Box::pin(task))
 }
 
-/// Marks a task that runs by the clock as a [background job](background::is_job), with the work that it runs [`apart`].
+/// Marks a task that runs by the clock as a [background job](background::is_job), with the work that it runs [`run_blocking`].
 pub fn job<T>(task: impl Future<Output = T>) -> impl Future<Output = T> {
     let mut task = Box::pin(task);
     std::future::poll_fn(move |cx| background::as_job(|| task.as_mut().poll(cx)))

@@ -1,8 +1,7 @@
 //! openraft's network over a [`PeerTransport`].
 //!
-//! Each call is one request and one reply with a deadline. A transport delivers to the node whose
-//! number it was given or fails; it need not keep an order, since every message names its term and
-//! its place in the log.
+//! Each call is one request and one reply with a deadline. A transport delivers to the node whose ID it was given or
+//! fails; it need not keep an order, since every message names its term and its log position.
 
 mod appends;
 

@@ -19,7 +19,7 @@ const LARGEST_WINDOW: usize = 4 * LARGEST;
 pub(crate) struct Pacing {
     bytes: usize,
     largest: usize,
-    /// How long the bytes of one call may take.
+    /// The target transfer time of one call.
     budget: Duration,
     /// The fastest call so far: what a call takes apart from its bytes.
     fastest: Duration,

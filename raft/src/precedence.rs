@@ -19,19 +19,19 @@ use crate::types::NodeId;
 /// How long the other nodes have priority, in maximum election timeouts. A node may pause for three between rounds.
 const DEFER_TIMEOUTS: u32 = 4;
 
-/// What a node remembers of pre-votes.
+/// A node's pre-vote history.
 #[derive(Debug)]
 pub(crate) struct Precedence {
     own_id: NodeId,
     avoids_leading: bool,
-    patience: Duration,
+    timeout: Duration,
     /// Peers that avoid leading. They request pre-votes long before they intend to campaign.
     pub(crate) avoiding: BTreeSet<NodeId>,
     /// For which term this node granted a pre-vote to one that goes first, and when.
     rival: Option<(u64, Instant)>,
     /// When each peer first showed that it has no leader, and when it did last.
     leaderless: BTreeMap<NodeId, (Instant, Instant)>,
-    /// The term of the newest leader that this node has heard.
+    /// The term of the latest known leader.
     term: u64,
 }
 
@@ -40,7 +40,7 @@ impl Precedence {
         Self {
             own_id: options.node_id,
             avoids_leading: options.avoid_leading,
-            patience: options.timing.election().end * DEFER_TIMEOUTS,
+            timeout: options.timing.election().end * DEFER_TIMEOUTS,
             avoiding: BTreeSet::new(),
             rival: None,
             leaderless: BTreeMap::new(),
@@ -48,10 +48,10 @@ impl Precedence {
         }
     }
 
-    /// Notes that this node granted a pre-vote. A rival that asks again and again cannot win, and is not waited for.
+    /// Records a granted pre-vote. A rival that keeps asking cannot win, so this node stops deferring to it.
     pub(crate) fn granted_to(&mut self, rival: NodeId, term: u64, now: Instant) {
         let is_repeated =
-            self.rival.is_some_and(|(known, at)| known == term && now - at < self.patience);
+            self.rival.is_some_and(|(known, at)| known == term && now - at < self.timeout);
         if rival < self.own_id && !self.avoiding.contains(&rival) && !is_repeated {
             self.rival = Some((term, now));
         }
@@ -59,16 +59,16 @@ impl Precedence {
 
     /// Notes that this node follows a leader. Only a new one ends the wait: the old one may have lost its quorum, and
     /// still reach this node now and then.
-    pub(crate) fn heard_leader(&mut self, term: u64) {
+    pub(crate) fn record_leader(&mut self, term: u64) {
         if std::mem::replace(&mut self.term, term) != term {
             self.leaderless.clear();
         }
     }
 
     /// Notes that a peer has no leader, and returns for how long it has had none.
-    pub(crate) fn note_leaderless(&mut self, peer: NodeId, now: Instant) -> Duration {
+    pub(crate) fn record_leaderless(&mut self, peer: NodeId, now: Instant) -> Duration {
         let (first, last) = self.leaderless.entry(peer).or_insert((now, now));
-        if now - *last > self.patience {
+        if now - *last > self.timeout {
             *first = now;
         }
         *last = now;
@@ -77,7 +77,7 @@ impl Precedence {
 
     /// Whether a pre-vote counts that this node asked `peer` for at `asked`, and has just been granted.
     pub(crate) fn counts(&mut self, peer: NodeId, asked: Instant, now: Instant) -> bool {
-        if self.avoids_leading && self.note_leaderless(peer, now) < self.patience {
+        if self.avoids_leading && self.record_leaderless(peer, now) < self.timeout {
             return false;
         }
         // The rival's request for the vote itself follows one round trip after its pre-vote request.
@@ -122,7 +122,7 @@ mod tests {
             [0, 800, 1_500, 1_700].map(|ms| counts(&mut node, ms)),
             [false, false, false, true]
         );
-        node.heard_leader(2);
+        node.record_leader(2);
         assert!(!counts(&mut node, 2_000));
         // The peer was unreachable meanwhile, so it has had no chance yet.
         assert!(!counts(&mut node, 9_000));
@@ -131,10 +131,10 @@ mod tests {
     #[test]
     fn a_leader_without_a_quorum_does_not_keep_the_only_possible_winner_waiting() {
         let (mut node, at) = node_2(true);
-        node.heard_leader(5);
+        node.record_leader(5);
         assert!(!node.counts(1, at(0), at(0)));
-        node.heard_leader(5);
-        node.note_leaderless(1, at(1_000));
+        node.record_leader(5);
+        node.record_leaderless(1, at(1_000));
         assert!(node.counts(1, at(2_000), at(2_000)));
     }
 }

@@ -33,7 +33,7 @@ use crate::timing::Timing;
 use crate::types::{NodeId, TypeConfig, is_replica};
 
 /// No log is kept for a follower that has been silent for longer: it may be down for days.
-const HEARD_WITHIN: Duration = Duration::from_secs(10);
+const FOLLOWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// By default, the log takes up to this share of the store's size.
 const STORE_SHARE: u64 = 4;
@@ -101,7 +101,7 @@ pub(crate) struct Purge {
     /// While set, only what followers and backups need is kept: the disk is short of space.
     pub(crate) is_short: Arc<AtomicBool>,
     /// While set, nothing is kept for non-voting members.
-    pub(crate) is_scarce: Arc<AtomicBool>,
+    pub(crate) is_low_on_space: Arc<AtomicBool>,
     pub(crate) erasing: Arc<Mutex<Erasing>>,
     /// See [`note_log_space`](crate::Replica::note_log_space).
     pub(crate) space: Arc<Mutex<(u64, u64)>>,
@@ -115,7 +115,7 @@ impl Purge {
         options: ReplicaOptions,
         unsaved: Unsaved,
     ) -> Self {
-        let (allowances, is_short, is_scarce, erasing) = Default::default();
+        let (allowances, is_short, is_low_on_space, erasing) = Default::default();
         Self {
             log,
             store,
@@ -124,7 +124,7 @@ impl Purge {
             unsaved,
             allowances,
             is_short,
-            is_scarce,
+            is_low_on_space,
             erasing,
             space: Arc::new((u64::MAX, u64::MAX).into()),
         }
@@ -136,9 +136,9 @@ impl Purge {
         let needed = self.first_needed(metrics).min(self.first_unsaved());
         let newest = metrics.snapshot.as_ref()?.index;
         let erasing = *self.erasing.lock();
-        let wanted = self.surplus(newest).max(erasing.upto);
+        let target = self.surplus(newest).max(erasing.upto);
         let forced = erasing.upto.filter(|_| erasing.is_forced);
-        let upto = wanted.min(needed.checked_sub(1)).max(forced)?.min(newest);
+        let upto = target.min(needed.checked_sub(1)).max(forced)?.min(newest);
         (Some(upto) > purged(metrics)).then_some(upto)
     }
 
@@ -171,7 +171,7 @@ impl Purge {
     /// The first entry that a backup lacks, if it may be kept for that.
     fn first_unsaved(&self) -> u64 {
         let first = self.unsaved.0.load(Ordering::Relaxed);
-        if self.is_over(first, self.fitting(self.options.log_hold_bytes)) {
+        if self.exceeds(first, self.fitting(self.options.log_hold_bytes)) {
             u64::MAX
         } else {
             first
@@ -182,7 +182,7 @@ impl Purge {
     fn first_needed(&mut self, metrics: &RaftMetrics<TypeConfig>) -> u64 {
         let before = std::mem::take(&mut self.allowances);
         let mut needed = u64::MAX;
-        let is_scarce = self.is_scarce.load(Ordering::Relaxed);
+        let is_scarce = self.is_low_on_space.load(Ordering::Relaxed);
         let is_past = |node, next| {
             metrics.membership_config.membership().get_node(&node).is_none()
                 || matched(metrics, node) >= Some(next)
@@ -195,7 +195,7 @@ impl Purge {
             }
             let after_log = matched.as_ref().map_or(0, |matched| matched.index + 1);
             let after_snapshot = transfers.get(node).copied();
-            if after_snapshot.is_none() && !heard(metrics, *node, self.options.timing) {
+            if after_snapshot.is_none() && !is_responsive(metrics, *node, self.options.timing) {
                 continue;
             }
             let hold_bytes = self.options.log_hold_bytes;
@@ -210,24 +210,23 @@ impl Purge {
             };
             let allowance = self.fitting(allowance.min(self.options.log_limit_bytes));
             self.allowances.insert(*node, allowance);
-            if !self.is_over(first, allowance) {
+            if !self.exceeds(first, allowance) {
                 needed = needed.min(first);
             }
         }
         needed
     }
 
-    /// What is left of an allowance once a follower needs only `first` and what follows: no more than
-    /// twice that.
+    /// Caps an allowance at twice the size of the log from `first`, which the follower still needs.
     fn shrunk(&self, mut allowance: u64, first: u64) -> u64 {
-        while allowance > self.options.log_hold_bytes && !self.is_over(first, allowance / 2) {
+        while allowance > self.options.log_hold_bytes && !self.exceeds(first, allowance / 2) {
             allowance -= allowance / 4;
         }
         allowance.max(self.options.log_hold_bytes)
     }
 
-    /// Whether the log from `first` on takes more than so many bytes.
-    fn is_over(&self, first: u64, bytes: u64) -> bool {
+    /// Whether the log from `first` on takes more than the given size.
+    fn exceeds(&self, first: u64, bytes: u64) -> bool {
         Some(first) <= self.log.surplus(bytes)
     }
 }
@@ -236,9 +235,9 @@ fn purged(metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
     metrics.purged.as_ref().map(|purged| purged.index)
 }
 
-fn heard(metrics: &RaftMetrics<TypeConfig>, node: NodeId, timing: Timing) -> bool {
-    let last = metrics.heartbeat.as_ref().and_then(|heard| heard.get(&node)?.as_ref());
-    last.is_some_and(|last| last.elapsed() < timing.scale(HEARD_WITHIN))
+fn is_responsive(metrics: &RaftMetrics<TypeConfig>, node: NodeId, timing: Timing) -> bool {
+    let last = metrics.heartbeat.as_ref().and_then(|received| received.get(&node)?.as_ref());
+    last.is_some_and(|last| last.elapsed() < timing.scale(FOLLOWER_TIMEOUT))
 }
 
 fn matched(metrics: &RaftMetrics<TypeConfig>, node: NodeId) -> Option<u64> {
@@ -249,7 +248,8 @@ fn matched(metrics: &RaftMetrics<TypeConfig>, node: NodeId) -> Option<u64> {
 pub(crate) fn dispensable(metrics: &RaftMetrics<TypeConfig>, timing: Timing) -> BTreeSet<NodeId> {
     let applied = metrics.last_applied.as_ref().map(|it| it.index);
     let has_state = |node| {
-        node == metrics.id || heard(metrics, node, timing) && matched(metrics, node) >= applied
+        node == metrics.id
+            || is_responsive(metrics, node, timing) && matched(metrics, node) >= applied
     };
     let is_dispensable = |node: &NodeId| {
         let mut sets = metrics.membership_config.membership().get_joint_config().iter();

@@ -63,7 +63,7 @@ pub struct Proposed {
 /// Why a proposal or a read was not carried out here.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Another node leads, or none that is known here. Nothing was proposed.
+    /// This node is not the leader. Nothing was proposed.
     #[error("not the leader")]
     NotLeader(Option<NodeId>),
     /// It may or may not take effect.
@@ -157,11 +157,11 @@ pub struct Replica {
     /// The last entry of the append that was passed to openraft last.
     appended: watch::Sender<Option<LogId>>,
     stopper: Stopper,
-    standing: Arc<Mutex<election::Standing>>,
+    candidacy: Arc<Mutex<election::Candidacy>>,
     precedence: Arc<Mutex<Precedence>>,
     unsaved: Unsaved,
     is_short: Arc<std::sync::atomic::AtomicBool>,
-    is_scarce: Arc<std::sync::atomic::AtomicBool>,
+    is_low_on_space: Arc<std::sync::atomic::AtomicBool>,
     erasing: Arc<Mutex<Erasing>>,
     timeline: Timeline,
     jobs: Jobs,
@@ -211,7 +211,8 @@ impl Replica {
             let unsaved = Unsaved::default();
             let purge =
                 Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
-            let (is_short, is_scarce) = (purge.is_short.clone(), purge.is_scarce.clone());
+            let (is_short, is_low_on_space) =
+                (purge.is_short.clone(), purge.is_low_on_space.clone());
             let (erasing, log_space) = (purge.erasing.clone(), purge.space.clone());
             let schedule = Schedule::new(options.checkpoint_entries, options.log_keep_entries);
             let jobs = Jobs::new(options.timing);
@@ -221,7 +222,7 @@ impl Replica {
             jobs.spawn_critical(checkpoints::job(), run.boxed());
             let receiver = Arc::new(SnapshotReceiver::new(store.clone()));
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
-            let standing = Arc::new(Mutex::new(election::Standing::new(options.timing)));
+            let candidacy = Arc::new(Mutex::new(election::Candidacy::new(options.timing)));
             let replica = Self {
                 raft,
                 log,
@@ -233,11 +234,11 @@ impl Replica {
                 applied: applied_seen,
                 appended: watch::Sender::default(),
                 stopper,
-                standing,
+                candidacy,
                 precedence,
                 unsaved,
                 is_short,
-                is_scarce,
+                is_low_on_space,
                 erasing,
                 timeline,
                 jobs,
@@ -353,16 +354,16 @@ impl Replica {
             .filter(|id| !self.has_resigned(*id))
     }
 
-    /// Waits until this node knows a leader that is `wanted`, the deadline comes, or the replica stops.
+    /// Waits until this node knows a leader that is `matches`, the deadline comes, or the replica stops.
     pub async fn wait_leader(
         &self,
-        wanted: impl Fn(NodeId) -> bool,
+        matches: impl Fn(NodeId) -> bool,
         deadline: Instant,
     ) -> Option<NodeId> {
         let mut metrics = self.raft.server_metrics();
         loop {
             let leader = metrics.borrow_watched().current_leader;
-            if let Some(leader) = leader.filter(|id| !self.has_resigned(*id) && wanted(*id)) {
+            if let Some(leader) = leader.filter(|id| !self.has_resigned(*id) && matches(*id)) {
                 return Some(leader);
             }
             match tokio::time::timeout_at(deadline, metrics.changed()).await {

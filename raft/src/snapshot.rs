@@ -58,7 +58,7 @@ pub struct SnapshotSource {
     count: Arc<AtomicU64>,
     /// By follower, how many attempts in a row have failed.
     failures: Arc<Mutex<BTreeMap<NodeId, u32>>>,
-    /// The members without whom a majority had the state a moment ago.
+    /// The members that were not needed for an up-to-date majority at the last check.
     pub(crate) dispensable: Arc<Mutex<BTreeSet<NodeId>>>,
 }
 

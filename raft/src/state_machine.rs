@@ -30,7 +30,7 @@ use crate::types::{Entry, LogId, Response, StoredMembership, TypeConfig, log_id,
 const APPLY_CHUNK: usize = 64;
 
 /// Bytes of proposals applied inline between yields to the async runtime.
-const IN_PLACE_BYTES: usize = 64 * 1024;
+const INLINE_BYTES: usize = 64 * 1024;
 
 /// Entries to apply, with whoever waits for each.
 type Chunk = Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>;
@@ -90,14 +90,14 @@ impl StateMachine {
     }
 
     /// Applies the leading entries that are fast and cannot block. Returns the rest.
-    fn apply_in_place(&self, chunk: Chunk) -> Result<Chunk, Fault> {
+    fn apply_inline(&self, chunk: Chunk) -> Result<Chunk, Fault> {
         let mut bytes = 0;
         let mut chunk = chunk.into_iter();
         while let Some((entry, _)) = chunk.as_slice().first() {
             if let EntryPayload::Normal(proposal) = &entry.payload {
                 bytes += proposal.0.len();
             }
-            if bytes > IN_PLACE_BYTES || !self.store().has_room() {
+            if bytes > INLINE_BYTES || !self.store().has_room() {
                 break;
             }
             self.apply_chunk(chunk.by_ref().take(1).collect())?;
@@ -179,7 +179,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.into_iter().collect::<io::Result<Vec<_>>>()?;
             let _step = self.activity.begin();
-            let rest = self.apply_in_place(chunk)?;
+            let rest = self.apply_inline(chunk)?;
             if !rest.is_empty() {
                 let machine = self.clone();
                 self.applier.run(move || machine.apply_chunk(rest)).await?;

@@ -8,9 +8,9 @@ use std::time::SystemTime;
 use parking_lot::Mutex;
 
 /// Steps that are remembered: those of several seconds under full load.
-const KEPT: usize = 16_384;
+const MAX_STEPS: usize = 16_384;
 
-/// What a node does with each entry.
+/// A stage in the processing of a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// From handing it to the log until it is durable.
@@ -20,7 +20,7 @@ pub enum Step {
 }
 
 #[derive(Debug)]
-struct Taken {
+struct TimedStep {
     step: Step,
     entries: RangeInclusive<u64>,
     time: Range<SystemTime>,
@@ -28,7 +28,7 @@ struct Taken {
 
 /// The newest steps. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub struct Timeline(Arc<OnceLock<Mutex<VecDeque<Taken>>>>);
+pub struct Timeline(Arc<OnceLock<Mutex<VecDeque<TimedStep>>>>);
 
 impl Timeline {
     /// Enables recording.
@@ -41,14 +41,14 @@ impl Timeline {
         let begun = self.0.get().map(|_| (self.clone(), SystemTime::now()));
         move || {
             if let Some((timeline, began)) = begun {
-                timeline.note(Taken { step, entries, time: began..SystemTime::now() });
+                timeline.note(TimedStep { step, entries, time: began..SystemTime::now() });
             }
         }
     }
 
-    fn note(&self, taken: Taken) {
+    fn note(&self, taken: TimedStep) {
         let Some(mut all) = self.0.get().map(Mutex::lock) else { return };
-        if all.len() == KEPT {
+        if all.len() == MAX_STEPS {
             all.pop_front();
         }
         all.push_back(taken);
@@ -78,7 +78,7 @@ mod tests {
         assert!(!knows(Step::Apply, 2));
         timeline.begin(Step::Write, 3..=3)();
         assert!(!knows(Step::Write, 4), "it was cut off");
-        (0..KEPT as u64).for_each(|index| timeline.begin(Step::Apply, index..=index)());
+        (0..MAX_STEPS as u64).for_each(|index| timeline.begin(Step::Apply, index..=index)());
         assert!(!knows(Step::Write, 3) && knows(Step::Apply, 0));
     }
 }

@@ -71,7 +71,7 @@ impl Timing {
         local.mul_f64(self.latency.div_duration_f64(UNSCALED).max(1.0))
     }
 
-    /// The time to add to a timeout for each time that so many bytes cross a link.
+    /// The extra timeout for sending `bytes` over a link once.
     pub fn transfer(bytes: usize) -> Duration {
         Duration::from_millis((bytes as u64).saturating_mul(1_000) / SLOWEST_RATE)
     }

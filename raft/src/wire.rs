@@ -44,7 +44,7 @@ pub enum Request {
     SnapshotChunk {
         /// The transfer's ID, chosen by the sender.
         transfer: u64,
-        /// Where the part belongs. A transfer starts with 0 and goes on without a hole.
+        /// The chunk's offset. A transfer is contiguous from 0.
         offset: u64,
         /// The part.
         bytes: Bytes,

@@ -37,7 +37,7 @@ pub(super) struct Entry {
     pub(super) job: Job,
     pub(super) jobs: Jobs,
     pub(super) health: Mutex<Health>,
-    /// Whether this run was told to end.
+    /// Whether this run was asked to stop.
     pub(super) was_dismissed: AtomicBool,
     changes: tokio::sync::Mutex<Option<watch::Receiver<()>>>,
     injected: Mutex<Option<Injected>>,
@@ -158,6 +158,6 @@ pub fn report<T>(outcome: Result<T, impl Display>) -> Option<T> {
 }
 
 /// Restarts the running step's time limit. Returns whether the caller is a job.
-pub(crate) fn note_progress() -> bool {
-    CURRENT.try_with(|entry| entry.health.lock().note_progress()).is_ok()
+pub(crate) fn record_progress() -> bool {
+    CURRENT.try_with(|entry| entry.health.lock().record_progress()).is_ok()
 }

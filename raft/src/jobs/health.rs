@@ -27,7 +27,7 @@ pub struct JobStatus {
     pub failures: u64,
     /// The time since it last finished a step without an error.
     pub since_success: Option<Duration>,
-    /// What is wrong with it now.
+    /// Its current problem, if any.
     pub problem: Option<JobProblem>,
 }
 
@@ -68,7 +68,7 @@ impl Health {
         self.progressed = Some(Instant::now());
     }
 
-    pub(super) fn note_progress(&mut self) {
+    pub(super) fn record_progress(&mut self) {
         self.progressed = self.progressed.map(|_| Instant::now());
     }
 

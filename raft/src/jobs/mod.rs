@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep};
 use self::current::Entry;
 use crate::{Timing, host};
 
-pub(crate) use current::note_progress;
+pub(crate) use current::record_progress;
 pub use current::{Injected, end_step, idle, is_wanted, report, tick, tick_after};
 pub use health::{JobProblem, JobStatus};
 
@@ -33,7 +33,7 @@ const STEP_LIMIT: Duration = Duration::from_secs(120);
 /// How often a thread's activity is read.
 const THREAD_POLL: Duration = Duration::from_secs(1);
 
-/// What a job declares. By default it runs on every node, and restarts with backoff after a panic.
+/// A job's declaration. By default it runs on every node, and restarts with backoff after a panic.
 #[derive(Debug)]
 #[must_use]
 pub struct Job {
@@ -82,7 +82,7 @@ impl Job {
         Self { is_critical: true, ..self }
     }
 
-    /// It is overdue after so many minutes without progress in a step.
+    /// It is overdue after this many minutes without progress in a step.
     pub fn limit_minutes(self, minutes: u64) -> Self {
         Self { limit: Some(Duration::from_secs(60 * minutes)), ..self }
     }
@@ -225,7 +225,7 @@ async fn supervise(entry: Arc<Entry>, mut body: Box<dyn Body>) -> Option<()> {
         if job.needs_leader {
             jobs.unless_stopped(until(&jobs.shared.leads, true)).await?;
         }
-        let began = Instant::now();
+        let started = Instant::now();
         let run = AssertUnwindSafe(entry.run(body.start())).catch_unwind();
         let ended = if job.finishes_step { run.await } else { jobs.unless_stopped(run).await? };
         entry.health.lock().ended();
@@ -240,7 +240,7 @@ async fn supervise(entry: Arc<Entry>, mut body: Box<dyn Body>) -> Option<()> {
                 return None;
             }
             Err(_) => {
-                let backoff = entry.health.lock().panicked(began.elapsed());
+                let backoff = entry.health.lock().panicked(started.elapsed());
                 tracing::error!(
                     job = job.name,
                     "a background job panicked; restarting it in {backoff:?}"
@@ -262,7 +262,7 @@ async fn follow_thread(activity: &Activity) {
     }
 }
 
-async fn until(flag: &watch::Sender<bool>, wanted: bool) {
+async fn until(flag: &watch::Sender<bool>, is_needed: bool) {
     // It fails only without a sender.
-    drop(flag.subscribe().wait_for(|flag| *flag == wanted).await);
+    drop(flag.subscribe().wait_for(|flag| *flag == is_needed).await);
 }

@@ -46,7 +46,7 @@ async fn a_daily_panic_on_a_blocking_thread_is_reported() {
     jobs.spawn(Job::every("a", 86_400 * SECOND), (), |()| {
         Box::pin(async {
             while tick().await {
-                drop(host::apart(|| panic!("a bug")).await);
+                drop(host::run_blocking(|| panic!("a bug")).await);
             }
         })
     });
@@ -62,7 +62,7 @@ async fn only_a_step_without_progress_is_overdue() {
             idle(sleep(1_000 * SECOND)).await;
             for _ in 0..10 {
                 sleep(100 * SECOND).await;
-                host::apart(|| ()).await.unwrap();
+                host::run_blocking(|| ()).await.unwrap();
             }
             pending::<()>().await;
         })

@@ -25,7 +25,7 @@ use crate::wire::{self, AppendReply, Reply};
 const APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Unanswered calls to one peer, including those that carry only the commit index.
 const MAX_CALLS: usize = 96;
-/// Appends of so many bytes, and so close together, are those of a busy leader.
+/// The append size and spacing that indicate a busy leader.
 const BUSY_BYTES: usize = 512;
 const BUSY_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -131,7 +131,8 @@ impl Appends<'_> {
         self.has_failed = !matches!(reply, Ok(Ok(_)));
         if !self.may_pipeline && bytes > 0 {
             let store = self.peer.network.store.upgrade();
-            self.may_pipeline = store.is_some_and(|store| store.rules() >= version::PIPELINING);
+            self.may_pipeline =
+                store.is_some_and(|store| store.active_version() >= version::PIPELINING);
         }
         Poll::Ready(Some(reply))
     }
@@ -161,11 +162,11 @@ impl Appends<'_> {
             false => peer.timing().scale(APPEND_TIMEOUT) + Timing::transfer(queued),
         };
         let reply = async move {
-            let began = Instant::now();
+            let started = Instant::now();
             match peer.rpc(RPCTypes::AppendEntries, call, ttl).await? {
                 Reply::Append(AppendReply::Success) => {
                     if count > 0 {
-                        peer.pacing.lock().took(queued, began.elapsed());
+                        peer.pacing.lock().took(queued, started.elapsed());
                     }
                     Ok(Ok(last))
                 }

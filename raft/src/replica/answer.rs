@@ -22,7 +22,7 @@ use crate::snapshot::{ReceiveError, SnapshotData, offer};
 use crate::types::{TypeConfig, Vote, log_id};
 use crate::wire::{self, AppendReply, Reply, Request};
 
-/// How long a pipelined append waits for the one that it overtook. After that it is refused, and sent again.
+/// How long an out-of-order append waits for its predecessor, before it is rejected and resent.
 const REORDER_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Replica {
@@ -70,7 +70,7 @@ impl Replica {
             Request::PreVote(rpc) => {
                 self.asked_for_vote();
                 let rival = rpc.vote.leader_id;
-                self.precedence.lock().note_leaderless(rival.voted_for, Instant::now());
+                self.precedence.lock().record_leaderless(rival.voted_for, Instant::now());
                 let reply = self.raft.pre_vote(self.as_learner(rpc).await).await;
                 if reply.as_ref().is_ok_and(|reply| reply.vote_granted) {
                     self.precedence.lock().granted_to(rival.voted_for, rival.term, Instant::now());
@@ -148,7 +148,7 @@ impl Replica {
             None => appending.await,
         };
         if self.avoids_leading() && matches!(reply, Ok(Ok(_))) {
-            self.precedence.lock().heard_leader(term);
+            self.precedence.lock().record_leader(term);
         }
         reply.map(AppendReply::of).map_or_else(failed, Reply::Append)
     }
@@ -202,7 +202,7 @@ impl Replica {
             ReceiveError::Refused(fault) => {
                 tracing::warn!(%fault, "refused a snapshot; this node keeps running");
             }
-            ReceiveError::NoRoom => {
+            ReceiveError::NoSpace => {
                 tracing::warn!("the disk is full: this node cannot catch up from a snapshot");
                 return Reply::NoRoom;
             }

@@ -32,8 +32,7 @@ pub(super) fn for_timing(timing: Timing) -> Result<Config, String> {
         max_in_snapshot_log_to_keep: u64::MAX,
         enable_pre_vote: Some(true),
         quorum_loss_probe_interval: Some(ms(timing.election().end * QUORUM_LOSS_TIMEOUTS)),
-        // A restarted leader stands for election like anybody else: what it had committed is
-        // known again only then.
+        // A restarted leader must win a new election: only then is its commit index known again.
         enable_leader_restore: Some(false),
         ..Config::default()
     };

@@ -17,37 +17,37 @@ use crate::types::{NodeId, TypeConfig};
 
 /// How long peers may request votes without success before an unfit node campaigns too. Peers that have not asked for
 /// this long have a leader.
-const ASIDE_FOR: Duration = Duration::from_secs(3);
+const ABSTAIN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The state that decides whether a node campaigns.
 #[derive(Debug)]
-pub(super) struct Standing {
-    /// [`ASIDE_FOR`], scaled.
-    aside_for: Duration,
-    is_aside: bool,
-    /// When others began to ask for votes, and when they did last.
+pub(super) struct Candidacy {
+    /// [`ABSTAIN_TIMEOUT`], scaled.
+    abstain_timeout: Duration,
+    is_abstaining: bool,
+    /// The times of the first and the latest vote request from peers.
     asked: Option<(Instant, Instant)>,
 }
 
-impl Standing {
+impl Candidacy {
     pub(super) fn new(timing: Timing) -> Self {
-        Self { aside_for: timing.scale(ASIDE_FOR), is_aside: false, asked: None }
+        Self { abstain_timeout: timing.scale(ABSTAIN_TIMEOUT), is_abstaining: false, asked: None }
     }
 
     fn asked(&mut self, now: Instant) {
-        let since = self.asked.filter(|(_, last)| now - *last < self.aside_for);
+        let since = self.asked.filter(|(_, last)| now - *last < self.abstain_timeout);
         self.asked = Some((since.map_or(now, |(first, _)| first), now));
     }
 
-    fn stands(&self, now: Instant) -> bool {
+    fn may_campaign(&self, now: Instant) -> bool {
         let in_vain = |(first, last): (Instant, Instant)| {
-            last - first >= self.aside_for && now - last < self.aside_for
+            last - first >= self.abstain_timeout && now - last < self.abstain_timeout
         };
-        !self.is_aside || self.asked.is_some_and(in_vain)
+        !self.is_abstaining || self.asked.is_some_and(in_vain)
     }
 
-    fn tell(&self, raft: &Raft<TypeConfig, StateMachine>, now: Instant) {
-        raft.runtime_config().elect(self.stands(now));
+    fn apply_to(&self, raft: &Raft<TypeConfig, StateMachine>, now: Instant) {
+        raft.runtime_config().elect(self.may_campaign(now));
     }
 }
 
@@ -80,9 +80,9 @@ impl Replica {
     /// Sets whether this node refrains from campaigning while another can win. It still votes, and a leader keeps
     /// leading.
     pub fn stand_aside(&self, aside: bool) {
-        let (mut standing, now) = (self.standing.lock(), Instant::now());
-        standing.is_aside = aside;
-        standing.tell(&self.raft, now);
+        let (mut candidacy, now) = (self.candidacy.lock(), Instant::now());
+        candidacy.is_abstaining = aside;
+        candidacy.apply_to(&self.raft, now);
     }
 
     /// Hands leadership to the given member, if this node leads. If nobody takes over, an ordinary election follows.
@@ -95,11 +95,11 @@ impl Replica {
         })
     }
 
-    /// Notes that another node asks for votes.
+    /// Records a peer's vote request.
     pub(super) fn asked_for_vote(&self) {
-        let (mut standing, now) = (self.standing.lock(), Instant::now());
-        standing.asked(now);
-        standing.tell(&self.raft, now);
+        let (mut candidacy, now) = (self.candidacy.lock(), Instant::now());
+        candidacy.asked(now);
+        candidacy.apply_to(&self.raft, now);
     }
 }
 
@@ -111,18 +111,18 @@ mod tests {
     fn a_node_stands_aside_until_others_have_asked_in_vain() {
         let start = Instant::now();
         let at = |ms: u64| start + Duration::from_millis(ms);
-        let mut standing = Standing { is_aside: true, ..Standing::new(Timing::default()) };
+        let mut candidacy = Candidacy { is_abstaining: true, ..Candidacy::new(Timing::default()) };
         for ms in [0, 1_100, 2_200] {
-            standing.asked(at(ms));
-            assert!(!standing.stands(at(ms)), "{ms}");
+            candidacy.asked(at(ms));
+            assert!(!candidacy.may_campaign(at(ms)), "{ms}");
         }
-        standing.asked(at(3_300));
-        assert!(standing.stands(at(3_300)) && standing.stands(at(6_200)));
+        candidacy.asked(at(3_300));
+        assert!(candidacy.may_campaign(at(3_300)) && candidacy.may_campaign(at(6_200)));
         // They have a leader.
-        assert!(!standing.stands(at(6_300)));
-        standing.asked(at(9_000));
-        assert!(!standing.stands(at(9_000)));
-        standing.is_aside = false;
-        assert!(standing.stands(at(9_000)));
+        assert!(!candidacy.may_campaign(at(6_300)));
+        candidacy.asked(at(9_000));
+        assert!(!candidacy.may_campaign(at(9_000)));
+        candidacy.is_abstaining = false;
+        assert!(candidacy.may_campaign(at(9_000)));
     }
 }

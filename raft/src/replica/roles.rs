@@ -1,7 +1,7 @@
-//! Members that never vote, and changing whether a member does.
+//! Non-voting members, promotion and demotion.
 //!
-//! Operators call such a member a *replica*. To openraft it is a learner; [`MemberNode::replica`] tells it from a learner
-//! that is about to get its vote. The mark and the vote change in the same entry.
+//! Operators call such a member a *replica*. To openraft it is a learner; [`MemberNode::replica`] tells it from a
+//! learner that is about to get its vote. The mark and the vote change in the same entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -45,9 +45,9 @@ impl Replica {
         VoteRequest { last_log_id: theirs.max(waived.await.ok().flatten()), ..rpc }
     }
 
-    /// Says whether this node's disk is nearly full. It then keeps no extra log for non-voting members.
+    /// Sets whether this node's disk is nearly full. It then keeps no extra log for non-voting members.
     pub fn note_scarce_disk(&self, is_scarce: bool) {
-        self.is_scarce.store(is_scarce, Ordering::Relaxed);
+        self.is_low_on_space.store(is_scarce, Ordering::Relaxed);
     }
 
     /// Makes a member a voter once it has caught up. Returns `false`, with nothing changed, if it has not by the

@@ -35,8 +35,8 @@ impl Replica {
         Ok(sealed.await.map_err(io::Error::other)??)
     }
 
-    /// Has the sealed log files purged, and returns whether they are gone; the caller repeats this until they are. Unless it is
-    /// forced, they stay while a follower or a backup needs them.
+    /// Requests a purge of the sealed log files, and returns whether they are gone; the caller repeats this until they
+    /// are. Unless it is forced, they stay while a follower or a backup needs them.
     ///
     /// # Errors
     /// The node has stopped.
@@ -56,13 +56,13 @@ impl Replica {
     /// Purges, once, all log files that the store has applied and that no follower or backup needs, and waits a few
     /// seconds at most for that. Their files are removed rather than kept for reuse.
     pub async fn shorten_log(&self) {
-        let wanted = self.log.surplus(1).min(self.applied());
+        let target = self.log.surplus(1).min(self.applied());
         if self.raft.trigger().snapshot().await.is_err() {
             return;
         }
         self.is_short.store(true, Ordering::Relaxed);
         for _ in 0..MAX_POLLS {
-            let is_purged = self.status().purged >= wanted;
+            let is_purged = self.status().purged >= target;
             // The files are free a moment after the purge is noted.
             sleep(POLL_INTERVAL).await;
             if is_purged {

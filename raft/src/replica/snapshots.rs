@@ -38,7 +38,7 @@ impl Replica {
         }
     }
 
-    /// Says how large the log may grow: for any node that may return, and for those that are catching up.
+    /// Sets the log's size limits: for any node that may return, and for those that are catching up.
     pub fn note_log_space(&self, spare_bytes: u64, max_bytes: u64) {
         *self.log_space.lock() = (spare_bytes, max_bytes);
     }
@@ -49,7 +49,7 @@ impl Replica {
                 offer::encode(&Err::<(), _>("it has stopped, or its disk is hung"))
             }
             Query::Position(offer) => {
-                self.receiver.note_offer(offer);
+                self.receiver.record_offer(offer);
                 let position = self.receiver.position().await;
                 let reply = offer::encode(&position.as_ref().map_err(ToString::to_string));
                 if let Err(error) = position {

@@ -11,7 +11,7 @@ use crate::wire;
 /// Takes the position of the variant tag of a [`Request`](wire::Request) or [`Reply`](wire::Reply).
 const TAG: u32 = 100;
 
-/// What a sender says about its state.
+/// The sender's description of its state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Offer {
@@ -46,7 +46,7 @@ pub(crate) enum Query {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Position {
     pub(crate) applied: Option<LogPosition>,
-    /// The transfer of which it has a part, and how many bytes.
+    /// The ID and received bytes of its partial transfer.
     pub(crate) received: Option<(u64, u64)>,
 }
 

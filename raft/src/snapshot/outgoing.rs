@@ -25,7 +25,7 @@ const SHORT_LEASE: Duration = Duration::from_secs(60);
 const MAX_IDLE_BACKUPS: usize = 4;
 const MIN_CHUNK_BYTES: usize = 32 * 1024;
 
-/// Who reads a snapshot.
+/// The consumer of a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Recipient {
@@ -35,11 +35,10 @@ pub enum Recipient {
     Backup(u64),
 }
 
-/// How far a transfer is.
+/// A transfer's progress.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Progress {
-    /// Who reads it.
     pub to: Recipient,
     /// The bytes so far.
     pub sent: u64,

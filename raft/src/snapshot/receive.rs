@@ -43,7 +43,7 @@ pub(crate) enum ReceiveError {
     OutOfStep(&'static str),
     /// The disk is full. What had arrived is removed.
     #[error("not enough disk space for a snapshot")]
-    NoRoom,
+    NoSpace,
     /// The file is invalid, and is removed.
     #[error("the snapshot is refused: {0}")]
     Refused(Fault),
@@ -76,7 +76,7 @@ impl Incoming {
         Ok(self.spool.insert(spool))
     }
 
-    /// How many bytes of a transfer it has.
+    /// The bytes received of a transfer.
     fn received(&mut self, transfer: u64) -> Result<u64, Fault> {
         Ok(self.spool()?.position().filter(|(id, _)| *id == transfer).map_or(0, |(_, len)| len))
     }
@@ -86,7 +86,7 @@ impl Incoming {
         let error = match fault {
             _ if is_full(&fault) => {
                 self.lacked_bytes = self.lacked_bytes.max(len);
-                ReceiveError::NoRoom
+                ReceiveError::NoSpace
             }
             Fault::Corrupt(_) | Fault::Version { .. } if self.store.fault().is_none() => {
                 ReceiveError::Refused(fault)
@@ -139,8 +139,8 @@ impl SnapshotReceiver {
         work: impl FnOnce(OwnedMutexGuard<Incoming>) -> Result<T, ReceiveError> + Send + 'static,
     ) -> Result<T, ReceiveError> {
         let incoming = self.incoming.clone().lock_owned().await;
-        match host::apart(move || work(incoming)).await {
-            Ok(Err(ReceiveError::Fault(fault))) if is_full(&fault) => Err(ReceiveError::NoRoom),
+        match host::run_blocking(move || work(incoming)).await {
+            Ok(Err(ReceiveError::Fault(fault))) if is_full(&fault) => Err(ReceiveError::NoSpace),
             done => done.unwrap_or(Err(ReceiveError::OutOfStep("this node is shutting down"))),
         }
     }
@@ -156,11 +156,11 @@ impl SnapshotReceiver {
     }
 
     /// It counts from the first part on, since the leader may find that its log is enough.
-    pub(crate) fn note_offer(&self, offer: Offer) {
+    pub(crate) fn record_offer(&self, offer: Offer) {
         *self.pending.lock() = offer;
     }
 
-    /// Writes one part, or what is new of it.
+    /// Writes a chunk, skipping bytes already received.
     pub(crate) async fn chunk(
         &self,
         transfer: u64,

@@ -23,7 +23,7 @@ use crate::timing::Timing;
 use crate::types::{LogId, TypeConfig, Vote, log_id, position};
 use crate::wire::{MAX_APPEND_ENTRIES, Reply, Request, SNAPSHOT_CHUNK_BYTES};
 
-/// How long one part may take.
+/// Timeout for one chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long one request to install waits, besides a second for each MiB. It is then repeated.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
@@ -62,12 +62,12 @@ impl SnapshotSource {
         sent
     }
 
-    /// openraft takes a success to mean that the follower has `wanted`. A resumed snapshot may be older, so the log follows it.
+    /// openraft takes a success to mean that the follower has `target`. A resumed snapshot may be older, so the log follows it.
     async fn send(
         &self,
         peer: &mut Peer,
         vote: Vote,
-        wanted: Option<LogId>,
+        target: Option<LogId>,
     ) -> Sent<SnapshotResponse<TypeConfig>> {
         let mut pacing = Pacing::new(peer.timing());
         let Position { mut applied, received } = self.ask_position(peer, &mut pacing).await?;
@@ -85,13 +85,13 @@ impl SnapshotSource {
             let len = self.send_parts(peer, &mut pacing, &transfer, offset).await?;
             let response = install(peer, vote, &transfer, len).await?;
             applied = held.insert(transfer).state.applied;
-            if response.vote != vote || applied.map(log_id) >= wanted {
+            if response.vote != vote || applied.map(log_id) >= target {
                 held.inspect(|it| it.finish());
                 return Ok(response);
             }
         }
         held.as_ref().inspect(|it| it.finish());
-        send_log(peer, vote, applied.map(log_id).min(wanted), wanted).await
+        send_log(peer, vote, applied.map(log_id).min(target), target).await
     }
 
     async fn ask_position(&self, peer: &Peer, pacing: &mut Pacing) -> Sent<Position> {
@@ -194,17 +194,17 @@ async fn install(
     }
 }
 
-/// Appends the committed entries from after `reached` up to `wanted`. Without any, the follower still confirms that it has them.
+/// Appends the committed entries from after `reached` up to `target`. Without any, the follower still confirms that it has them.
 async fn send_log(
     peer: &mut Peer,
     vote: Vote,
     mut reached: Option<LogId>,
-    wanted: Option<LogId>,
+    target: Option<LogId>,
 ) -> Sent<SnapshotResponse<TypeConfig>> {
     let after = |id: Option<LogId>| id.map_or(0, |id| position(&id).index + 1);
     loop {
         let (log, start) = (peer.log().clone(), after(reached));
-        let end = after(wanted).min(start + MAX_APPEND_ENTRIES);
+        let end = after(target).min(start + MAX_APPEND_ENTRIES);
         let read = host::blocking(move || log.read(start, end, SNAPSHOT_CHUNK_BYTES))
             .await
             .map_err(local)?;
@@ -217,7 +217,7 @@ async fn send_log(
         let append =
             AppendEntriesRequest { vote, prev_log_id: reached, entries, leader_commit: last };
         reached = match peer.append(append).await.map_err(|why| local(io::Error::other(why)))? {
-            Ok(_) if last == wanted => return Ok(SnapshotResponse::new(vote)),
+            Ok(_) if last == target => return Ok(SnapshotResponse::new(vote)),
             Ok(_) => last,
             Err(AppendError::HigherVote(vote)) => return Ok(SnapshotResponse::new(vote)),
             Err(AppendError::Conflict { .. }) => {

@@ -1,5 +1,5 @@
-//! The bytes of what openraft's types become in the log, in checkpoints and between nodes. They
-//! are pinned here because a new version of openraft could change them unseen.
+//! Golden encodings of openraft's types in the log, checkpoints and peer messages, which an openraft upgrade could
+//! silently change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -27,7 +27,7 @@ fn encoded<T: Serialize>(value: &T) -> String {
     hex(&codec::encode(value))
 }
 
-/// Shows all that differ at once.
+/// Reports all mismatches at once.
 fn pinned<const N: usize>(pairs: [(String, &str); N]) {
     let (found, golden): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
     assert_eq!(found, golden);

@@ -1,5 +1,5 @@
-//! Log and state of a node, or a node and its leader, that tell different histories: the node stops, or
-//! does not start, before anything is lost. What only a crash can leave behind starts.
+//! Diverged histories, between a node's log and state or between a node and its leader: the node stops or refuses to
+//! start before data is lost. States that a crash can produce still start.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -22,16 +22,16 @@ use roost_storage::model::LogPosition;
 use roost_storage::store::{Payload, Store, StoreOptions};
 use tokio::time::Instant;
 
-/// The others, of whom nothing is heard.
-struct Nobody;
+/// A transport whose peers never respond.
+struct UnreachablePeers;
 
-impl ApplyObserver for Nobody {
+impl ApplyObserver for UnreachablePeers {
     fn applied(&self, _index: u64, _effects: &[Effect]) {}
     fn state_replaced(&self) {}
 }
 
 #[async_trait]
-impl PeerTransport for Nobody {
+impl PeerTransport for UnreachablePeers {
     async fn call(
         &self,
         _target: NodeId,
@@ -43,7 +43,7 @@ impl PeerTransport for Nobody {
     }
 }
 
-/// What lies in a node's data folder.
+/// The contents of a node's data folder.
 struct Folder {
     disk: Arc<dyn Disk>,
     log: Arc<Log>,
@@ -76,7 +76,8 @@ impl Folder {
 
     /// Starts a node on it; why it did not.
     async fn start(&self) -> Option<String> {
-        let (log, store, nobody) = (self.log.clone(), self.store.clone(), Arc::new(Nobody));
+        let (log, store, nobody) =
+            (self.log.clone(), self.store.clone(), Arc::new(UnreachablePeers));
         let options = ReplicaOptions::new(2);
         let disk = self.disk.clone();
         let started = Replica::start(options, log, store, disk, nobody.clone(), nobody).await;
@@ -117,7 +118,7 @@ async fn what_was_committed_is_known_to_whoever_opens_the_log_again() {
     let committed = Some(log_id(LogPosition { term: 1, index: 4 }));
     let mut logs = LogStore::new(folder.log.clone(), folder.store.clone());
     logs.save_committed(committed).await.unwrap();
-    // What is only a hint goes to the disk with the next entries.
+    // A hint is written with the next entries.
     let entry =
         LogEntry { position: LogPosition { term: 1, index: 6 }, kind: 0, payload: Bytes::new() };
     folder.log.append(vec![entry], Box::new(|_| ())).unwrap();
@@ -148,7 +149,7 @@ async fn a_log_from_before_the_terms_of_the_state_is_refused() {
 }
 
 #[tokio::test]
-async fn a_log_that_a_crash_left_shorter_than_the_state_goes_on_after_it() {
+async fn a_log_that_a_crash_left_shorter_than_the_state_continues_after_it() {
     // A snapshot was installed, and the log not purged yet; it may even end with what nobody else has.
     for logged in [&[][..], &[1], &[1, 2]] {
         let folder = Folder::with(logged, &[1, 1, 1, 3]).voted(3);

@@ -1,12 +1,11 @@
-//! A follower that was away for so long that it needs a snapshot, while entries keep coming: it takes
-//! one and catches up, whatever gets lost meanwhile.
+//! A follower catches up from a snapshot under continuous writes, despite lost messages.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use crate::common::STATE;
+use crate::common::{STATE, three_voters};
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -25,10 +24,10 @@ const KEEP_ENTRIES: u64 = 10;
 /// The follower.
 const LAGGING: NodeId = 3;
 
-/// The network between the replicas, and what it does to node 3.
+/// An in-process network that injects faults for node 3.
 struct Net {
     replicas: Mutex<BTreeMap<NodeId, Replica>>,
-    /// Closed, node 3 can't be reached; else it is open for good.
+    /// Node 3 is unreachable until this has a permit.
     reachable: Semaphore,
     /// The number of snapshot installation responses to drop.
     lose_installed: AtomicU32,
@@ -102,22 +101,15 @@ impl Cluster {
             installs: AtomicU32::new(0),
             missed: AtomicU32::new(0),
         });
-        let (mut members, mut disks) = (BTreeMap::new(), BTreeMap::new());
+        let mut disks = BTreeMap::new();
         for id in 1..=3 {
             let disk = SimDisk::new();
             let replica = replica(id, net.clone(), &disk).await;
             disks.insert(id, disk);
             net.replicas.lock().insert(id, replica);
-            let node = MemberNode {
-                peer_addr: format!("node-{id}"),
-                client_addr: format!("node-{id}"),
-                store_id: id,
-                replica: false,
-            };
-            members.insert(id, node);
         }
         let of = |id: NodeId| net.replicas.lock()[&id].clone();
-        of(1).initialize(members).await.unwrap();
+        of(1).initialize(three_voters()).await.unwrap();
         let leader = elected([of(1), of(2)]).await;
         let leaders_disk = disks[&leader].clone();
         let (leader, lagging) = (of(leader), of(LAGGING));

@@ -1,5 +1,5 @@
-//! How much log a leader keeps for a follower, on simulated time: enough for one that is on its way to
-//! the newest entry, and no more than it should for one that never gets there.
+//! Log retention for a lagging follower, on simulated time: enough for one that is catching up, and bounded for one that
+//! never does.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,11 +10,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_raft::state_machine::ApplyObserver;
 use roost_raft::types::NodeId;
 use roost_raft::wire::{Request, decode_request};
 use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError, host};
-use roost_storage::command::{Attempt, Command, Effect, Target};
+use roost_storage::command::{Attempt, Command, Target};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::SimDisk;
@@ -23,24 +22,19 @@ use roost_storage::store::{Store, StoreOptions};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use crate::common::{NoopObserver, three_voters};
+
 const MIB: u64 = 1024 * 1024;
 /// Log that is kept for a follower.
 const HOLD_BYTES: u64 = 4 * MIB;
-/// What is written, ten times a second: 2.5 MiB/s.
+/// The write load, ten times a second: 2.5 MiB/s.
 const ENTRY_BODIES: usize = 8;
 const BODY_BYTES: usize = 32 * 1024;
-const WRITE_EVERY: Duration = Duration::from_millis(100);
+const WRITE_INTERVAL: Duration = Duration::from_millis(100);
 /// The follower.
 const LAGGING: NodeId = 3;
 
-struct Nobody;
-
-impl ApplyObserver for Nobody {
-    fn applied(&self, _index: u64, _effects: &[Effect]) {}
-    fn state_replaced(&self) {}
-}
-
-/// The network between the replicas, and what it does to node 3.
+/// An in-process network that delays or drops calls to node 3.
 #[derive(Default)]
 struct Net {
     replicas: Mutex<BTreeMap<NodeId, Replica>>,
@@ -93,7 +87,7 @@ struct Cluster {
     leaders_log: Arc<Log>,
     messages: u64,
     /// The most that the leader's log has taken, in bytes of files.
-    most_bytes: u64,
+    peak_bytes: u64,
 }
 
 impl Cluster {
@@ -101,25 +95,18 @@ impl Cluster {
     async fn start(options: fn(ReplicaOptions) -> ReplicaOptions) -> Self {
         host::simulate(1_760_000_000_000);
         let net = Arc::new(Net::default());
-        let (mut members, mut logs) = (BTreeMap::new(), BTreeMap::new());
+        let mut logs = BTreeMap::new();
         net.away.store(true, Ordering::Relaxed);
         for id in 1..=3 {
             let (replica, log) = replica(options(options_of(id)), net.clone()).await;
             net.replicas.lock().insert(id, replica);
             logs.insert(id, log);
-            let node = MemberNode {
-                peer_addr: format!("node-{id}"),
-                client_addr: format!("node-{id}"),
-                store_id: id,
-                replica: false,
-            };
-            members.insert(id, node);
         }
         let of = |id: NodeId| net.replicas.lock()[&id].clone();
-        of(1).initialize(members).await.unwrap();
+        of(1).initialize(three_voters()).await.unwrap();
         let leader = elected([of(1), of(2)]).await;
         let (leader, leaders_log) = (of(leader), logs[&leader].clone());
-        Self { net, leader, leaders_log, messages: 0, most_bytes: 0 }
+        Self { net, leader, leaders_log, messages: 0, peak_bytes: 0 }
     }
 
     /// Writes for so long, as fast as it always does.
@@ -129,8 +116,8 @@ impl Cluster {
             let commands = (0..ENTRY_BODIES).map(|_| self.message()).collect();
             let soon = Instant::now() + Duration::from_secs(5);
             self.leader.propose(commands, soon).await.unwrap();
-            sleep(WRITE_EVERY).await;
-            self.most_bytes = self.most_bytes.max(self.leaders_log.stats().disk_bytes);
+            sleep(WRITE_INTERVAL).await;
+            self.peak_bytes = self.peak_bytes.max(self.leaders_log.stats().disk_bytes);
         }
     }
 
@@ -207,7 +194,7 @@ async fn replica(options: ReplicaOptions, net: Arc<Net>) -> (Replica, Arc<Log>) 
     let store_options = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
     let engine = Arc::new(MemoryEngine::new());
     let store = Store::open(disk.clone(), Path::new("state"), engine, store_options).unwrap();
-    let (store, observer) = (Arc::new(store), Arc::new(Nobody));
+    let (store, observer) = (Arc::new(store), Arc::new(NoopObserver));
     let started = Replica::start(options, log.clone(), store, disk, net, observer).await;
     (started.unwrap(), log)
 }
@@ -218,9 +205,9 @@ async fn a_follower_that_is_slower_than_what_is_written_does_not_make_the_log_gr
     cluster.net.away.store(false, Ordering::Relaxed);
     *cluster.net.append_time.lock() = Duration::from_secs(1);
     cluster.write_for(Duration::from_secs(10)).await;
-    let most = cluster.most_bytes;
-    assert!(most <= 3 * HOLD_BYTES, "{} MiB of {}", most / MIB, HOLD_BYTES / MIB);
-    // It got what it was not sent as entries any more.
+    let max = cluster.peak_bytes;
+    assert!(max <= 3 * HOLD_BYTES, "{} MiB of {}", max / MIB, HOLD_BYTES / MIB);
+    // It received the purged entries as a snapshot.
     assert!(cluster.transfers() > 0);
 }
 
@@ -233,8 +220,8 @@ async fn a_follower_that_falls_behind_again_after_its_snapshot_is_not_waited_for
     *cluster.net.install_time.lock() = Duration::from_secs(1);
     cluster.write_for(Duration::from_secs(10)).await;
     // Less than the state has by now, for which the log was held while the snapshot was on its way.
-    let most = cluster.most_bytes;
-    assert!(most <= 5 * HOLD_BYTES, "{} MiB of {}", most / MIB, HOLD_BYTES / MIB);
+    let max = cluster.peak_bytes;
+    assert!(max <= 5 * HOLD_BYTES, "{} MiB of {}", max / MIB, HOLD_BYTES / MIB);
     assert!(cluster.transfers() > 1);
 }
 
@@ -246,9 +233,9 @@ async fn the_log_behind_a_snapshot_keeps_to_the_limit_that_the_disk_sets() {
     cluster.write_for(Duration::from_secs(5)).await;
     cluster.net.away.store(false, Ordering::Relaxed);
     cluster.write_for(Duration::from_secs(8)).await;
-    let most = cluster.most_bytes;
-    // It is more than what is kept for others, and passed by what comes between two looks.
-    assert!((HOLD_BYTES * 3 / 2..=3 * HOLD_BYTES).contains(&most), "{} MiB", most / MIB);
+    let max = cluster.peak_bytes;
+    // It exceeds the normal retention, and overshoots by what is written between two polls.
+    assert!((HOLD_BYTES * 3 / 2..=3 * HOLD_BYTES).contains(&max), "{} MiB", max / MIB);
 }
 
 #[tokio::test(start_paused = true)]
@@ -270,7 +257,7 @@ async fn a_leader_that_is_short_of_space_holds_no_log_for_a_non_voting_member() 
     cluster.net.away.store(false, Ordering::Relaxed);
     *cluster.net.append_time.lock() = Duration::from_secs(1);
     cluster.write_for(Duration::from_secs(8)).await;
-    assert!(cluster.transfers() == 0 && cluster.most_bytes > 2 * HOLD_BYTES);
+    assert!(cluster.transfers() == 0 && cluster.peak_bytes > 2 * HOLD_BYTES);
     cluster.leader.note_scarce_disk(true);
     cluster.write_for(Duration::from_secs(3)).await;
     assert!(cluster.transfers() > 0, "the log that it needed was purged");

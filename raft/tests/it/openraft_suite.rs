@@ -7,9 +7,8 @@ use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use roost_raft::log_store::LogStore;
 use roost_raft::snapshot::SnapshotSource;
-use roost_raft::state_machine::{ApplyObserver, StateMachine};
+use roost_raft::state_machine::StateMachine;
 use roost_raft::types::TypeConfig;
-use roost_storage::command::Effect;
 use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::Disk;
 use roost_storage::fs::real::RealDisk;
@@ -18,12 +17,7 @@ use roost_storage::store::{Store, StoreOptions};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
-struct Nobody;
-
-impl ApplyObserver for Nobody {
-    fn applied(&self, _index: u64, _effects: &[Effect]) {}
-    fn state_replaced(&self) {}
-}
+use crate::common::NoopObserver;
 
 struct OnDisk(EngineKind);
 
@@ -39,7 +33,7 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for OnDisk {
         let store = Arc::new(store);
         let (applied, _) = watch::channel(None);
         let source = SnapshotSource::new(store.clone(), disk);
-        let machine = StateMachine::new(source, Arc::new(Nobody), Arc::new(applied));
+        let machine = StateMachine::new(source, Arc::new(NoopObserver), Arc::new(applied));
         Ok((folder, LogStore::new(Arc::new(log), store), machine))
     }
 }

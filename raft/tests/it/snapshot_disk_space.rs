@@ -25,18 +25,20 @@ use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, StoreOptions};
 use tokio::time::Instant;
 
+use crate::common::three_voters;
+
 const KEEP_ENTRIES: u64 = 10;
 /// The follower.
 const LAGGING: NodeId = 3;
 
 /// A disk with space for everything but an exported snapshot, until there is.
 #[derive(Debug)]
-struct Tight {
+struct NearlyFullDisk {
     disk: SimDisk,
     has_space: Arc<AtomicBool>,
 }
 
-impl Disk for Tight {
+impl Disk for NearlyFullDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let export = path.to_string_lossy().contains("snapshot-");
         if export && !self.has_space.load(Ordering::Relaxed) {
@@ -95,11 +97,11 @@ impl Engine for Plain {
     }
 }
 
-/// Counts how often it hears that the whole state was replaced.
+/// Counts snapshot installations.
 #[derive(Default)]
-struct Told(AtomicU64);
+struct SnapshotCounter(AtomicU64);
 
-impl ApplyObserver for Told {
+impl ApplyObserver for SnapshotCounter {
     fn applied(&self, _index: u64, _effects: &[Effect]) {}
 
     fn state_replaced(&self) {
@@ -137,27 +139,19 @@ struct Cluster {
     net: Arc<Net>,
     has_space: Arc<AtomicBool>,
     /// Of all nodes.
-    told: Arc<Told>,
+    snapshots: Arc<SnapshotCounter>,
 }
 
 impl Cluster {
-    /// Three nodes with tight disks, of which the third was away for longer than the log goes back.
+    /// Three nodes with nearly full disks. The third needs entries that were purged.
     async fn with_one_far_behind(engine: fn() -> Arc<dyn Engine>) -> Self {
-        let cluster = Self { net: Arc::default(), has_space: Arc::default(), told: Arc::default() };
-        let mut members = BTreeMap::new();
+        let cluster =
+            Self { net: Arc::default(), has_space: Arc::default(), snapshots: Arc::default() };
         for id in 1..=3 {
             let replica = cluster.replica(id, engine()).await;
             cluster.net.replicas.lock().insert(id, replica);
-            let address = format!("node-{id}");
-            let node = MemberNode {
-                peer_addr: address.clone(),
-                client_addr: address,
-                store_id: id,
-                replica: false,
-            };
-            members.insert(id, node);
         }
-        cluster.of(1).initialize(members).await.unwrap();
+        cluster.of(1).initialize(three_voters()).await.unwrap();
         cluster.write(10 * KEEP_ENTRIES).await;
         let purged = || cluster.of(1).status().purged.min(cluster.of(2).status().purged);
         eventually("the log is purged", async || purged() > Some(1)).await;
@@ -165,7 +159,7 @@ impl Cluster {
     }
 
     async fn replica(&self, id: NodeId, engine: Arc<dyn Engine>) -> Replica {
-        let disk = Tight { disk: SimDisk::new(), has_space: self.has_space.clone() };
+        let disk = NearlyFullDisk { disk: SimDisk::new(), has_space: self.has_space.clone() };
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let log_options = LogOptions { zeros_ahead: false, ..LogOptions::default() };
         let log = Arc::new(Log::open(disk.clone(), Path::new("log"), log_options).unwrap());
@@ -176,8 +170,8 @@ impl Cluster {
             checkpoint_entries: KEEP_ENTRIES,
             ..ReplicaOptions::new(id)
         };
-        let (net, told) = (self.net.clone(), self.told.clone());
-        Replica::start(options, log, Arc::new(store), disk, net, told).await.unwrap()
+        let (net, reported) = (self.net.clone(), self.snapshots.clone());
+        Replica::start(options, log, Arc::new(store), disk, net, reported).await.unwrap()
     }
 
     fn of(&self, id: NodeId) -> Replica {
@@ -199,7 +193,7 @@ impl Cluster {
     async fn catches_up(&self) {
         let newest = self.of(1).applied().max(self.of(2).applied());
         eventually("it catches up", async || self.of(LAGGING).applied() >= newest).await;
-        assert!(self.told.0.load(Ordering::Relaxed) > 0, "nobody heard of the new state");
+        assert!(self.snapshots.0.load(Ordering::Relaxed) > 0, "nobody heard of the new state");
         for id in 1..=3 {
             assert_ne!(self.of(id).status().role, Role::Stopped, "node {id}");
         }

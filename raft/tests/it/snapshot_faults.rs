@@ -1,10 +1,10 @@
-//! Trouble while a snapshot arrives or is sent: a disk that fails stops the node; a full one does not, nor
-//! does a file that is damaged or that nobody wants any more.
+//! Faults during snapshot transfer: a disk error stops the node, but a full disk or a corrupt or abandoned file does
+//! not.
 
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::common::{Nobody, STATE};
+use crate::common::{NoopObserver, STATE};
 use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::raft::VoteRequest;
@@ -21,7 +21,7 @@ use roost_storage::store::{Payload, Store, StoreOptions};
 use tokio::time::{Instant, timeout};
 
 #[async_trait]
-impl PeerTransport for Nobody {
+impl PeerTransport for NoopObserver {
     async fn call(
         &self,
         _target: NodeId,
@@ -35,7 +35,7 @@ impl PeerTransport for Nobody {
 
 /// A replica without any state, as a leader's snapshot finds it.
 async fn replica(disk: &SimDisk) -> Replica {
-    crate::common::replica(disk, ReplicaOptions::new(2), Arc::new(Nobody)).await
+    crate::common::replica(disk, ReplicaOptions::new(2), Arc::new(NoopObserver)).await
 }
 
 async fn ask(replica: &Replica, request: Request) -> Reply {
@@ -66,7 +66,7 @@ async fn send(replica: &Replica, transfer: u64, term: u64, bytes: &Bytes) -> Rep
     send_as(replica, transfer, term, bytes, LAST).await
 }
 
-/// The same, with what is said of where it ends.
+/// Like [`send`], with an explicit end position.
 async fn send_as(
     replica: &Replica,
     transfer: u64,
@@ -137,7 +137,7 @@ async fn a_fault_that_the_store_meets_on_the_way_to_a_peer_stops_the_node() {
 }
 
 #[tokio::test]
-async fn a_full_disk_loses_the_part_and_says_so_and_the_node_goes_on() {
+async fn a_full_disk_loses_the_part_and_reports_it_and_the_node_continues() {
     let disk = SimDisk::new();
     let replica = replica(&disk).await;
     assert!(matches!(part(&replica, 1, 0).await, Reply::SnapshotChunk));
