@@ -9,8 +9,8 @@ use roost_raft::{NodeId, host};
 use crate::group::Group;
 use crate::wire::{Answer, Call, CertificateRequest};
 
-/// How long a peer may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Peer response timeout.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node's access to the cluster CA. All calls may block on disk I/O.
 pub trait Authority: Send + Sync + 'static {
@@ -28,14 +28,14 @@ pub trait Authority: Send + Sync + 'static {
 }
 
 /// Answers a peer that asks for a key. A certificate alone is not enough: it may be that of a node that never joined.
-pub(crate) async fn give_key(
+pub(crate) async fn serve_key(
     group: &Group,
     authority: Option<Arc<dyn Authority>>,
     from: NodeId,
     fingerprint: String,
 ) -> Option<String> {
     let authority = authority.filter(|_| group.replica.is_member(from))?;
-    host::apart(move || authority.key(&fingerprint)).await.ok()?
+    host::run_blocking(move || authority.key(&fingerprint)).await.ok()?
 }
 
 /// Asks the other members for the private key of the authority with this fingerprint, in PEM.
@@ -43,7 +43,7 @@ pub(crate) async fn fetch_key(group: &Group, fingerprint: String) -> Option<Stri
     let call = Call::AuthorityKey { fingerprint };
     let members: Vec<_> = group.peers().collect();
     for (id, member) in members {
-        let deadline = group.deadline(ANSWER_TIMEOUT);
+        let deadline = group.deadline(RESPONSE_TIMEOUT);
         let answer = group.transport.call_new(id, &member, &call, deadline).await;
         if let Some(Answer::AuthorityKey(Some(key))) = answer {
             return Some(key);

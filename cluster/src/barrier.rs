@@ -20,7 +20,7 @@ use crate::wire::{Answer, Call, ClaimTime, ReadPoint, millis};
 
 /// Barriers that may wait on this node.
 const MAX_WAITING: usize = 65_536;
-/// How long one round may take.
+/// Timeout of one round.
 const ROUND_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Pause before the next round after one that failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);

@@ -7,10 +7,11 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use roost_raft::{Replica, Timing};
-use roost_storage::command::{Command, Reach, Wanted};
+use roost_storage::command::{Command, Reach};
 use roost_storage::limits::{
     MAX_BATCH_COMMANDS, MAX_BATCHES_IN_FLIGHT, TARGET_BATCH_BYTES, TARGET_BATCH_REFERENCES,
 };
+use roost_storage::messages::PostRequest;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
 
@@ -18,14 +19,14 @@ use tokio::time::{Instant, sleep_until};
 const BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
 /// Yields before a batch is sent. Its first item wakes the batcher ahead of other tasks that are ready to add theirs.
 const TURNS: usize = 4;
-/// The bytes and references in flight are at most those of so many full batches.
+/// The limit on bytes and references in flight, in full batches.
 const FULL_BATCHES: usize = 4;
 
 /// The quantities that limit a batch, which becomes one log entry.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Size {
     pub(crate) commands: usize,
-    /// Forwarded batches in it, each of which takes one more command to name it.
+    /// Its forwarded batches, each of which adds a header command.
     pub(crate) batches: usize,
     pub(crate) bytes: usize,
     pub(crate) references: usize,
@@ -88,7 +89,7 @@ pub(crate) fn fitting(replica: &Replica, commands: &[Command]) -> usize {
     fit.count().max(1).min(commands.len())
 }
 
-/// How many references a command appends, about.
+/// Estimates the queue references that a command appends.
 pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
     if let Reach::Users(count) = command.reach() {
         return count;
@@ -104,8 +105,8 @@ pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     match command.unguarded() {
         Command::Send { .. }
-        | Command::Post { wanted: Wanted::Message { .. }, .. }
-        | Command::PostKeepingUnread { wanted: Wanted::Message { .. }, .. } => 0,
+        | Command::Post { wanted: PostRequest::Message { .. }, .. }
+        | Command::PostKeepingUnread { wanted: PostRequest::Message { .. }, .. } => 0,
         command => fan_out(replica, command),
     }
 }
@@ -225,10 +226,10 @@ mod tests {
     async fn a_lone_batch_never_waits_and_the_next_waits_a_part_of_the_measured_time() {
         let (sender, mut batches) = queue();
         let wait = async |batches: &mut Batches<usize>| {
-            let began = Instant::now();
+            let started = Instant::now();
             sender.try_send(1).unwrap();
             batches.next(bytes).await;
-            began.elapsed().as_millis()
+            started.elapsed().as_millis()
         };
         assert_eq!(wait(&mut batches).await, 0);
         tokio::time::sleep(Duration::from_millis(128)).await;

@@ -14,12 +14,12 @@ use roost_raft::{MemberNode, NodeId, Replica};
 use tokio::time::Instant;
 
 use crate::options::{Founding, NodeOptions};
-use crate::transport::{Own, Transport};
+use crate::transport::{LocalIdentity, Transport};
 
 /// How often the founding node polls its peers.
-const FORM_EVERY: Duration = Duration::from_millis(200);
+const FORM_INTERVAL: Duration = Duration::from_millis(200);
 /// How often another node greets them while it waits.
-const GREET_EVERY: Duration = Duration::from_secs(1);
+const GREET_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of one poll.
 const FORM_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a node listens for former peers, who call several times a second, before it founds a cluster.
@@ -30,7 +30,7 @@ pub(crate) async fn run(
     options: NodeOptions,
     replica: Replica,
     transport: Transport,
-    own: Own,
+    own: LocalIdentity,
     is_called: Arc<AtomicBool>,
 ) {
     let first = options.peers.keys().next().copied().unwrap_or(options.node_id);
@@ -59,7 +59,7 @@ pub(crate) async fn run(
                 },
                 Err(reason) => wait(reason),
             }
-            jobs::tick_after(FORM_EVERY).await;
+            jobs::tick_after(FORM_INTERVAL).await;
         } else {
             wait(if first == options.node_id && is_called {
                 "a cluster member contacted this node, which has no data, so it does not bootstrap a \
@@ -73,7 +73,7 @@ pub(crate) async fn run(
                 )
             });
             greet_all(&options, &transport).await;
-            jobs::tick_after(GREET_EVERY).await;
+            jobs::tick_after(GREET_INTERVAL).await;
         }
     }
 }
@@ -91,7 +91,7 @@ async fn greet_all(options: &NodeOptions, transport: &Transport) {
 async fn members(
     options: &NodeOptions,
     transport: &Transport,
-    own: &Own,
+    own: &LocalIdentity,
 ) -> Result<BTreeMap<NodeId, MemberNode>, String> {
     let mine = (own.hello)();
     let node = MemberNode {

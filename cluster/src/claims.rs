@@ -22,7 +22,7 @@ const MAX_PER_CALL: usize = 1_000;
 /// Claims that wait for one peer, at most; past that the oldest are dropped.
 const MAX_WAITING: usize = 32 * MAX_PER_CALL;
 
-/// What waits for each peer. A peer has an entry exactly while a task sends to it.
+/// The pending claims for each peer. A peer has an entry exactly while a task sends to it.
 #[derive(Default)]
 struct Queues(Mutex<BTreeMap<NodeId, VecDeque<Claim>>>);
 
@@ -63,7 +63,7 @@ impl Claims {
     }
 
     /// Sends a claim to all peers.
-    pub(crate) fn tell(self: &Arc<Self>, claim: &Claim) {
+    pub(crate) fn broadcast(self: &Arc<Self>, claim: &Claim) {
         for (peer, _) in self.group.peers() {
             if self.queues.add(peer, claim.clone()) {
                 host::spawn(self.clone().send(peer));

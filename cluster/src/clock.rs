@@ -24,10 +24,10 @@ use crate::wire::{Answer, Call, millis};
 const SAME_MS: u64 = 20;
 /// How long the task that follows leaders may outlast its node.
 const LINGER: Duration = Duration::from_secs(1);
-/// Between two attempts to learn the time after a start.
+/// Retry delay for reading the cluster's time after a start.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Timeout for reading the leader's clock.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A sample of a peer's clock.
 #[derive(Debug, Clone, Copy)]
@@ -97,7 +97,7 @@ impl ClusterClock {
 
     /// Whether this node has the cluster's time. Under the initial version the leader may be of a release that does not tell it.
     pub(crate) fn is_known(&self, store: &Store) -> bool {
-        self.is_set() || store.rules() == version::INITIAL
+        self.is_set() || store.active_version() == version::INITIAL
     }
 
     /// Waits up to `timeout` for the cluster's time to be known.
@@ -135,7 +135,7 @@ async fn read_leader(group: &Group, clock: &ClusterClock, leader: NodeId) {
     let (call, began) = (Call::Health { shard: group.shard }, Instant::now());
     let member = group.replica.members().remove(&leader);
     let answer =
-        group.transport.call(leader, member.as_ref(), &call, group.deadline(ANSWER_TIMEOUT));
+        group.transport.call(leader, member.as_ref(), &call, group.deadline(RESPONSE_TIMEOUT));
     if let Ok(Answer::Health(health)) = answer.await {
         clock.compared.lock().1.insert(leader, Reading::of(health.unix_ms, began.elapsed()));
         clock.follow(group.node_id, group.replica.leader());

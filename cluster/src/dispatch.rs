@@ -27,18 +27,18 @@ use crate::live;
 use crate::membership::change::Membership;
 use crate::membership::rejoin;
 use crate::observer::Observer;
-use crate::presence::{MAX_USERS_PER_CALL, TELL_TIMEOUT};
+use crate::presence::{MAX_USERS_PER_CALL, NOTIFY_TIMEOUT};
 use crate::repair;
 use crate::runs::{Refusal, Runs};
 use crate::senders::Senders;
 use crate::traces::Traces;
-use crate::transport::{Answers, Own, check_store, removal_reason};
+use crate::transport::{Answers, LocalIdentity, check_store, removal_reason};
 use crate::wire::{Answer, Call, Declined, Greeting, Hello, NodeChange, NodeHistory, StatePart};
 
 /// Longest deadline that a peer may ask for.
 const MAX_TTL: Duration = Duration::from_secs(60);
 
-/// What this node answers its peers.
+/// Handles calls from peers.
 pub(crate) struct Dispatcher {
     pub(crate) group: Group,
     pub(crate) read_index: Arc<ReadIndex>,
@@ -50,7 +50,7 @@ pub(crate) struct Dispatcher {
     pub(crate) digests: Arc<Digests>,
     pub(crate) latencies: Arc<Latencies>,
     pub(crate) clock_check: Arc<ClockCheck>,
-    pub(crate) own: Own,
+    pub(crate) own: LocalIdentity,
     pub(crate) runs: Arc<Runs>,
     /// Whether a node that has Raft state has greeted this one.
     pub(crate) is_called: Arc<AtomicBool>,
@@ -92,7 +92,7 @@ impl Answers for Dispatcher {
                 self.greeted_with_runs(&greeting).map_or_else(|refusal| refusal, Answer::Greeting)
             }
             Call::Outdated { reason } => {
-                self.runs.told(from, &reason);
+                self.runs.on_notice(from, &reason);
                 Answer::Heard
             }
             Call::WithThresholds { .. } => Answer::Refused("the handshake is over".to_owned()),
@@ -101,7 +101,7 @@ impl Answers for Dispatcher {
             }
             Call::Members => Answer::Members(self.group.replica.members()),
             Call::AuthorityKey { fingerprint } => Answer::AuthorityKey(
-                authority::give_key(&self.group, self.authority.clone(), from, fingerprint).await,
+                authority::serve_key(&self.group, self.authority.clone(), from, fingerprint).await,
             ),
             Call::Raft { shard, .. }
             | Call::Forward { shard, .. }
@@ -166,7 +166,7 @@ impl Answers for Dispatcher {
             Call::ExtendPart { name, part, shorter, rest, .. } => {
                 self.transfer.take(name, part, Some(shorter), rest).await
             }
-            Call::FetchPart { name, part, .. } => self.transfer.give(name, part).await,
+            Call::FetchPart { name, part, .. } => self.transfer.serve_part(name, part).await,
             Call::Filled { index, ttl_ms, .. } => {
                 Answer::Filled(members::fills(&self.files, index, deadline(ttl_ms)).await)
             }
@@ -174,7 +174,7 @@ impl Answers for Dispatcher {
                 Answer::Bucket(Box::pin(peers::answer(&self.group, &self.files, *call)).await)
             }
             Call::Live { applied, events, .. } => {
-                live::told(&self.group, Arc::clone(&self.observer), applied, events).await
+                live::on_peer_events(&self.group, Arc::clone(&self.observer), applied, events).await
             }
             Call::Text { applied, message, request, .. } => {
                 live::asked(&self.group, Arc::clone(&self.observer), applied, message, request)
@@ -182,7 +182,7 @@ impl Answers for Dispatcher {
             }
             Call::NodeHistory { .. } => Answer::NodeHistory(NodeHistory::of(&self.group)),
             Call::Traced { requests, .. } => {
-                self.traces.told(&requests);
+                self.traces.on_peer_traces(&requests);
                 Answer::Heard
             }
             Call::Claim { user, device, time } => {
@@ -207,17 +207,21 @@ impl Answers for Dispatcher {
                 if let NodeChange::Move { node, peer_addr } = &change
                     && *node == from
                 {
-                    self.group.transport.note_moved(from, peer_addr);
+                    self.group.transport.record_moved(from, peer_addr);
                 }
-                Answer::NodesChanged(self.membership.carry_out(change, deadline(ttl_ms)).await)
+                Answer::NodesChanged(self.membership.execute(change, deadline(ttl_ms)).await)
             }
             Call::Removed { reason } => {
-                self.group.transport.removal().told(from, &reason);
+                self.group.transport.removal().on_notice(from, &reason);
                 Answer::Heard
             }
             Call::Typing { applied, conversation, user, .. } => {
                 // The conversation may be newer than what this node has applied.
-                if self.group.replica.wait_applied(applied, self.group.deadline(TELL_TIMEOUT)).await
+                if self
+                    .group
+                    .replica
+                    .wait_applied(applied, self.group.deadline(NOTIFY_TIMEOUT))
+                    .await
                 {
                     self.typing(conversation, &user).await;
                 }

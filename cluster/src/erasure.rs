@@ -42,7 +42,7 @@ pub struct ErasureStatus {
     pub skips_tables: bool,
     /// Whether a pass is running, or about to.
     pub is_running: bool,
-    /// What it waits for.
+    /// The condition that blocks progress.
     pub obstacle: Option<Obstacle>,
     /// When the next scheduled pass begins.
     pub next_pass_ms: u64,
@@ -232,7 +232,7 @@ impl Eraser {
         }
         let (observer, is_first) =
             (observer.clone(), !std::mem::replace(&mut attempt.has_asked_observer, true));
-        let is_done = host::apart(move || observer.erase(is_first)).await?;
+        let is_done = host::run_blocking(move || observer.erase(is_first)).await?;
         Ok((!is_done).then_some(Obstacle::Search))
     }
 

@@ -19,7 +19,7 @@ use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::disk::Disks;
-use crate::disk::shortage::{EvictionBlocked, Gauge, Need};
+use crate::disk::shortage::{DiskAction, EvictionBlocked, Gauge};
 use crate::files::local::Files;
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
@@ -27,9 +27,9 @@ use crate::submit::Submitter;
 
 /// Poll interval for the latest disk measurement.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a node that could not evict waits before it tries again, at least.
+/// Minimum retry delay after a failed eviction.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// It also waits this many times as long as the attempt took.
+/// The delay is also at least this multiple of the attempt's duration.
 const PAUSE_FACTOR: u32 = 9;
 /// How long the parts of evicted files may take to leave the disk.
 const REMOVAL: Duration = Duration::from_secs(5);
@@ -70,7 +70,7 @@ pub(crate) async fn run(evictor: &Evictor) {
     let mut progress = Progress::default();
     while jobs::tick().await {
         if let Some(blocked) = jobs::report(progress.poll(evictor).await) {
-            evictor.disks.note_blocked(evictor.group.node_id, blocked);
+            evictor.disks.record_blocked(evictor.group.node_id, blocked);
         }
     }
 }
@@ -121,15 +121,17 @@ impl Progress {
             return Ok(None);
         }
         let is_owed = reclaimed != eviction.rounds;
-        let need = if enabled { gauge.need() } else { Need::Nothing };
+        let need = if enabled { gauge.need() } else { DiskAction::Nothing };
         if !is_owed && !is_awaited {
             let blocked = match need {
-                Need::Nothing => Some(None),
-                Need::OtherFiles => Some(Some(EvictionBlocked::OtherFiles)),
-                Need::Evict { .. } if evictor.group.store().rules() < version::EVICTION => {
+                DiskAction::Nothing => Some(None),
+                DiskAction::OtherFiles => Some(Some(EvictionBlocked::OtherFiles)),
+                DiskAction::Evict { .. }
+                    if evictor.group.store().active_version() < version::EVICTION =>
+                {
                     Some(Some(EvictionBlocked::Upgrading))
                 }
-                Need::Evict { .. } => None,
+                DiskAction::Evict { .. } => None,
             };
             if let Some(blocked) = blocked {
                 self.blocked = None;
@@ -143,9 +145,9 @@ impl Progress {
         {
             return Ok(Some(why).filter(|_| enabled));
         }
-        let began = Instant::now();
+        let started = Instant::now();
         let may_wait = !is_owed && !is_awaited;
-        if may_wait && self.counts_files_at.is_some_and(|at| began < at) {
+        if may_wait && self.counts_files_at.is_some_and(|at| started < at) {
             return Ok(None);
         }
         let peak = self.reclaim(evictor, gauge, is_owed || is_awaited && gauge.is_short()).await?;
@@ -155,12 +157,12 @@ impl Progress {
             && let Some(pause) = evictor.files_first().await?
         {
             self.counts_files_at =
-                Some(Instant::now() + pause.max(PAUSE_FACTOR * began.elapsed()).min(RETRY_AFTER));
+                Some(Instant::now() + pause.max(PAUSE_FACTOR * started.elapsed()).min(RETRY_AFTER));
             return Ok(None);
         }
         let peak = peak + self.returned_during(eviction).unwrap_or(0);
         let blocked = evictor.decide(eviction, enabled, peak).await?;
-        let until = Instant::now() + RETRY_AFTER.max(PAUSE_FACTOR * began.elapsed());
+        let until = Instant::now() + RETRY_AFTER.max(PAUSE_FACTOR * started.elapsed());
         self.blocked = blocked.map(|why| (eviction.version, why, until));
         Ok(blocked.filter(|_| enabled))
     }
@@ -281,25 +283,25 @@ impl Evictor {
         else {
             return Ok(None);
         };
-        let Need::Evict { wanted, .. } = gauge.need() else { return Ok(None) };
+        let DiskAction::Evict { target_bytes, .. } = gauge.need() else { return Ok(None) };
         let (held, idle) = self.without_unheld(gauge).await?;
-        if self.evict_unsent(idle, wanted).await {
+        if self.evict_unsent(idle, target_bytes).await {
             return Ok(Some(REMOVAL));
         }
         Ok((gauge.is_short() && !held.is_short()).then_some(POLL_INTERVAL))
     }
 
-    /// Ends the oldest of these files, up to `wanted` bytes; whether there were any.
-    async fn evict_unsent(&self, idle: Vec<(FileId, u64)>, mut wanted: u64) -> bool {
+    /// Ends the oldest of these files, up to `target_bytes` bytes; whether there were any.
+    async fn evict_unsent(&self, idle: Vec<(FileId, u64)>, mut target_bytes: u64) -> bool {
         let mut files = Vec::new();
         for (id, bytes) in idle.into_iter().filter(|(_, bytes)| *bytes > 0) {
-            files.extend((wanted > 0).then_some(id));
-            wanted = wanted.saturating_sub(bytes);
+            files.extend((target_bytes > 0).then_some(id));
+            target_bytes = target_bytes.saturating_sub(bytes);
         }
         for some in files.chunks(FILES_PER_STEP) {
             // Reading all files takes time, in which space may have returned.
             let gauge = self.disks.measure(self.group.store()).await.map(Gauge::with_held_log);
-            if !gauge.is_some_and(|it| matches!(it.need(), Need::Evict { .. })) {
+            if !gauge.is_some_and(|it| matches!(it.need(), DiskAction::Evict { .. })) {
                 break;
             }
             let command = Command::File(FileCommand::EvictUnsent { files: some.to_vec() });
@@ -316,11 +318,11 @@ impl Evictor {
 
     async fn plan(&self, gauge: Gauge, eviction: Eviction) -> io::Result<Forecast> {
         let (gauge, _) = self.without_unheld(gauge).await?;
-        let (wanted, least) = match gauge.need() {
-            Need::Nothing => return Ok(Ok(None)),
-            Need::OtherFiles => return Ok(Err(EvictionBlocked::OtherFiles)),
-            Need::Evict { wanted, least } => {
-                (gauge.usage.without_search(wanted), gauge.usage.without_search(least))
+        let (target_bytes, least) = match gauge.need() {
+            DiskAction::Nothing => return Ok(Ok(None)),
+            DiskAction::OtherFiles => return Ok(Err(EvictionBlocked::OtherFiles)),
+            DiskAction::Evict { target_bytes, least } => {
+                (gauge.usage.without_search(target_bytes), gauge.usage.without_search(least))
             }
         };
         let store = self.group.store().clone();
@@ -328,11 +330,11 @@ impl Evictor {
             return Ok(Err(EvictionBlocked::TooFewMessages));
         };
         let survey = move || {
-            let mut survey = EvictionSurvey::new(wanted, newest_ms.min(store.now_ms()));
+            let mut survey = EvictionSurvey::new(target_bytes, newest_ms.min(store.now_ms()));
             while !survey.has_ended() {
                 store.view(|view| view.survey(&mut survey))?;
             }
-            Ok::<_, Fault>(survey.plan(wanted).or_else(|| survey.plan(least)))
+            Ok::<_, Fault>(survey.plan(target_bytes).or_else(|| survey.plan(least)))
         };
         Ok(host::blocking(survey).await?.map(Some).ok_or(EvictionBlocked::TooFewMessages))
     }

@@ -1,8 +1,8 @@
 //! Whether this node is fit to serve, as a voter or as a [replica](crate::membership::roles).
 //!
-//! A majority goes on without it, so it must notice by itself that it is cut off or behind: its idle clients would
-//! otherwise wait for pushes that never come. It regularly asks the leader for a [read index](crate::barrier), which every
-//! release answers and a majority confirms, and checks that it applies that entry in time.
+//! A majority continues without it, so it must detect its own partition or lag: its idle clients would otherwise wait
+//! for pushes that never come. It regularly asks the leader for a [read index](crate::barrier), which every release
+//! answers and a majority confirms, and checks that it applies that entry in time.
 
 use std::fmt;
 use std::pin::pin;
@@ -23,9 +23,8 @@ use crate::health::hung_disk::Stall;
 use crate::membership::handover::Handover;
 use crate::observer::Observer;
 
-/// Between two checks.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// Between two attempts while this node is out of touch or behind.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Retry delay while this node is disconnected or lagging.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How long a replica that leads may take to transfer leadership.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -70,9 +69,9 @@ pub(crate) struct Fitness {
     pub(crate) verdict: Mutex<Option<Unfit>>,
 }
 
-/// Whether this replica takes no more of the log: its disk is full, and nobody stops writing for it. If the voters are short
-/// of space too it goes on, or it would never see the deletions that relieve them all. It also does once what they
-/// hold fits on it again.
+/// Whether this replica rejects further log entries: its disk is full, and writes do not stop for a replica. It still
+/// accepts them if the voters are also low on space, or it would miss the deletions that free space everywhere. It also
+/// resumes once their data fits on its disk again.
 pub(crate) fn refuses_log(group: &Group, disks: &Disks) -> bool {
     is_full_replica(group, disks) && !disks.is_scarce() && !disks.fits_again()
 }
@@ -83,11 +82,11 @@ fn is_full_replica(group: &Group, disks: &Disks) -> bool {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("fitness", CHECK_EVERY)
+    Job::every("fitness", CHECK_INTERVAL)
 }
 
 pub(crate) async fn watch(fitness: &Fitness, observer: &Arc<dyn Observer>) {
-    let mut pause = CHECK_EVERY;
+    let mut pause = CHECK_INTERVAL;
     while jobs::tick_after(pause).await {
         if fitness.group.replica.is_replica(fitness.group.node_id)
             && fitness.group.replica.status().role == Role::Leader
@@ -113,7 +112,7 @@ pub(crate) async fn watch(fitness: &Fitness, observer: &Arc<dyn Observer>) {
             observer.turn_away();
         }
         let is_late = unfit.is_some_and(|why| why != Unfit::DiskFull);
-        pause = if is_late { RETRY_PAUSE } else { CHECK_EVERY };
+        pause = if is_late { RETRY_PAUSE } else { CHECK_INTERVAL };
     }
 }
 

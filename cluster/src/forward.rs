@@ -38,7 +38,7 @@ use crate::wire::{Answer, Call, Declined, Origin, Predecessor, millis};
 pub(crate) const MAX_WAITING_COMMANDS: usize = 65_536;
 /// Bytes of command content that may wait on this node.
 pub(crate) const MAX_WAITING_BYTES: usize = 64 * 1024 * 1024;
-/// How long one attempt may take before the leader is looked for again.
+/// Timeout of one attempt, after which the leader is resolved again.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause before the next attempt when there is no better sign to wait for.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -187,7 +187,7 @@ impl<'a> Window<'a> {
 
     fn is_open(&self) -> bool {
         self.batches.is_empty()
-            || (self.route.group.store().rules() >= version::PIPELINING
+            || (self.route.group.store().active_version() >= version::PIPELINING
                 && self
                     .batches
                     .iter()
@@ -201,8 +201,9 @@ impl<'a> Window<'a> {
         let origin =
             Origin { incarnation: self.route.incarnation, batch: self.last_number, attempt: 0 };
         let deadline = commands.iter().map(|it| it.deadline).max().unwrap_or_else(Instant::now);
-        let place = self.batches.len();
-        let is_applied_once = self.route.group.store().rules() >= version::FORWARDED_BATCHES;
+        let index = self.batches.len();
+        let is_applied_once =
+            self.route.group.store().active_version() >= version::FORWARDED_BATCHES;
         self.batches.push_back(Batch {
             origin,
             commands,
@@ -212,11 +213,11 @@ impl<'a> Window<'a> {
             is_applied_once,
             state: State::Unsent,
         });
-        if place > 0
+        if index > 0
             && let Some(target) = self.target
             && target.known == self.route.group.replica.leader()
         {
-            self.send_from(place, target);
+            self.send_from(index, target);
         }
     }
 
@@ -225,10 +226,10 @@ impl<'a> Window<'a> {
             self.is_paused = false;
             return;
         };
-        let Some(place) = self.batches.iter().position(|it| it.origin.batch == number) else {
+        let Some(position) = self.batches.iter().position(|it| it.origin.batch == number) else {
             return;
         };
-        let (batch, mut hint) = (&mut self.batches[place], None);
+        let (batch, mut hint) = (&mut self.batches[position], None);
         batch.state = match result {
             Attempted::Done(index, outcomes) if outcomes.len() == batch.commands.len() => {
                 State::Ended(Ok((index, outcomes)))
@@ -245,7 +246,7 @@ impl<'a> Window<'a> {
             // The entry may be in the log, and with the others: it is the replica that stopped.
             Attempted::Stopped => State::Ended(Err(stopped(true))),
         };
-        if place == 0 && matches!(batch.state, State::Unsent) {
+        if position == 0 && matches!(batch.state, State::Unsent) {
             let until = batch.deadline.min(Instant::now() + RETRY_PAUSE);
             self.hint = hint;
             if hint.is_none() {
@@ -254,7 +255,7 @@ impl<'a> Window<'a> {
         }
     }
 
-    /// Sends nothing until there is another leader than this, or the time has come.
+    /// Pauses until the leader differs from `known`, or until the deadline.
     fn pause(&mut self, known: Option<NodeId>, until: Instant) {
         self.is_paused = true;
         let changed =
@@ -310,11 +311,11 @@ impl<'a> Window<'a> {
     fn send_from(&mut self, first: usize, target: Target) {
         self.target = Some(target);
         let (mut after, mut bytes) = (None, 0);
-        for (place, batch) in self.batches.iter_mut().enumerate() {
+        for (index, batch) in self.batches.iter_mut().enumerate() {
             bytes += batch.bytes;
-            if place >= first && matches!(batch.state, State::Unsent) {
+            if index >= first && matches!(batch.state, State::Unsent) {
                 // It is abandoned once it is the oldest, and nothing can be applied behind it until then.
-                if place > 0 && batch.deadline <= Instant::now() {
+                if index > 0 && batch.deadline <= Instant::now() {
                     return;
                 }
                 // It crosses a link to the leader and one from there, behind the earlier ones.
@@ -336,7 +337,7 @@ impl<'a> Window<'a> {
                     .push(result.map(move |it| Event::Attempted(origin.batch, target, it)).boxed());
             }
             after = Some(Predecessor {
-                settled: batch.origin.batch - place as u64 - 1,
+                settled: batch.origin.batch - index as u64 - 1,
                 len: batch.commands.len() as u32,
                 attempt: matches!(batch.state, State::InFlight).then_some(batch.origin.attempt),
             });
@@ -389,7 +390,7 @@ fn finish(batch: Vec<Waiting>, index: u64, outcomes: Vec<Outcome>, unknown: bool
     }
 }
 
-/// Where an attempt goes.
+/// The destination of an attempt.
 #[derive(Clone, Copy)]
 struct Target {
     leader: NodeId,
@@ -430,7 +431,7 @@ async fn attempt(
     let another = |newest| newest != leader && Some(newest) != known;
     let answer = tokio::select! {
         answer = route.group.transport.call(leader, node.as_ref(), &call, deadline) => answer,
-        // Another leader is known by now: no use in waiting for the old one's answer.
+        // The leader has changed, so stop waiting for the old one.
         Some(_) = route.group.replica.wait_leader(another, deadline) => return Attempted::Unknown,
     };
     match answer {

@@ -27,26 +27,26 @@ use crate::submit::Submitter;
 /// Minimum interval between scans for expired reports. No other scan has a longer one.
 pub const EXPIRE_EVERY: Duration = Duration::from_secs(10 * 60);
 /// Minimum interval between scans for expired or released messages, and for long queues.
-const TRIM_EVERY: Duration = Duration::from_secs(10);
+const TRIM_INTERVAL: Duration = Duration::from_secs(10);
 /// A search that lasts longer saves its position. A shorter one is not worth the writes.
 const RESUMABLE_AFTER: Duration = Duration::from_secs(30);
 /// Minimum interval between scans for deleted users, who are few.
-const ERASE_EVERY: Duration = Duration::from_secs(1);
+const ERASE_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause between the steps of a scan.
-const STEP_EVERY: Duration = Duration::from_secs(1);
+const STEP_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause between steps while a disk is nearly full.
-const URGENT_STEP_EVERY: Duration = Duration::from_millis(5);
+const URGENT_STEP_INTERVAL: Duration = Duration::from_millis(5);
 /// Scans and deletions each have a 10% duty cycle: the pause after the work is this multiple of its duration.
 const PAUSE_FACTOR: u32 = 9;
-/// Between two proposals, at most.
-const LONGEST_PAUSE: Duration = Duration::from_millis(100);
-/// How long a proposal may take. What is not done is found again.
+/// Maximum pause between proposals.
+const MAX_PAUSE: Duration = Duration::from_millis(100);
+/// Proposal timeout. The next scan finds any unfinished work again.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Conversations per step in a simulation, which has few.
 const SIMULATED_STEP: usize = 16;
 
-/// What the searches need to propose deletions.
+/// The context in which scans propose deletions.
 pub(crate) struct Collector {
     pub(crate) group: Group,
     pub(crate) clock_check: Arc<ClockCheck>,
@@ -55,14 +55,14 @@ pub(crate) struct Collector {
 }
 
 /// A recurring, incremental scan of the store.
-struct Search<S> {
+struct Scan<S> {
     every: Duration,
     /// After a step that found nothing.
     pause: Duration,
     /// Describes its findings in log messages.
     found: &'static str,
     begin: fn() -> S,
-    /// Takes the next step: what has to be proposed at this time.
+    /// Runs the next scan step, and returns the commands to propose at the given time.
     step: fn(&View<'_>, &mut S, u64) -> Result<Vec<Command>, Fault>,
     /// Whether it has seen everything.
     has_ended: fn(&S) -> bool,
@@ -77,18 +77,18 @@ fn until_empty(found: impl IntoIterator<Item = Command>, is_done: &mut bool) -> 
 
 /// Starts a job for each search.
 pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
-    Search {
-        every: expire_every.min(TRIM_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(TRIM_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "deleted expired messages",
         begin: || ExpirySearch::default(),
         step: |view, search, now_ms| view.expired(search, now_ms),
         has_ended: ExpirySearch::has_ended,
     }
     .start(collector, "message_expiry");
-    Search {
-        every: expire_every.min(TRIM_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(TRIM_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "deleted messages that are no longer retained",
         begin: || match host::is_simulated() {
             true => ReleaseSearch::in_steps_of(SIMULATED_STEP),
@@ -98,81 +98,81 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
         has_ended: ReleaseSearch::has_ended,
     }
     .start(collector, "retention");
-    Search {
-        every: expire_every.min(TRIM_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(TRIM_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "trimmed the oldest queue items",
         begin: || TrimSearch::default(),
         step: |view, search, now_ms| view.overfull(search, now_ms),
         has_ended: TrimSearch::has_ended,
     }
     .start(collector, "queue_limits");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "removed deleted users from their conversations and relations",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.erasures()?, is_done)),
         has_ended: |is_done| *is_done,
     }
     .start(collector, "user_deletion");
-    Search {
-        every: expire_every.min(STEP_EVERY),
-        pause: URGENT_STEP_EVERY,
+    Scan {
+        every: expire_every.min(STEP_INTERVAL),
+        pause: URGENT_STEP_INTERVAL,
         found: "evicted the oldest messages and queue items",
         begin: Sweep::new,
         step: |view, sweep, now_ms| sweep.step(view, now_ms),
         has_ended: |sweep| sweep.has_ended,
     }
     .start(collector, "eviction_sweep");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "indexed references to users in data from before the upgrade",
         begin: TraceSearch::default,
         step: |view, search, _| view.unindexed(search),
         has_ended: TraceSearch::has_ended,
     }
     .start(collector, "user_index_migration");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "converted large conversations to streams, or removed the members of deleted ones",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.stream_steps(), is_done)),
         has_ended: |is_done| *is_done,
     }
     .start(collector, "large_conversations");
-    Search {
-        every: expire_every.min(TRIM_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(TRIM_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "created streams for large conversations, or deleted events that no queue has",
         begin: StreamSearch::default,
         step: |view, search, _| view.stream_upkeep(search),
         has_ended: StreamSearch::has_ended,
     }
     .start(collector, "stream_cleanup");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "deleted files that nothing holds",
         begin: FileSearch::default,
         step: |view, search, now_ms| view.unheld_files(search, now_ms),
         has_ended: FileSearch::has_ended,
     }
     .start(collector, "file_deletion");
-    Search {
+    Scan {
         every: expire_every,
-        pause: STEP_EVERY,
+        pause: STEP_INTERVAL,
         found: "deleted reports that were open for too long",
         begin: || false,
         step: |view, is_done, now_ms| Ok(until_empty(view.expired_reports(now_ms)?, is_done)),
         has_ended: |is_done| *is_done,
     }
     .start(collector, "report_expiry");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "indexed the names of users and conversations from before the upgrade",
         begin: || false,
         step: |view, is_done, _| {
@@ -181,18 +181,18 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
         has_ended: |is_done| *is_done,
     }
     .start(collector, "name_index_migration");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "indexed the lifetimes of messages from before the upgrade",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.expiry_migration_steps()?, is_done)),
         has_ended: |is_done| *is_done,
     }
     .start(collector, "expiry_index_migration");
-    Search {
-        every: expire_every.min(ERASE_EVERY),
-        pause: STEP_EVERY,
+    Scan {
+        every: expire_every.min(ERASE_INTERVAL),
+        pause: STEP_INTERVAL,
         found: "removed the records that deletions had left",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.garbage_step()?, is_done)),
@@ -252,8 +252,8 @@ impl Sweep {
 }
 
 /// The state that a scan carries to the next one, and across restarts and leader changes. None by default.
-trait Carried: Sized + Send + 'static {
-    /// The next search, if it begins with what this one has learned.
+trait ScanState: Sized + Send + 'static {
+    /// The next scan, if it inherits state from this one.
     fn next(self) -> Option<Self> {
         None
     }
@@ -262,20 +262,20 @@ trait Carried: Sized + Send + 'static {
 }
 
 // These read an index, or a position in the replicated state.
-impl Carried for bool {}
-impl Carried for ExpirySearch {}
-impl Carried for StreamSearch {}
+impl ScanState for bool {}
+impl ScanState for ExpirySearch {}
+impl ScanState for StreamSearch {}
 // These conclude from a whole pass that nothing is left.
-impl Carried for Sweep {}
-impl Carried for TraceSearch {}
+impl ScanState for Sweep {}
+impl ScanState for TraceSearch {}
 
-impl Carried for FileSearch {
+impl ScanState for FileSearch {
     fn next(self) -> Option<Self> {
         Some(self.again())
     }
 }
 
-impl Carried for ReleaseSearch {
+impl ScanState for ReleaseSearch {
     fn load(&mut self, saved: &Positions) {
         self.resume(saved.retention.clone());
     }
@@ -285,7 +285,7 @@ impl Carried for ReleaseSearch {
     }
 }
 
-impl Carried for TrimSearch {
+impl ScanState for TrimSearch {
     fn load(&mut self, saved: &Positions) {
         self.resume(saved.queues.clone());
     }
@@ -295,7 +295,7 @@ impl Carried for TrimSearch {
     }
 }
 
-impl<S: Carried> Search<S> {
+impl<S: ScanState> Scan<S> {
     fn start(self, collector: &Arc<Collector>, name: &str) {
         let job = Job::every(name, self.every).on_leader();
         collector
@@ -305,22 +305,22 @@ impl<S: Carried> Search<S> {
     }
 }
 
-async fn run<S: Carried>(collector: &Collector, search: &Search<S>) {
+async fn run<S: ScanState>(collector: &Collector, search: &Scan<S>) {
     // A new leader begins soon, or frequent elections would postpone a rare search for ever.
-    let (mut rest, mut last) = (search.every.min(TRIM_EVERY), None);
+    let (mut rest, mut last) = (search.every.min(TRIM_INTERVAL), None);
     while jobs::tick_after(rest).await {
-        let began = Instant::now();
-        let mut looked = last.take().and_then(S::next).unwrap_or_else(search.begin);
-        looked.load(&collector.progress.positions.lock());
+        let started = Instant::now();
+        let mut scan = last.take().and_then(S::next).unwrap_or_else(search.begin);
+        scan.load(&collector.progress.positions.lock());
         let mut all = 0;
-        while let Some((further, found)) = step(collector, search, looked).await {
-            (looked, all) = (further, all + found);
-            let has_ended = (search.has_ended)(&looked);
-            if has_ended || began.elapsed() >= RESUMABLE_AFTER {
-                looked.save(&mut collector.progress.positions.lock());
+        while let Some((further, found)) = step(collector, search, scan).await {
+            (scan, all) = (further, all + found);
+            let has_ended = (search.has_ended)(&scan);
+            if has_ended || started.elapsed() >= RESUMABLE_AFTER {
+                scan.save(&mut collector.progress.positions.lock());
             }
             if has_ended {
-                last = Some(looked);
+                last = Some(scan);
                 break;
             }
             // What was found took its own time.
@@ -333,7 +333,7 @@ async fn run<S: Carried>(collector: &Collector, search: &Search<S>) {
         }
         // Rescan sooner after deletions, since more are likely. An aborted scan spent most of its time waiting.
         let rests = if all > 0 { 1 } else { PAUSE_FACTOR };
-        let looked_for = if last.is_some() { began.elapsed() } else { Duration::ZERO };
+        let looked_for = if last.is_some() { started.elapsed() } else { Duration::ZERO };
         rest = search.every.max(rests * looked_for);
     }
 }
@@ -342,7 +342,7 @@ async fn run<S: Carried>(collector: &Collector, search: &Search<S>) {
 /// is more urgent.
 async fn step<S: Send + 'static>(
     collector: &Collector,
-    search: &Search<S>,
+    search: &Scan<S>,
     mut looked: S,
 ) -> Option<(S, usize)> {
     if !jobs::is_wanted() {
@@ -361,15 +361,15 @@ async fn step<S: Send + 'static>(
     };
     let count = found.iter().map(Vec::len).sum();
     if count > 0
-        && collector.group.store().rules() >= version::SETTLED_TIME
+        && collector.group.store().active_version() >= version::SETTLED_TIME
         && !collector.clock_check.propose(&collector.group).await
     {
         return None;
     }
     for mut entry in found {
-        let began = Instant::now();
+        let started = Instant::now();
         legacy::recheck_deletion(&collector.group, &mut entry, now_ms).await?;
-        let deadline = began + collector.group.timing().scale(TIMEOUT);
+        let deadline = started + collector.group.timing().scale(TIMEOUT);
         let submitted: Vec<_> = entry
             .into_iter()
             .map(|command| collector.submitter.submit(command, deadline))
@@ -383,7 +383,7 @@ async fn step<S: Send + 'static>(
             }
         }
         // Pause so that sends can interleave.
-        jobs::tick_after((PAUSE_FACTOR * began.elapsed()).min(LONGEST_PAUSE)).await;
+        jobs::tick_after((PAUSE_FACTOR * started.elapsed()).min(MAX_PAUSE)).await;
     }
     jobs::report(Ok::<_, Fault>((looked, count)))
 }

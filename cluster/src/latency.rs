@@ -1,8 +1,7 @@
-//! Measuring round trips and syncs, and saying when the timers do not fit them.
+//! Measures round-trip and sync latency, and warns if the timers are too short for it.
 //!
-//! Nothing here needs a leader or a membership, and a probe waits far longer than any timer: the figures matter most
-//! where the timers are too short for the cluster to form. Nodes tell each other what they need, so that all name the
-//! same value.
+//! This needs no leader or membership, and probes wait far longer than any timer, since the measurements matter most
+//! when the cluster cannot form. Nodes exchange their results, so that all recommend the same value.
 
 mod figures;
 
@@ -15,7 +14,7 @@ use roost_raft::jobs::{self, Job};
 use roost_raft::{MemberNode, NodeId, Replica, Role, host};
 use tokio::time::Instant;
 
-use self::figures::{Figures, Samples};
+use self::figures::{LatencyStats, Samples};
 use crate::group::Group;
 use crate::health::agreement::ClockTrust;
 use crate::transport::Transport;
@@ -24,7 +23,7 @@ use crate::wire::{Answer, Call, Report};
 pub use self::figures::{LatencyAdvice, LatencyStatus, PeerLatency};
 
 /// The time between two probes of a peer.
-const PROBE_EVERY: Duration = Duration::from_secs(2);
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// The number and interval of the first probes after startup.
 const FIRST_PROBES: (usize, Duration) = (8, Duration::from_millis(250));
 /// A warning that still applies is repeated after this time.
@@ -35,7 +34,7 @@ const WITHDRAW_AFTER: Duration = Duration::from_secs(30);
 /// Local latency measurements and the peers' reports.
 #[derive(Default)]
 pub(crate) struct Latencies {
-    figures: Mutex<Figures>,
+    figures: Mutex<LatencyStats>,
     /// Peers with a probe in flight.
     probing: Mutex<BTreeSet<NodeId>>,
 }
@@ -84,18 +83,19 @@ impl Latencies {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("latency_probes", PROBE_EVERY)
+    Job::every("latency_probes", PROBE_INTERVAL)
 }
 
 pub(crate) async fn run(group: &Group, latencies: &Arc<Latencies>) {
     let (mut synced, mut warned) = ((0, 0.0), Warned::default());
     for round in 0.. {
-        jobs::tick_after(if round < FIRST_PROBES.0 { FIRST_PROBES.1 } else { PROBE_EVERY }).await;
+        jobs::tick_after(if round < FIRST_PROBES.0 { FIRST_PROBES.1 } else { PROBE_INTERVAL })
+            .await;
         let peers = peers(group);
         {
             let mut figures = latencies.figures.lock();
             figures.peers.retain(|peer, _| peers.contains_key(peer));
-            note_syncs(group, &mut synced, &mut figures.syncs);
+            record_syncs(group, &mut synced, &mut figures.syncs);
         }
         for (peer, member) in peers {
             if latencies.probing.lock().insert(peer) {
@@ -120,7 +120,7 @@ fn peers(group: &Group) -> BTreeMap<NodeId, Option<MemberNode>> {
 }
 
 /// Notes the mean time of the log's syncs since `before`, which is their count and their total in seconds.
-fn note_syncs(group: &Group, before: &mut (u64, f64), samples: &mut Samples) {
+fn record_syncs(group: &Group, before: &mut (u64, f64), samples: &mut Samples) {
     let syncs = group.replica.syncs();
     let now: (u64, f64) =
         (syncs.counts().iter().map(|(_, count)| count).sum(), syncs.total_seconds());
@@ -165,7 +165,7 @@ pub(crate) async fn ask(group: &Group, peer: NodeId, deadline: Instant) -> Optio
 #[derive(Default)]
 struct Warned {
     /// The value that it named, and when.
-    said: Option<(Duration, Instant)>,
+    last_warning: Option<(Duration, Instant)>,
     /// When a warning last applied.
     applied: Option<Instant>,
 }
@@ -175,13 +175,16 @@ impl Warned {
         let now = Instant::now();
         if let Some(advice) = advice {
             self.applied = Some(now);
-            if self.said.is_none_or(|(said, at)| advice.value > said || now - at >= REPEAT_AFTER) {
+            if self
+                .last_warning
+                .is_none_or(|(warned, at)| advice.value > warned || now - at >= REPEAT_AFTER)
+            {
                 tracing::warn!("{advice}");
-                self.said = Some((advice.value, now));
+                self.last_warning = Some((advice.value, now));
             }
         } else if self.applied.take_if(|at| now - *at >= WITHDRAW_AFTER).is_some() {
             tracing::info!("--peer-latency fits the measured round trips and syncs again");
-            self.said = None;
+            self.last_warning = None;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Signals, and the pieces of streaming messages, between nodes: soft state, never in the log.
 //!
-//! The node that a sender is connected to tells all others, in order. Each looks up the recipients in its own store.
+//! The node that a sender is connected to relays them to all others, in order. Each looks up the recipients in its own
+//! store.
 
 use std::io;
 use std::sync::Arc;
@@ -10,28 +11,28 @@ use roost_storage::model::ConversationId;
 
 use crate::group::Group;
 use crate::observer::Observer;
-use crate::presence::TELL_TIMEOUT;
+use crate::presence::NOTIFY_TIMEOUT;
 use crate::wire::{Answer, LiveEvent, TextRequest};
 
 /// Passes a peer's events on, once this node has applied what that one had. If it cannot do so soon, they are lost.
-pub(crate) async fn told(
+pub(crate) async fn on_peer_events(
     group: &Group,
     observer: Arc<dyn Observer>,
     applied: u64,
     events: Vec<LiveEvent>,
 ) -> Answer {
-    if !group.replica.wait_applied(applied, group.deadline(TELL_TIMEOUT)).await {
+    if !group.replica.wait_applied(applied, group.deadline(NOTIFY_TIMEOUT)).await {
         return Answer::Gaps(Vec::new());
     }
     let store = group.store().clone();
-    let tell = move || Ok::<_, io::Error>(store.try_view(|view| observer.live(view, events)));
-    match host::blocking(tell).await {
+    let notify = move || Ok::<_, io::Error>(store.try_view(|view| observer.live(view, events)));
+    match host::blocking(notify).await {
         Ok(Some(Ok(gaps))) => Answer::Gaps(gaps),
         _ => Answer::Gaps(Vec::new()),
     }
 }
 
-/// Answers a peer's request about a text, if this node leads or is asked for its own.
+/// Answers a peer's request for a streaming text, if this node leads or its local copy is requested.
 pub(crate) async fn asked(
     group: &Group,
     observer: Arc<dyn Observer>,
@@ -44,7 +45,7 @@ pub(crate) async fn asked(
     let ask =
         move || Ok::<_, io::Error>(store.try_view(|view| observer.text(view, &message, &request)));
     if may_answer
-        && group.replica.wait_applied(applied, group.deadline(TELL_TIMEOUT)).await
+        && group.replica.wait_applied(applied, group.deadline(NOTIFY_TIMEOUT)).await
         && let Ok(Some(Ok(text))) = host::blocking(ask).await
     {
         return Answer::Text(text);

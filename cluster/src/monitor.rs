@@ -49,9 +49,9 @@ const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const STARTUP_POLLS: usize = 20;
 /// How long a new cluster with a leader waits for the newest version before it is ready without it: a member is down,
 /// or runs an older version.
-const FORMING: Duration = Duration::from_secs(10);
-/// How long a peer may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const FORMATION_TIMEOUT: Duration = Duration::from_secs(10);
+/// Peer response timeout.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How far the log may fill the disk, in percent: for any node that may return, and for those that are catching up.
 const LOG_FILLS_TO: [u64; 2] = [70, 95];
@@ -85,11 +85,11 @@ pub(crate) async fn run(monitor: &Monitor) {
     let mut led_since = None;
     while jobs::tick_after(pause.min(FAST_POLL_INTERVAL)).await {
         // A call that failed may be the first sign of a lost peer.
-        let trouble = monitor.group.transport.trouble();
-        let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), trouble)).await;
+        let call_failed = monitor.group.transport.wait_for_failure();
+        let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), call_failed)).await;
         pause = monitor.poll().await;
         // Until then, a new cluster refuses what older versions do not know.
-        if startup_polls > 0 && monitor.group.store().rules() < version::NEWEST {
+        if startup_polls > 0 && monitor.group.store().active_version() < version::NEWEST {
             (pause, startup_polls) = (STARTUP_POLL_INTERVAL, startup_polls - 1);
         }
         if monitor.is_forming() {
@@ -97,7 +97,7 @@ pub(crate) async fn run(monitor: &Monitor) {
             if monitor.group.replica.leader().is_some() {
                 pause = STARTUP_POLL_INTERVAL;
                 let is_over = led_since.get_or_insert_with(Instant::now).elapsed()
-                    >= monitor.group.timing().scale(FORMING);
+                    >= monitor.group.timing().scale(FORMATION_TIMEOUT);
                 monitor.formed.fetch_or(is_over, Ordering::Relaxed);
             }
         }
@@ -107,18 +107,19 @@ pub(crate) async fn run(monitor: &Monitor) {
 impl Monitor {
     /// Whether this is a new cluster, whose newest version is about to be activated.
     pub(crate) fn is_forming(&self) -> bool {
-        !self.formed.load(Ordering::Relaxed) && self.group.store().rules() == version::INITIAL
+        !self.formed.load(Ordering::Relaxed)
+            && self.group.store().active_version() == version::INITIAL
     }
 
     /// Polls all nodes. Returns the delay until the next poll.
     async fn poll(&self) -> Duration {
         let status = self.group.replica.status();
         let voters: BTreeSet<NodeId> = status.voters.iter().copied().gather();
-        self.group.transport.note_members(&status.members);
+        self.group.transport.record_members(&status.members);
         // Before the first answer: the clock may jump while a later one is waited for.
         let began = (Instant::now(), host::unix_ms());
         let (greeted, (answers, ahead_ms, readings)) =
-            join(legacy::greet_peers(&self.group, ANSWER_TIMEOUT), ask_all(&self.group)).await;
+            join(legacy::greet_peers(&self.group, RESPONSE_TIMEOUT), ask_all(&self.group)).await;
         let clocks = agreement::clocks(self.group.node_id, &voters, &ahead_ms);
         self.clock.compared(clocks.clone(), readings);
         self.clock.follow(self.group.node_id, self.group.replica.leader());
@@ -126,11 +127,11 @@ impl Monitor {
         if self.group.transport.removal().stops() {
             return POLL_INTERVAL;
         }
-        let heard = answers.iter().map(|(id, answer)| match answer {
+        let received = answers.iter().map(|(id, answer)| match answer {
             Err(why) if !greeted.contains(id) => (*id, Err(why.clone())),
             _ => (*id, Ok(())),
         });
-        let in_doubt = self.reachability.update(&self.group, &voters, &heard.gather(), ahead_ms);
+        let in_doubt = self.reachability.update(&self.group, &voters, &received.gather(), ahead_ms);
         let reports: BTreeMap<NodeId, Health> =
             answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
         // The first release sends no health report, and does not support address changes.
@@ -153,8 +154,8 @@ impl Monitor {
         self.group.replica.note_scarce_disk(is_scarce);
         let (replicas, disks) =
             disks.into_iter().partition(|(id, _)| self.group.replica.is_replica(*id));
-        self.disks.note_replicas(replicas);
-        let is_any_scarce = self.disks.looked(disks) || is_scarce;
+        self.disks.record_replicas(replicas);
+        let is_any_scarce = self.disks.record_space(disks) || is_scarce;
         if let Some(gauge) = own {
             let DiskSpace { used, most } = gauge.with_more_stored(unwritten).usage.space();
             let [spare, max] = LOG_FILLS_TO
@@ -180,7 +181,7 @@ impl Monitor {
         let contradicted = clocks.trust == ClockTrust::Contradicted;
         self.group.replica.stand_aside(contradicted);
         if !self.group.is_leader() {
-            self.clock_check.note_following();
+            self.clock_check.record_following();
             return if contradicted { FAST_POLL_INTERVAL } else { POLL_INTERVAL };
         }
         if contradicted && self.clock_check.may_hand_over(status.term) {
@@ -190,8 +191,8 @@ impl Monitor {
             }
             return FAST_POLL_INTERVAL;
         }
-        self.clock_check.note_leading();
-        if self.group.store().rules() < version::NEWEST {
+        self.clock_check.record_leading();
+        if self.group.store().active_version() < version::NEWEST {
             let members = self.group.peers().map(|(id, _)| (id, self.group.replica.is_replica(id)));
             let all_know =
                 roles::all_know(members, |id| Some(reports.get(&id)?.version), version::NEWEST);
@@ -218,7 +219,7 @@ type Answers = BTreeMap<NodeId, Result<Health, String>>;
 async fn ask_all(group: &Group) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<NodeId, Reading>) {
     let asked = group.peers().map(|(id, member)| async move {
         let call = Call::Health { shard: group.shard };
-        let deadline = group.deadline(ANSWER_TIMEOUT);
+        let deadline = group.deadline(RESPONSE_TIMEOUT);
         let ask = || group.transport.call(id, Some(&member), &call, deadline);
         let (mut began, mut answer) = (Instant::now(), ask().await);
         // Raft calls that wait for the peer's disk time out, and close the connection that this call shares.

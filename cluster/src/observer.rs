@@ -14,17 +14,17 @@ use crate::wire::{ClaimTime, Gap, LiveEvent, OnlineUser, TextRequest};
 pub trait Observer: Send + Sync + 'static {
     /// Entries were applied. Called in order, from the apply path: it must not block.
     fn applied(&self, index: u64, effects: &[Effect]);
-    /// A snapshot replaced the state: every session must look at its queue.
+    /// A snapshot replaced the state: every session must poll its queue.
     fn state_replaced(&self);
     /// A device connected at another node: this node's session of the same device ends, unless it
     /// is the later one.
     fn device_claimed(&self, user: &UserId, device: &DeviceId, time: ClaimTime);
-    /// A peer asks which devices of these users are connected here: those users who have any. It
-    /// wants to be told of changes by [`Cluster::tell_online`](crate::Cluster::tell_online) for a while.
+    /// Handles a peer's presence query: returns those users with locally connected devices. The peer is subscribed to
+    /// changes through [`Cluster::tell_online`](crate::Cluster::tell_online) for a while.
     fn asked_online(&self, peer: NodeId, users: &[UserId]) -> Vec<OnlineUser>;
     /// These devices of these users are connected to a peer now, and no others.
     fn peer_online(&self, peer: NodeId, users: Vec<OnlineUser>);
-    /// The members who may be told that this one is typing.
+    /// The members who may receive this member's typing indicator.
     ///
     /// # Errors
     /// A [`Fault`] of the store.

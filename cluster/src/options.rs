@@ -27,7 +27,7 @@ pub enum Founding {
 pub struct ClusterOptions {
     pub node_id: NodeId,
     pub shard: ShardId,
-    /// Where peers connect.
+    /// The peer listen address.
     pub peer_listen: SocketAddr,
     /// The advertised peer address, `host:port`.
     pub peer_addr: String,

@@ -14,7 +14,7 @@ pub struct Committed {
     pub index: u64,
 }
 
-/// Why a command or read has no answer.
+/// Why a command or read failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
     /// Refused, without any effect.

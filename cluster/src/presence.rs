@@ -15,15 +15,15 @@ use crate::group::Group;
 use crate::health::reachability::Reachability;
 use crate::wire::{Answer, Call, Gap, LiveEvent, MAX_FRAME_BYTES, OnlineUser, TextRequest};
 
-/// Most users that one call between nodes may name.
+/// Maximum users that one call between nodes may name.
 pub const MAX_USERS_PER_CALL: usize = 1_000;
-/// How long a peer may take to be told something.
-pub(crate) const TELL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for notifying a peer.
+pub(crate) const NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
 
 const _: () =
     assert!(MAX_USERS_PER_CALL * MAX_DEVICES_PER_USER * (MAX_ID_BYTES + 16) <= MAX_FRAME_BYTES);
 
-/// A peer that could not be asked or told in time.
+/// A peer did not respond in time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the peer does not respond")]
 pub struct Silent;
@@ -35,28 +35,28 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
-    /// Asks a peer which devices of these users, [`MAX_USERS_PER_CALL`] at most, are connected to
-    /// it. It leaves out users without any, and tells this node of changes for a while.
+    /// Queries a peer for the connected devices of up to [`MAX_USERS_PER_CALL`] users. The peer omits offline users, and
+    /// sends updates for a while.
     pub(crate) async fn ask_online(
         &self,
         peer: NodeId,
         users: Vec<UserId>,
         deadline: Instant,
     ) -> Result<Vec<OnlineUser>, Silent> {
-        match self.tell(peer, &Call::AskOnline { users }, deadline).await? {
+        match self.call_peer(peer, &Call::AskOnline { users }, deadline).await? {
             Answer::Online(users) => Ok(users),
             _ => Err(Silent),
         }
     }
 
-    /// Tells a peer which devices of these users are connected here now.
+    /// Sends a peer these users' locally connected devices.
     pub(crate) async fn tell_online(
         &self,
         peer: NodeId,
         users: Vec<OnlineUser>,
     ) -> Result<(), Silent> {
-        let deadline = self.group.deadline(TELL_TIMEOUT);
-        match self.tell(peer, &Call::Online { users }, deadline).await? {
+        let deadline = self.group.deadline(NOTIFY_TIMEOUT);
+        match self.call_peer(peer, &Call::Online { users }, deadline).await? {
             Answer::Heard => Ok(()),
             _ => Err(Silent),
         }
@@ -71,7 +71,7 @@ impl Relay {
     ) -> Result<(), Silent> {
         let (shard, applied) = (self.group.shard, self.group.applied());
         let call = Call::Typing { shard, applied, conversation, user };
-        self.tell(peer, &call, self.group.deadline(TELL_TIMEOUT)).await.map(drop)
+        self.call_peer(peer, &call, self.group.deadline(NOTIFY_TIMEOUT)).await.map(drop)
     }
 
     /// Tells a peer of events. Only from [`THREADS`](roost_storage::version::THREADS) on: older nodes do not know the call.
@@ -81,7 +81,7 @@ impl Relay {
         events: Vec<LiveEvent>,
     ) -> Result<Vec<Gap>, Silent> {
         let call = Call::Live { shard: self.group.shard, applied: self.group.applied(), events };
-        match self.tell(peer, &call, self.group.deadline(TELL_TIMEOUT)).await? {
+        match self.call_peer(peer, &call, self.group.deadline(NOTIFY_TIMEOUT)).await? {
             Answer::Gaps(gaps) => Ok(gaps),
             _ => Err(Silent),
         }
@@ -95,7 +95,7 @@ impl Relay {
     ) -> Result<Option<String>, Silent> {
         let leader =
             self.group.replica.leader().filter(|it| *it != self.group.node_id).ok_or(Silent)?;
-        self.ask(leader, message, request, 2 * TELL_TIMEOUT).await
+        self.ask(leader, message, request, 2 * NOTIFY_TIMEOUT).await
     }
 
     /// Asks a peer what it has shown of a streaming message.
@@ -104,7 +104,7 @@ impl Relay {
         peer: NodeId,
         message: (ConversationId, u64),
     ) -> Result<Option<String>, Silent> {
-        self.ask(peer, message, TextRequest::Shown, TELL_TIMEOUT).await
+        self.ask(peer, message, TextRequest::Shown, NOTIFY_TIMEOUT).await
     }
 
     async fn ask(
@@ -116,13 +116,18 @@ impl Relay {
     ) -> Result<Option<String>, Silent> {
         let call =
             Call::Text { shard: self.group.shard, applied: self.group.applied(), message, request };
-        match self.tell(peer, &call, self.group.deadline(timeout)).await? {
+        match self.call_peer(peer, &call, self.group.deadline(timeout)).await? {
             Answer::Text(text) => Ok(text),
             _ => Err(Silent),
         }
     }
 
-    async fn tell(&self, peer: NodeId, call: &Call, deadline: Instant) -> Result<Answer, Silent> {
+    async fn call_peer(
+        &self,
+        peer: NodeId,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Answer, Silent> {
         if self.group.replica.is_replica(peer) && self.reachability.is_lost(peer) {
             // It has no clients then, and nobody's presence or typing is to wait for it.
             return Err(Silent);

@@ -21,7 +21,7 @@ use crate::record_file::RecordFile;
 /// How often the store's unreclaimed bytes are read.
 const POLL: Duration = Duration::from_secs(1);
 /// The least time between two writes for positions that moved.
-const SAVE_EVERY: Duration = Duration::from_secs(10);
+const SAVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The content of the file `progress`. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,7 +58,7 @@ pub(crate) struct Erasure {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pass {
-    /// It erases what was deleted before.
+    /// The pass erases data deleted before this time.
     pub(crate) began_ms: u64,
     /// The newest request when it began.
     pub(crate) request_ms: Option<u64>,
@@ -101,15 +101,15 @@ impl Progress {
             let save = move || {
                 this.file.save(|| this.positions.lock().clone(), |saved| *this.saved.lock() = saved)
             };
-            drop(host::apart(save).await);
+            drop(host::run_blocking(save).await);
         }
     }
 
     /// Writes them for the last time.
     pub(crate) async fn close(self: Arc<Self>, store: &Store) {
-        self.note_unreclaimed(store);
+        self.record_unreclaimed(store);
         self.save().await;
-        drop(host::apart(move || self.file.close()).await);
+        drop(host::run_blocking(move || self.file.close()).await);
     }
 
     /// A peer's snapshot may have text that this node had erased.
@@ -119,7 +119,7 @@ impl Progress {
     }
 
     /// Returns whether the figure has changed enough to be written.
-    fn note_unreclaimed(&self, store: &Store) -> bool {
+    fn record_unreclaimed(&self, store: &Store) -> bool {
         let bytes = store.letting_go_bytes();
         let noted = &mut self.positions.lock().unreclaimed_bytes;
         let has_changed = noted.abs_diff(bytes) >= RECLAIM_MIN_BYTES.max(*noted / 8);
@@ -138,7 +138,7 @@ pub(crate) fn job() -> Job {
 pub(crate) async fn run(store: &Store, progress: &Arc<Progress>) {
     let mut saved = Instant::now();
     while jobs::tick().await {
-        if progress.note_unreclaimed(store) || saved.elapsed() >= SAVE_EVERY {
+        if progress.record_unreclaimed(store) || saved.elapsed() >= SAVE_INTERVAL {
             progress.save().await;
             saved = Instant::now();
         }

@@ -24,7 +24,7 @@ use crate::wire::{MAX_NODES, Origin, Predecessor};
 
 /// Batches that may wait: each node's window, and as many late copies.
 const MAX_WAITING: usize = 2 * MAX_NODES * MAX_BATCHES_IN_FLIGHT;
-/// Nothing was done, and the sender is to try again.
+/// Nothing was proposed, and the sender must retry.
 const RESEND: ProposeError = ProposeError::NotLeader(None);
 
 /// Names a node's batch in the log, so that it is applied once.
@@ -42,7 +42,7 @@ impl BatchId {
 
     /// Returns the ID if all nodes support batch IDs.
     fn if_supported(self, replica: &Replica) -> Option<Self> {
-        (self.after.is_some() || replica.store().rules() >= version::FORWARDED_BATCHES)
+        (self.after.is_some() || replica.store().active_version() >= version::FORWARDED_BATCHES)
             .then_some(self)
     }
 
@@ -64,7 +64,7 @@ pub(crate) fn process_id(node: NodeId, incarnation: u64) -> u64 {
 
 /// One batch, and who waits for its outcomes.
 struct Part {
-    /// `None` for what the leader proposes for itself, and does not repeat.
+    /// `None` for the leader's own proposals, which are not retried.
     id: Option<BatchId>,
     commands: Vec<Command>,
     deadline: Instant,
@@ -120,7 +120,7 @@ async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Part>) {
         let next = jobs::idle(async {
             loop {
                 tokio::select! {
-                    // An entry takes its place in the log when it is first polled.
+                    // An entry's log position is fixed when it is first polled.
                     biased;
                     Some(()) = in_flight.next() => batches.done(),
                     next = batches.next(size_of), if batches.is_open() => return next,
@@ -163,7 +163,7 @@ fn without_heading(
 async fn begin_epoch(replica: &Replica, id: u64, parts: &[Part]) -> Result<(), ProposeError> {
     let store = replica.store();
     let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return Ok(()) };
-    if store.rules() < version::EPOCHS
+    if store.active_version() < version::EPOCHS
         || store.knows_life(id)
         || replica.leader() != Some(replica.node_id())
     {

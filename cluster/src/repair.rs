@@ -22,7 +22,7 @@ use roost_storage::store::{OutgoingSnapshot, Spool, Store, Thresholds};
 use tokio::time::Instant;
 
 use crate::options::ClusterOptions;
-use crate::transport::{self, Own, Transport};
+use crate::transport::{self, LocalIdentity, Transport};
 use crate::wire::{Answer, Call, Hello};
 
 /// How long one part may take: before the first one, the peer writes a checkpoint.
@@ -33,18 +33,18 @@ const OFFER_TIMEOUT: Duration = Duration::from_secs(3);
 const RESUME_FOR: Duration = Duration::from_secs(60);
 const RESUME_PAUSE: Duration = Duration::from_millis(200);
 
-/// The part of this node's state that begins at `offset`, for `to`. A new state goes up to `least` at least.
+/// The part of this node's state that begins at `offset`, for `to`. A new state goes up to `min` at least.
 pub(crate) async fn part(
     outgoing: &Outgoing,
     to: NodeId,
-    (least, offset): (u64, u64),
+    (min, offset): (u64, u64),
 ) -> Result<Bytes, String> {
     let to = Recipient::Node(to);
     let transfer = match offset {
         0 => outgoing.begin(to).await.map_err(|why| why.to_string())?,
         _ => outgoing.find(to).ok_or("the state transfer timed out")?,
     };
-    if transfer.state.applied.is_none_or(|applied| applied.index < least) {
+    if transfer.state.applied.is_none_or(|applied| applied.index < min) {
         outgoing.close(to);
         return Err("its applied index is behind that of the corrupt node".to_owned());
     }
@@ -71,7 +71,7 @@ fn present_state(store: &Store) -> Result<OutgoingSnapshot, Fault> {
     store.open_snapshot()
 }
 
-/// Downloads any of these peers' states into a file, for a stopped node. The state includes entry `least`, and is not
+/// Downloads any of these peers' states into a file, for a stopped node. The state includes entry `min`, and is not
 /// verified. Returns the newest elected leader that the peer knows.
 ///
 /// # Errors
@@ -79,7 +79,7 @@ fn present_state(store: &Store) -> Result<OutgoingSnapshot, Fault> {
 pub fn fetch_state<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,
-    least: u64,
+    min: u64,
     (disk, file): (&'a Arc<dyn Disk>, &'a Path),
 ) -> BoxFuture<'a, Result<Option<Elected>, String>> {
     Box::pin(async move {
@@ -88,7 +88,7 @@ pub fn fetch_state<'a>(
             [] => file.set_len(offset).and_then(|()| file.sync()),
             _ => file.write_at(offset, bytes),
         };
-        download(options, peers, least, None, Arc::new(write)).await
+        download(options, peers, min, None, Arc::new(write)).await
     })
 }
 
@@ -100,7 +100,7 @@ pub fn fetch_state<'a>(
 pub fn spool_state<'a>(
     options: &'a ClusterOptions,
     peers: &'a BTreeMap<NodeId, String>,
-    least: u64,
+    min: u64,
     spool: Spool,
 ) -> BoxFuture<'a, Result<Option<Elected>, String>> {
     let (position, spool) = (spool.position(), Mutex::new(spool));
@@ -110,10 +110,10 @@ pub fn spool_state<'a>(
         }
         Ok(spool.lock().append(peer, bytes)?)
     };
-    Box::pin(download(options, peers, least, position, Arc::new(write)))
+    Box::pin(download(options, peers, min, position, Arc::new(write)))
 }
 
-/// What the leader among these peers offers a node that does not run.
+/// Requests the leader's snapshot offer for a stopped node.
 #[doc(hidden)]
 pub fn leaders_offer<'a>(
     options: &'a ClusterOptions,
@@ -181,7 +181,7 @@ pub(crate) fn caller(
         client_addr: options.client_addr.clone(),
         initialized: true,
     };
-    let own = Own {
+    let own = LocalIdentity {
         hello: Arc::new(move || hello.clone()),
         runs: None,
         timing: options.timing,

@@ -15,15 +15,15 @@ use crate::wire::Call;
 /// Poll interval for the term and the log.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The least time between two steps for a log that grows. A new term is a step at once.
-const STEP_EVERY: Duration = Duration::from_secs(5);
-/// How long a peer may take to hear of a step.
-const TELL_TIMEOUT: Duration = Duration::from_millis(500);
+const STEP_INTERVAL: Duration = Duration::from_secs(5);
+/// Timeout for announcing a step to a peer.
+const NOTIFY_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) fn job() -> Job {
     Job::every("run_record", POLL_INTERVAL)
 }
 
-/// Keeps the record and tells the peers; stops this node once it learns that it is outdated.
+/// Records this node's run and announces it to peers. Stops the node if it turns out to be outdated.
 pub(crate) async fn run(group: &Group, runs: &Arc<Runs>) {
     let (mut stepped, mut stepped_at) = (None, Instant::now());
     loop {
@@ -33,18 +33,18 @@ pub(crate) async fn run(group: &Group, runs: &Arc<Runs>) {
             return group.replica.stop(reason).await;
         }
         let status = group.replica.status();
-        runs.note_acknowledged(&status);
+        runs.record_acknowledged(&status);
         let (term, last_log) = *stepped.get_or_insert((status.term, status.last_log));
-        let has_grown = last_log != status.last_log && stepped_at.elapsed() >= STEP_EVERY;
+        let has_grown = last_log != status.last_log && stepped_at.elapsed() >= STEP_INTERVAL;
         let takes_step = group.replica.has_peers() && (term != status.term || has_grown);
         if takes_step {
             (stepped, stepped_at) = (Some((status.term, status.last_log)), Instant::now());
         }
         if runs.tidy(&group.replica, takes_step) {
             let (before, saving) = (runs.durable_run(), runs.clone());
-            let is_saved = host::apart(move || saving.save()).await.unwrap_or(false);
+            let is_saved = host::run_blocking(move || saving.save()).await.unwrap_or(false);
             if is_saved && before != runs.durable_run() {
-                host::spawn(tell(group.clone(), runs.clone()));
+                host::spawn(announce(group.clone(), runs.clone()));
             }
         }
         // Poll after a notification or a timeout.
@@ -52,13 +52,13 @@ pub(crate) async fn run(group: &Group, runs: &Arc<Runs>) {
     }
 }
 
-async fn tell(group: Group, runs: Arc<Runs>) {
+async fn announce(group: Group, runs: Arc<Runs>) {
     let call = Call::Greeting(runs.greeting(group.transport.own_hello()));
-    let deadline = group.deadline(TELL_TIMEOUT);
+    let deadline = group.deadline(NOTIFY_TIMEOUT);
     let (transport, call) = (&group.transport, &call);
-    // A peer that is not reached hears it with the next connection.
-    let told = group
+    // An unreachable peer gets it in the next handshake.
+    let calls = group
         .peers()
         .map(|(id, member)| async move { transport.call_new(id, &member, call, deadline).await });
-    join_all(told).await;
+    join_all(calls).await;
 }

@@ -1,10 +1,9 @@
-//! Noticing a node that starts from an older copy of its data folder.
+//! Detects a node that starts from an older copy of its data folder.
 //!
-//! A copy has the folder's store id, but has forgotten the votes and entries that came after it was made. So each node
-//! records its *runs*, one for each start, and counts *steps* within a run as its term and log advance. It tells peers only
-//! what is durable, so a crash never takes anything back. Peers record what they were told, and refuse a node whose
-//! history does not continue it. A leader also refuses a node that starts without committed entries that it had
-//! acknowledged. The refused node is told why and stops.
+//! A copy has the same store ID, but lacks later votes and entries. So each node records its *runs*, one per start, and
+//! counts *steps* within a run as its term and log advance. It announces only durable progress, so a crash never undoes
+//! any. Peers record it, and reject a node whose history does not extend their record. A leader also rejects a node that
+//! starts without committed entries that it had acknowledged. The rejected node receives the reason and stops.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -48,12 +47,12 @@ impl Refusal {
 }
 
 /// Compares a node's reported runs with its earlier report.
-fn compare(known: &[Run], told: &[Run]) -> Result<(), Refusal> {
+fn compare(known: &[Run], reported: &[Run]) -> Result<(), Refusal> {
     let Some(last) = known.last() else { return Ok(()) };
-    let Some((current, earlier)) = told.split_last() else { return Err(Refusal::Late) };
+    let Some((current, earlier)) = reported.split_last() else { return Err(Refusal::Late) };
     let is_continued = current.id == last.id
         || earlier.iter().any(|run| run.id == last.id && run.steps >= last.steps)
-        || told[0].number > last.number;
+        || reported[0].number > last.number;
     if is_continued {
         Ok(())
     } else if known.iter().any(|run| run.id == current.id && run.steps >= current.steps) {
@@ -63,7 +62,7 @@ fn compare(known: &[Run], told: &[Run]) -> Result<(), Refusal> {
     }
 }
 
-/// What the file holds.
+/// The file's contents.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Record {
     own: Vec<Run>,
@@ -89,7 +88,7 @@ struct State {
     record: Record,
     durable: Record,
     /// The incarnation with which each peer was last accepted.
-    met: BTreeMap<NodeId, u64>,
+    accepted: BTreeMap<NodeId, u64>,
     /// The newest committed entry that each has acknowledged to this process, by node and store id.
     acknowledged: BTreeMap<(NodeId, u64), u64>,
     /// Peers that run on an older copy.
@@ -152,7 +151,7 @@ impl Runs {
     }
 
     /// Notes what peers have acknowledged to this node, if it leads. Only committed entries count: no log drops those.
-    pub(crate) fn note_acknowledged(&self, status: &ReplicaStatus) {
+    pub(crate) fn record_acknowledged(&self, status: &ReplicaStatus) {
         let mut state = self.state.lock();
         for (node, member) in &status.members {
             let matched = status.matched.get(node).copied().flatten().map(|at| at.index);
@@ -168,16 +167,16 @@ impl Runs {
         let Greeting { hello, runs, reach } = greeting;
         let node = hello.node_id;
         if let Some(replica) = self.replica.get().and_then(Weak::upgrade) {
-            self.note_acknowledged(&replica.status());
+            self.record_acknowledged(&replica.status());
         }
         let mut state = self.state.lock();
         let acknowledged = state.acknowledged.get(&(node, hello.store_id)).copied();
-        let State { record, met, refused, .. } = &mut *state;
+        let State { record, accepted, refused, .. } = &mut *state;
         let known = record.peers.entry((node, hello.store_id)).or_default();
         let mut verdict = compare(known, runs);
         let is_new_run = runs.last().map(|run| run.id) != known.last().map(|run| run.id);
         // Before its first accepted greeting, this process has acknowledged nothing itself.
-        let is_first = is_new_run && met.get(&node) != Some(&hello.incarnation);
+        let is_first = is_new_run && accepted.get(&node) != Some(&hello.incarnation);
         if let (Ok(()), Some(last)) = (verdict, known.last_mut())
             && is_first
             && acknowledged > Some(*reach)
@@ -193,7 +192,7 @@ impl Runs {
                 {
                     *known = runs[runs.len().saturating_sub(MAX_RUNS)..].to_vec();
                 }
-                met.insert(node, hello.incarnation);
+                accepted.insert(node, hello.incarnation);
                 refused.remove(&node);
                 if is_new_run {
                     self.changed.notify_one();
@@ -213,13 +212,13 @@ impl Runs {
     }
 
     /// A peer says that this node is outdated.
-    pub(crate) fn told(&self, peer: NodeId, reason: &str) {
+    pub(crate) fn on_notice(&self, peer: NodeId, reason: &str) {
         // The first reason stays.
         let _ = self.outdated.set(format!("node {peer} refuses this node: {reason}"));
         self.changed.notify_one();
     }
 
-    /// Takes a step if one is due, and forgets nodes that left; whether the record is to be written.
+    /// Advances the step if due, and forgets removed nodes. Returns whether the record must be saved.
     pub(crate) fn tidy(&self, replica: &Replica, takes_step: bool) -> bool {
         let mut state = self.state.lock();
         if let Some(run) = state.record.own.last_mut().filter(|_| takes_step) {
@@ -270,7 +269,7 @@ mod tests {
     #[test]
     fn only_a_history_that_continues_the_known_one_is_accepted() {
         let known = runs(1, &[(10, 3), (20, 5)]);
-        for (first, told, verdict) in [
+        for (first, reported, verdict) in [
             (1, &[(10, 3), (20, 4)][..], Ok(())),
             (1, &[(10, 3), (20, 5), (30, 0)], Ok(())),
             (2, &[(20, 9), (30, 0), (40, 0)], Ok(())),
@@ -284,7 +283,7 @@ mod tests {
             // A copy of the running node.
             (1, &[(10, 3), (20, 4), (30, 0)], Err(Refusal::Outdated)),
         ] {
-            assert_eq!(compare(&known, &runs(first, told)), verdict, "{told:?}");
+            assert_eq!(compare(&known, &runs(first, reported)), verdict, "{reported:?}");
         }
         assert_eq!(compare(&[], &runs(1, &[(10, 0)])), Ok(()));
     }

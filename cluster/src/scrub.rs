@@ -16,14 +16,14 @@ use crate::progress::{Progress, ScrubPosition};
 /// The pause after a start.
 const FIRST_AFTER: Duration = Duration::from_secs(60);
 /// Interval between the starts of two scrubs.
-const EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+const INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// A 10% duty cycle: the pause after each part is this multiple of its read time.
 const PAUSE_FACTOR: u32 = 9;
 /// The minimum pause, which caps the rate at about 20 MiB/s.
 const MIN_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) fn job() -> Job {
-    Job::every("scrub", EVERY).limit_minutes(10)
+    Job::every("scrub", INTERVAL).limit_minutes(10)
 }
 
 pub(crate) async fn run(filler: &Filler, progress: &Progress) {
@@ -40,18 +40,18 @@ pub(crate) async fn run(filler: &Filler, progress: &Progress) {
                 // A time in the future is from a wrong clock, and postpones nothing.
                 let passed_ms = began_ms.and_then(|began_ms| host::unix_ms().checked_sub(began_ms));
                 jobs::tick_after(
-                    EVERY.saturating_sub(passed_ms.map_or(EVERY, Duration::from_millis)),
+                    INTERVAL.saturating_sub(passed_ms.map_or(INTERVAL, Duration::from_millis)),
                 )
                 .await;
                 progress.positions.lock().scrub_began_ms = Some(host::unix_ms());
                 reached(Some(ScrubPosition::Store(Vec::new())));
             }
             Some(ScrubPosition::Store(key)) => {
-                let began = Instant::now();
+                let started = Instant::now();
                 if let Some(next) = jobs::report(read_part(&filler.group, key).await) {
                     reached(Some(next));
                 }
-                jobs::tick_after((PAUSE_FACTOR * began.elapsed()).max(MIN_PAUSE)).await;
+                jobs::tick_after((PAUSE_FACTOR * started.elapsed()).max(MIN_PAUSE)).await;
             }
             Some(ScrubPosition::Files(after)) => {
                 fill::scrub(filler, true, after, |id| {

@@ -14,10 +14,10 @@ use tokio::time::{Instant, timeout};
 use crate::propose::{BatchId, Proposer};
 use crate::wire::{Declined, Origin, Predecessor};
 
-/// How long a batch waits for the one that it overtook.
+/// How long an out-of-order batch waits for its predecessor.
 const REORDER_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What each peer has forwarded to this node.
+/// Tracks the batches that each peer has forwarded to this node.
 pub(crate) struct Senders {
     proposer: Proposer,
     timing: Timing,

@@ -1,4 +1,4 @@
-//! What a node reports about itself and the cluster.
+//! Node and cluster status reports.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::health::reachability::PeerStatus;
 pub struct NodeInfo {
     /// Its peer address, `host:port`.
     pub peer_addr: String,
-    /// Its client address, `host:port`, as it says itself, or said when it became a member.
+    /// Its client address, `host:port`, as last announced or as recorded when it joined.
     pub client_addr: String,
     /// The random id of its data folder.
     pub store_id: u64,
@@ -29,7 +29,7 @@ pub struct NodeInfo {
     pub matched: Option<LogPosition>,
 }
 
-/// What this node knows of itself and the cluster.
+/// This node's view of its own and the cluster's status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
     /// This node.
@@ -56,7 +56,7 @@ pub struct ClusterStatus {
     /// The active state machine version.
     pub rules: u32,
     pub time: TimeStatus,
-    /// How much this node's disk holds, where that is measured.
+    /// This node's disk usage, if measured.
     pub room: Option<DiskSpace>,
     /// Why this node evicts nothing although eviction is enabled and its disk is nearly full.
     pub eviction_blocked: Option<EvictionBlocked>,

@@ -36,8 +36,8 @@ impl Submitter {
     /// Submits a command. Commands take effect in the order of these calls, not in the order in which their futures are
     /// polled.
     pub(crate) fn submit(&self, command: Command, deadline: Instant) -> Pending {
-        let needed = command.rules();
-        if needed > version::INITIAL && self.group.store().rules() < needed {
+        let needed = command.required_version();
+        if needed > version::INITIAL && self.group.store().active_version() < needed {
             return Box::pin(std::future::ready(Err(Rejection::NotYet(needed).into())));
         }
         if let Some(node) = self.disks.full().filter(|_| command.adds()) {
@@ -62,7 +62,7 @@ impl Submitter {
                         acknowledged.index.fetch_max(done.index, Ordering::AcqRel);
                     })
                 }
-                // The forwarding task is gone, and with it what it knew.
+                // The forwarding task has ended, so the outcome is unknown.
                 Ok(Err(_)) => Err(SubmitError::DeadlineExceeded),
                 Err(_) => Err(SubmitError::DeadlineExceeded),
             }

@@ -14,17 +14,17 @@ use roost_raft::timeline::Step;
 use tokio::time::{Instant, sleep};
 
 use crate::group::Group;
-use crate::presence::TELL_TIMEOUT;
+use crate::presence::NOTIFY_TIMEOUT;
 use crate::wire::{Call, Traced};
 
 /// The broadcast interval, and the poll interval of a lagging node.
-const EVERY: Duration = Duration::from_millis(100);
+const INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum requests per broadcast.
 const MAX_TRACED: usize = 1_024;
 /// How long after a request's end a slow node's steps are still waited for.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Something that this node did for such a request.
+/// One step that this node performed for a traced request.
 #[derive(Debug, Clone)]
 pub struct TracedStep {
     pub of: Traced,
@@ -41,32 +41,32 @@ pub(crate) type StepReporter = Box<dyn Fn(TracedStep) + Send + Sync>;
 pub(crate) struct Traces {
     group: Group,
     report: OnceLock<StepReporter>,
-    untold: Mutex<Vec<Traced>>,
+    unsent: Mutex<Vec<Traced>>,
 }
 
 impl Traces {
     pub(crate) fn new(group: Group) -> Self {
-        Self { group, report: OnceLock::new(), untold: Mutex::default() }
+        Self { group, report: OnceLock::new(), unsent: Mutex::default() }
     }
 
     /// Reports from now on what this node does for traced requests, whichever node took them. `report` must not block.
     pub(crate) fn report_steps(self: &Arc<Self>, report: StepReporter) {
         if self.report.set(report).is_ok() {
             self.group.replica.timeline().keep();
-            host::spawn(tell(Arc::downgrade(self)));
+            host::spawn(broadcast(Arc::downgrade(self)));
         }
     }
 
-    /// Has all nodes report what they did for a request.
+    /// Asks all nodes to report their steps for a traced request.
     pub(crate) fn trace(&self, request: Traced) {
-        let mut untold = self.untold.lock();
-        if untold.len() < MAX_TRACED {
-            untold.push(request);
+        let mut unreported = self.unsent.lock();
+        if unreported.len() < MAX_TRACED {
+            unreported.push(request);
         }
     }
 
     /// Reports this node's steps for these requests, each once it is taken.
-    pub(crate) fn told(self: &Arc<Self>, requests: &[Traced]) {
+    pub(crate) fn on_peer_traces(self: &Arc<Self>, requests: &[Traced]) {
         if self.report.get().is_none() {
             return;
         }
@@ -81,7 +81,7 @@ impl Traces {
                     }
                     None => return,
                 }
-                sleep(EVERY).await;
+                sleep(INTERVAL).await;
             }
         });
     }
@@ -94,23 +94,23 @@ impl Traces {
     }
 }
 
-/// Tells all nodes of this one's traced requests, until it is gone.
-async fn tell(traces: Weak<Traces>) {
+/// Broadcasts this node's traced requests until `traces` is dropped.
+async fn broadcast(traces: Weak<Traces>) {
     loop {
-        sleep(EVERY).await;
+        sleep(INTERVAL).await;
         let Some(traces) = traces.upgrade() else { return };
-        let requests = std::mem::take(&mut *traces.untold.lock());
+        let requests = std::mem::take(&mut *traces.unsent.lock());
         if requests.is_empty() {
             continue;
         }
         for (peer, member) in traces.group.peers() {
             let call = Call::Traced { shard: traces.group.shard, requests: requests.clone() };
             let (transport, deadline) =
-                (traces.group.transport.clone(), traces.group.deadline(TELL_TIMEOUT));
+                (traces.group.transport.clone(), traces.group.deadline(NOTIFY_TIMEOUT));
             host::spawn(async move {
                 drop(transport.call(peer, Some(&member), &call, deadline).await);
             });
         }
-        traces.told(&requests);
+        traces.on_peer_traces(&requests);
     }
 }

@@ -18,7 +18,7 @@ mod replicas;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::{Place, Town, eventually, send, soon, user};
+use common::{NodeStorage, TestCluster, eventually, send, soon, user};
 use roost_cluster::{ClaimTime, Cluster, NodeChange, NodeChangeError, SubmitError};
 use roost_launcher::free_address;
 use roost_storage::command::{Attempt, Command, Reply, Target};
@@ -37,8 +37,9 @@ async fn tail(node: &Cluster, name: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
-    let (town, places) = (Town::new(3), Place::three());
-    let [(one, seen_one), (two, seen_two), (three, seen_three)] = town.start_three(&places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [(one, seen_one), (two, seen_two), (three, seen_three)] =
+        harness.start_three(&storages).await;
 
     for (n, node) in [&one, &two, &three].into_iter().enumerate() {
         let sent = node.submit(send("alice", "bob", &format!("m{n}")), soon()).await.unwrap();
@@ -74,8 +75,8 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() {
-    let (town, places) = (Town::new(3), Place::three());
-    let [(one, _), (two, _), (three, seen)] = town.start_three(&places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [(one, _), (two, _), (three, seen)] = harness.start_three(&storages).await;
     one.submit(Command::Rules { version: 2 }, soon()).await.unwrap();
     one.change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
     // As a leader leaves it that dies half-way: a member like any other, until somebody asks again.
@@ -89,10 +90,10 @@ async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() 
     eventually("it stops", async || seen.stopped.lock().is_some()).await;
     assert!(three.removed().is_some() && !three.is_ready());
     three.shutdown(std::time::Duration::ZERO).await;
-    town.freed(3).await;
+    harness.freed(3).await;
 
-    let (_wiped, _) = town.start(3, &Place::new(4)).await;
-    let again = NodeChange::Add { node: 3, peer_addr: town.peers[&3].clone() };
+    let (_wiped, _) = harness.start(3, &NodeStorage::new(4)).await;
+    let again = NodeChange::Add { node: 3, peer_addr: harness.peers[&3].clone() };
     let refused = two.change_nodes(again, soon()).await;
     assert!(matches!(refused, Err(NodeChangeError::Refused(_))), "{refused:?}");
     assert!(one.removed().is_none() && two.removed().is_none());
@@ -100,24 +101,24 @@ async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_moved_while_nobody_led_is_found_by_whoever_needs_its_vote() {
-    let (mut town, places) = (Town::new(3), Place::three());
-    let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
+    let (mut harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
     one.submit(send("alice", "bob", "1"), soon()).await.unwrap();
     one.change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
     three.shutdown(Duration::ZERO).await;
     // Now node 3 can't lead, and node 2 needs its vote.
     one.submit(send("alice", "bob", "2"), soon()).await.unwrap();
     one.shutdown(Duration::ZERO).await;
-    town.peers.insert(3, free_address().to_string());
-    let (three, _) = town.start(3, &places[2]).await;
+    harness.peers.insert(3, free_address().to_string());
+    let (three, _) = harness.start(3, &storages[2]).await;
     two.submit(send("alice", "bob", "3"), soon()).await.unwrap();
     assert_eq!(tail(&three, "bob").await, 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_deleted_conversation_said_leaves_every_disk() {
-    let (town, places) = (Town::new(3), Place::three());
-    let nodes = town.start_three(&places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let nodes = harness.start_three(&storages).await;
     let checkpoint = || nodes.each_ref().map(|(node, _)| node.store().checkpoint().unwrap());
     let sent = nodes[0].0.submit(send("alice", "bob", "a secret"), soon()).await.unwrap();
     let Reply::Sent { conversation, .. } = sent.reply else { panic!("{sent:?}") };
@@ -125,21 +126,21 @@ async fn what_a_deleted_conversation_said_leaves_every_disk() {
         node.read_barrier(soon()).await.unwrap();
     }
     checkpoint();
-    assert!(places.iter().all(|place| place.stores("a secret from alice")));
+    assert!(storages.iter().all(|storage| storage.stores("a secret from alice")));
 
     let delete = Command::DeleteConversation { conversation };
     nodes[1].0.submit(delete, soon()).await.unwrap();
     eventually("the message is gone", async || {
         checkpoint();
-        !places.iter().any(|place| place.stores("a secret from alice"))
+        !storages.iter().any(|storage| storage.stores("a secret from alice"))
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_of_one_node_keep_their_order_through_a_change_of_leader() {
-    let (town, places) = (Town::new(3), Place::three());
-    let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
     let nodes = [&one, &two, &three];
     eventually("a leader", async || leader(&nodes).is_some()).await;
     let led = leader(&nodes).unwrap();
@@ -160,8 +161,8 @@ async fn commands_of_one_node_keep_their_order_through_a_change_of_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_majority_nothing_is_acknowledged_and_all_calls_end() {
-    let (town, places) = (Town::new(3), Place::three());
-    let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
     one.submit(send("a", "b", "first"), soon()).await.unwrap();
     two.shutdown(std::time::Duration::from_millis(10)).await;
     three.shutdown(std::time::Duration::from_millis(10)).await;
@@ -178,21 +179,21 @@ async fn without_a_majority_nothing_is_acknowledged_and_all_calls_end() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_comes_back_with_its_disk_but_not_with_an_empty_one() {
-    let (town, places) = (Town::new(3), Place::three());
-    let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
     one.submit(send("a", "b", "first"), soon()).await.unwrap();
     three.shutdown(std::time::Duration::from_millis(10)).await;
     drop(three);
-    town.freed(3).await;
+    harness.freed(3).await;
     one.submit(send("a", "b", "second"), soon()).await.unwrap();
 
-    let (three, _) = town.start(3, &places[2]).await;
+    let (three, _) = harness.start(3, &storages[2]).await;
     assert_eq!(tail(&three, "b").await, 2);
     three.shutdown(std::time::Duration::from_millis(10)).await;
     drop(three);
-    town.freed(3).await;
+    harness.freed(3).await;
 
-    let (wiped, _) = town.start(3, &Place::new(99)).await;
+    let (wiped, _) = harness.start(3, &NodeStorage::new(99)).await;
     one.submit(send("a", "b", "third"), soon()).await.unwrap();
     let brief = tokio::time::Instant::now() + std::time::Duration::from_secs(2);
     assert!(wiped.read_barrier(brief).await.is_err());
@@ -202,14 +203,15 @@ async fn a_node_comes_back_with_its_disk_but_not_with_an_empty_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
-    let (town, places) = (Town::new(3), Place::three());
-    let used = |percent| places[1].space.lock().other = common::DISK_BYTES / 100 * percent;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let used = |percent| storages[1].space.lock().other = common::DISK_BYTES / 100 * percent;
     used(90);
-    let [(one, _), (two, _), (three, _)] = town.start_three(&places).await;
+    let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
     one.submit(send("a", "b", "first"), soon()).await.unwrap();
-    let room =
-        || [&one, &two, &three].map(|node| node.status().room.is_some_and(|room| room.is_scarce()));
-    eventually("the node itself says so", async || room() == [false, true, false]).await;
+    let space = || {
+        [&one, &two, &three].map(|node| node.status().room.is_some_and(|space| space.is_scarce()))
+    };
+    eventually("the node itself says so", async || space() == [false, true, false]).await;
     let phone = || ("b".parse().unwrap(), DeviceId::new("phone").unwrap());
     let (user, device) = phone();
     let kind = DeviceKind::App;
@@ -240,8 +242,8 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_entry_writes_more_references_than_its_bound_however_sends_arrive() {
     const MEMBERS: usize = 1_000;
-    let (town, places) = (Town::new(3), Place::three());
-    let nodes = town.start_three(&places).await.map(|(node, _)| node);
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let nodes = harness.start_three(&storages).await.map(|(node, _)| node);
     nodes[0].submit(send("alice", "bob", "first"), soon()).await.unwrap();
     let follower = nodes.iter().find(|node| node.status().role != "leader").unwrap();
     let deadline = soon() + Duration::from_secs(120);
@@ -265,14 +267,14 @@ async fn no_entry_writes_more_references_than_its_bound_however_sends_arrive() {
     };
     // All at once: when the first sends are weighed, no node knows the group yet.
     let submit = |command| follower.submit(command, deadline);
-    let mut under_way = vec![submit(create)];
-    under_way.extend((1..=300).map(to_group).map(submit));
+    let mut in_progress = vec![submit(create)];
+    in_progress.extend((1..=300).map(to_group).map(submit));
     // A new cluster's version may rise between two entries of one batch.
     let upgrade = submit(Command::Rules { version: roost_storage::version::NEWEST });
-    under_way.extend((301..=700).map(to_group).map(submit));
+    in_progress.extend((301..=700).map(to_group).map(submit));
     upgrade.await.unwrap();
     let mut entries = BTreeMap::<u64, usize>::new();
-    for (n, outcome) in (0..).zip(under_way) {
+    for (n, outcome) in (0..).zip(in_progress) {
         let committed = outcome.await.unwrap();
         if let Reply::Sent { seq, .. } = committed.reply {
             assert_eq!(seq, n);

@@ -35,7 +35,7 @@ pub(crate) struct Disks {
     gauge: Mutex<Option<Gauge>>,
     /// Why this node evicts nothing although it is short of space.
     blocked: Mutex<Option<EvictionBlocked>>,
-    /// While this node is full, and what a voter holds would fit on it: the bytes of its other files when that began.
+    /// Set while this node is full but a voter's data would fit: the size of its other files at that time.
     fitting: Mutex<Option<u64>>,
 }
 
@@ -53,7 +53,7 @@ impl Disks {
     }
 
     /// Records the reported disk space. Returns whether any node is low on space.
-    pub(crate) fn looked(&self, disks: BTreeMap<NodeId, DiskSpace>) -> bool {
+    pub(crate) fn record_space(&self, disks: BTreeMap<NodeId, DiskSpace>) -> bool {
         let mut known = self.known.lock();
         for (node, space) in &disks {
             let before = known.get(node);
@@ -98,7 +98,7 @@ impl Disks {
     }
 
     /// Notes why this node evicts nothing although it is short of space, if so.
-    pub(crate) fn note_blocked(&self, node: NodeId, blocked: Option<EvictionBlocked>) {
+    pub(crate) fn record_blocked(&self, node: NodeId, blocked: Option<EvictionBlocked>) {
         let before = std::mem::replace(&mut *self.blocked.lock(), blocked);
         if let Some(why) = blocked.filter(|_| blocked != before) {
             tracing::warn!(node, "this node's disk is nearly full, and nothing is evicted: {why}");
@@ -116,7 +116,7 @@ impl Disks {
     }
 
     /// Records the replicas' reports.
-    pub(crate) fn note_replicas(&self, disks: BTreeMap<NodeId, DiskSpace>) {
+    pub(crate) fn record_replicas(&self, disks: BTreeMap<NodeId, DiskSpace>) {
         *self.replicas.lock() = disks;
     }
 
@@ -130,7 +130,7 @@ impl Disks {
             .max_by_key(|space| space.most)
     }
 
-    /// Notes whether what the smallest voter holds would fit in the place of this full node's store and log.
+    /// Records whether the smallest voter's data would fit if it replaced this full node's store and log.
     pub(crate) fn compare(&self, own: DiskUsage, voters: impl Iterator<Item = NodeId>) {
         let smallest = voters.filter_map(|id| self.of(id)).map(|space| space.used).min();
         let mut fitting = self.fitting.lock();
@@ -163,19 +163,19 @@ mod tests {
     #[test]
     fn the_fullest_member_counts_as_long_as_it_is_there() {
         let disks = Disks::default();
-        let looked = |used: &[(NodeId, u64)]| {
-            disks.looked(
+        let record = |used: &[(NodeId, u64)]| {
+            disks.record_space(
                 used.iter()
                     .map(|(node, used)| (*node, DiskSpace { used: *used, most: 100 }))
                     .collect(),
             )
         };
-        assert!(!looked(&[(1, 10), (2, 79)]));
-        assert!(looked(&[(1, 10), (2, 80)]));
+        assert!(!record(&[(1, 10), (2, 79)]));
+        assert!(record(&[(1, 10), (2, 80)]));
         assert_eq!(disks.full(), None);
-        assert!(looked(&[(1, 10), (2, 100), (3, 99)]));
+        assert!(record(&[(1, 10), (2, 100), (3, 99)]));
         assert_eq!((disks.full(), disks.of(3).map(|space| space.used)), (Some(2), Some(99)));
-        assert!(!looked(&[(1, 10)]));
+        assert!(!record(&[(1, 10)]));
         assert_eq!(disks.full(), None);
     }
 }

@@ -15,9 +15,9 @@ const EVICT_FROM: u64 = 90;
 /// Eviction's target usage, in percent.
 const EVICT_TO: u64 = 75;
 /// The fallback target if there are too few messages. Freeing less is not worthwhile.
-const EVICT_AT_LEAST_TO: u64 = 85;
+const FALLBACK_EVICT_TO: u64 = 85;
 /// Below this, other programs' files count as part of the disk as the operator gave it to Roost.
-const CALM_BELOW: u64 = 80;
+const BASELINE_BELOW: u64 = 80;
 
 /// A breakdown of a node's disk usage, in bytes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -28,18 +28,18 @@ pub struct DiskUsage {
     pub search: u64,
     /// The log.
     pub log: u64,
-    /// Everything else in the data folder: backups and snapshots under way, replaced files, what somebody put there.
+    /// Everything else in the data folder: unfinished backups and snapshots, replaced files and foreign files.
     pub other: u64,
     /// Files outside the data folder.
     pub foreign: u64,
     /// The size of the disk, less what has to stay free.
     pub capacity: u64,
-    /// What the data folder may take by its settings; `u64::MAX` without a limit.
+    /// The configured size limit of the data folder; `u64::MAX` without one.
     pub limit: u64,
 }
 
 impl DiskUsage {
-    /// What decides whether writes are refused: here every file counts.
+    /// The usage that decides whether writes are rejected. It includes every file.
     pub fn space(self) -> DiskSpace {
         DiskSpace {
             used: self.own().saturating_add(self.other),
@@ -101,13 +101,13 @@ impl fmt::Display for EvictionBlocked {
 
 /// The action that a node's disk usage calls for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Need {
+pub(crate) enum DiskAction {
     /// It has enough space.
     Nothing,
     /// It is short of space, and evicting is not the answer.
     OtherFiles,
-    /// Store and log fill it: `wanted` bytes should go, and fewer than `least` do not help.
-    Evict { wanted: u64, least: u64 },
+    /// Store and log fill it: `target_bytes` bytes should go, and fewer than `least` do not help.
+    Evict { target_bytes: u64, least: u64 },
 }
 
 /// A node's newest measurement, with what it remembers of earlier ones.
@@ -122,7 +122,7 @@ impl Gauge {
     /// Records a measurement. A node that starts on a nearly full disk cannot tell what filled it, so all foreign files
     /// then count as new.
     pub(crate) fn after(before: Option<Self>, usage: DiskUsage) -> Self {
-        let calm_below = if before.is_some() { CALM_BELOW } else { EVICT_FROM };
+        let calm_below = if before.is_some() { BASELINE_BELOW } else { EVICT_FROM };
         let is_calm = usage.own() < percent(usage.allowance(usage.foreign), calm_below);
         let known = before.map_or(0, |before| before.usual_foreign);
         Self { usage, usual_foreign: if is_calm { usage.foreign } else { known } }
@@ -157,10 +157,10 @@ impl Gauge {
 
     /// Whether this many bytes count as space that came back: half of the smallest round.
     pub(crate) fn is_progress(self, bytes: u64) -> bool {
-        bytes > percent(self.allowance(), EVICT_FROM - EVICT_AT_LEAST_TO) / 2
+        bytes > percent(self.allowance(), EVICT_FROM - FALLBACK_EVICT_TO) / 2
     }
 
-    /// What the log takes beyond the file that it writes and the one that it has prepared, if that is worth purging.
+    /// The log's size beyond its active and spare segments, if worth purging.
     pub(crate) fn spare_log(self) -> u64 {
         let spare = self.usage.log.saturating_sub(2 * LogOptions::default().segment_bytes);
         if self.is_progress(spare) { spare } else { 0 }
@@ -175,23 +175,31 @@ impl Gauge {
         self
     }
 
-    pub(crate) fn need(self) -> Need {
+    pub(crate) fn need(self) -> DiskAction {
         let DiskSpace { used, most } = self.usage.space();
         let is_nearly_full = used >= percent(most, EVICT_FROM);
         if planted::is(Bug::EvictsForForeignFiles) && is_nearly_full {
-            return Need::Evict { wanted: used - percent(most, EVICT_TO), least: 1 };
+            return DiskAction::Evict { target_bytes: used - percent(most, EVICT_TO), least: 1 };
         }
         if !self.is_short() {
             // A few small files are not the cause: eviction begins a moment later, well before writes are refused.
             let foreign = self.usage.foreign.saturating_sub(self.usual_foreign);
             let others_count = self.is_progress(self.usage.other.saturating_add(foreign));
-            return if is_nearly_full && others_count { Need::OtherFiles } else { Need::Nothing };
+            return if is_nearly_full && others_count {
+                DiskAction::OtherFiles
+            } else {
+                DiskAction::Nothing
+            };
         }
         let above = |share| self.usage.own() - percent(self.allowance(), share);
         // It helps only if writes are accepted afterwards.
-        let least = above(EVICT_AT_LEAST_TO).max(used.saturating_add(1).saturating_sub(most));
-        let wanted = above(EVICT_TO);
-        if least <= wanted { Need::Evict { wanted, least } } else { Need::OtherFiles }
+        let least = above(FALLBACK_EVICT_TO).max(used.saturating_add(1).saturating_sub(most));
+        let target_bytes = above(EVICT_TO);
+        if least <= target_bytes {
+            DiskAction::Evict { target_bytes, least }
+        } else {
+            DiskAction::OtherFiles
+        }
     }
 }
 
@@ -204,7 +212,7 @@ mod tests {
     use super::*;
 
     /// The need after these measurements of store, other and foreign bytes, on a disk of 1,000.
-    fn need(measured: &[(u64, u64, u64)]) -> Need {
+    fn need(measured: &[(u64, u64, u64)]) -> DiskAction {
         let gauge = measured.iter().fold(None, |before, &(store, other, foreign)| {
             let usage = DiskUsage {
                 store,
@@ -230,43 +238,49 @@ mod tests {
 
     #[test]
     fn own_data_is_evicted_from_nine_tenths_down_to_three_quarters() {
-        assert_eq!(need(&[(899, 0, 0)]), Need::Nothing);
-        assert_eq!(need(&[(900, 0, 0)]), Need::Evict { wanted: 150, least: 50 });
-        assert_eq!(need(&[(2_000, 0, 0)]), Need::Evict { wanted: 1_250, least: 1_150 });
+        assert_eq!(need(&[(899, 0, 0)]), DiskAction::Nothing);
+        assert_eq!(need(&[(900, 0, 0)]), DiskAction::Evict { target_bytes: 150, least: 50 });
+        assert_eq!(need(&[(2_000, 0, 0)]), DiskAction::Evict { target_bytes: 1_250, least: 1_150 });
     }
 
     #[test]
     fn files_that_were_there_before_only_make_the_disk_smaller() {
-        assert_eq!(need(&[(0, 0, 600), (360, 0, 600)]), Need::Evict { wanted: 60, least: 20 });
-        assert_eq!(need(&[(0, 0, 600), (360, 0, 0)]), Need::Nothing, "they are gone");
+        assert_eq!(
+            need(&[(0, 0, 600), (360, 0, 600)]),
+            DiskAction::Evict { target_bytes: 60, least: 20 }
+        );
+        assert_eq!(need(&[(0, 0, 600), (360, 0, 0)]), DiskAction::Nothing, "they are gone");
     }
 
     #[test]
     fn files_that_are_added_never_cause_eviction() {
         for added in [(860, 100, 0), (860, 900, 0), (860, 0, 100), (500, 0, 480), (10, 0, 999)] {
-            assert_eq!(need(&[(added.0, 0, 0), added]), Need::OtherFiles, "{added:?}");
-            assert_eq!(need(&[added]), Need::OtherFiles, "{added:?} after a restart");
+            assert_eq!(need(&[(added.0, 0, 0), added]), DiskAction::OtherFiles, "{added:?}");
+            assert_eq!(need(&[added]), DiskAction::OtherFiles, "{added:?} after a restart");
         }
         let slowly: Vec<_> = (0..=600).map(|foreign| (400, 0, foreign)).collect();
-        assert_eq!(need(&slowly), Need::OtherFiles);
+        assert_eq!(need(&slowly), DiskAction::OtherFiles);
     }
 
     #[test]
     fn a_few_small_files_are_not_blamed() {
-        assert_eq!(need(&[(0, 0, 0), (895, 6, 4)]), Need::Nothing);
-        assert_eq!(need(&[(0, 0, 0), (895, 30, 0)]), Need::OtherFiles);
+        assert_eq!(need(&[(0, 0, 0), (895, 6, 4)]), DiskAction::Nothing);
+        assert_eq!(need(&[(0, 0, 0), (895, 30, 0)]), DiskAction::OtherFiles);
     }
 
     #[test]
     fn a_log_that_is_held_for_others_never_causes_eviction() {
         let (store, log, limit) = (500 << 20, 450 << 20, 1_000 << 20);
         let usage = DiskUsage { store, log, limit, capacity: u64::MAX, ..DiskUsage::default() };
-        assert_eq!(Gauge::after(None, usage).with_held_log().need(), Need::OtherFiles);
+        assert_eq!(Gauge::after(None, usage).with_held_log().need(), DiskAction::OtherFiles);
     }
 
     #[test]
     fn nothing_is_evicted_if_the_disk_would_stay_full() {
-        assert_eq!(need(&[(0, 0, 0), (900, 0, 200)]), Need::Evict { wanted: 150, least: 101 });
-        assert_eq!(need(&[(0, 0, 0), (900, 0, 250)]), Need::OtherFiles);
+        assert_eq!(
+            need(&[(0, 0, 0), (900, 0, 200)]),
+            DiskAction::Evict { target_bytes: 150, least: 101 }
+        );
+        assert_eq!(need(&[(0, 0, 0), (900, 0, 250)]), DiskAction::OtherFiles);
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How much a node holds, log and store together.
+/// A node's disk usage, for log and store together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskSpace {
     /// Bytes on its disk.
@@ -17,7 +17,7 @@ impl DiskSpace {
         self.used >= self.most
     }
 
-    /// Whether this many bytes, in the place of all that it has, would leave a tenth free.
+    /// Whether replacing all of its data with this many bytes would leave a tenth free.
     pub(crate) fn holds(self, bytes: u64) -> bool {
         bytes < self.most - self.most / 10
     }

@@ -24,7 +24,7 @@ impl Cluster {
         }
     }
 
-    /// Says where this node finds the parts that are nowhere else.
+    /// Sets the backups from which otherwise unavailable parts are fetched.
     #[doc(hidden)]
     pub fn use_backups(&self, backups: Option<Arc<dyn Backups>>) {
         *self.inner.files.bucket.backups.lock() = backups;
@@ -86,7 +86,7 @@ impl Cluster {
         Box::pin(peers::probe_all(&self.inner.group, &self.inner.files, at))
     }
 
-    /// Refuses to bring so many bytes back from the bucket if a member has too little disk space.
+    /// Refuses to bring `bytes` back from the bucket if a member has too little disk space.
     ///
     /// # Errors
     /// [`FileError::Bucket`], with both figures.
@@ -94,7 +94,7 @@ impl Cluster {
         self.inner.mover.check_space(bytes)
     }
 
-    /// What fails with the bucket now, at the members that answer.
+    /// The current bucket errors of the members that respond.
     pub fn bucket_problems(&self) -> BoxFuture<'_, Vec<String>> {
         Box::pin(async {
             peers::problems(

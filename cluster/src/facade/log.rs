@@ -35,7 +35,7 @@ impl Cluster {
         self.inner.group.replica.syncs()
     }
 
-    /// How many references count against a user's share while a command is under way: what it costs besides its bytes.
+    /// The queue references that an in-flight command charges to its user's share, in addition to its bytes.
     pub fn references(&self, command: &Command) -> usize {
         batch::references(&self.inner.group.replica, command)
     }

@@ -20,11 +20,11 @@ impl Cluster {
         self.inner.group.transport.removal().reason()
     }
 
-    /// Tells nodes that were lost for good, by their peer addresses, to stop if they are back. They may not find
-    /// this node, and two of them would be a majority of the cluster that they know.
+    /// Orders permanently lost nodes to stop if they return at these peer addresses. They may not find this node, and
+    /// two of them would be a majority of their old membership.
     pub fn keep_out(&self, lost: BTreeMap<NodeId, String>) {
         if !lost.is_empty() {
-            let job = Job::every("lost_nodes", removal::CALL_EVERY);
+            let job = Job::every("lost_nodes", removal::CALL_INTERVAL);
             self.jobs().spawn(job, (self.inner.group.clone(), lost), |(group, lost)| {
                 removal::call_lost(group, lost).boxed()
             });

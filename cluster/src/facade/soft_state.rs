@@ -13,11 +13,11 @@ impl Cluster {
     /// Tells the other nodes that this device is connected here now. Best effort.
     pub fn claim_device(&self, user: &UserId, device: &DeviceId, time: ClaimTime) {
         let claim = Claim { user: user.clone(), device: device.clone(), time };
-        self.inner.claims.tell(&claim);
+        self.inner.claims.broadcast(&claim);
     }
 
-    /// Asks a peer which devices of these users, [`MAX_USERS_PER_CALL`](crate::MAX_USERS_PER_CALL) at most, are connected to
-    /// it. It leaves out users without any, and tells this node of changes for a while.
+    /// Asks a peer which devices of these users, [`MAX_USERS_PER_CALL`](crate::MAX_USERS_PER_CALL) at most, are
+    /// connected to it. The peer omits offline users, and sends updates for a while.
     ///
     /// # Errors
     /// [`Silent`] if no answer comes by the deadline.
@@ -30,7 +30,7 @@ impl Cluster {
         self.inner.relay.ask_online(peer, users, deadline).await
     }
 
-    /// Tells a peer which devices of these users are connected here now.
+    /// Sends a peer these users' locally connected devices.
     ///
     /// # Errors
     /// [`Silent`] if the peer does not acknowledge.
@@ -93,7 +93,7 @@ impl Cluster {
         self.inner.traces.report_steps(report);
     }
 
-    /// Has all nodes report what they did for a request.
+    /// Asks all nodes to report their steps for a traced request.
     pub fn trace(&self, request: Traced) {
         self.inner.traces.trace(request);
     }

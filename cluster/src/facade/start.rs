@@ -54,7 +54,7 @@ use crate::runs::Runs;
 use crate::senders::Senders;
 use crate::submit::Submitter;
 use crate::traces::Traces;
-use crate::transport::{self, Link, Own, PeerServer, TlsError, Transport};
+use crate::transport::{self, Link, LocalIdentity, PeerServer, TlsError, Transport};
 use crate::wire::{self, Answer, Hello};
 
 /// Why a node failed to start.
@@ -111,7 +111,7 @@ impl ApplyObserver for Applied {
 
     fn state_replaced(&self) {
         self.digests.state_replaced();
-        self.files.ledger.doubt_all();
+        self.files.ledger.recheck_all();
         self.progress.state_replaced();
         self.observer.state_replaced();
     }
@@ -246,7 +246,7 @@ impl Cluster {
             self.inner.progress.clone().close(self.inner.group.store()).await;
             let runs = self.inner.runs.clone();
             // Fails only if the runtime ends, and then nothing writes either.
-            let _ = host::apart(move || runs.close()).await;
+            let _ = host::run_blocking(move || runs.close()).await;
         })
     }
 }
@@ -372,7 +372,12 @@ fn epoch(options: &NodeOptions) -> u64 {
     process_id(options.node_id, options.incarnation)
 }
 
-fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>, thresholds: Thresholds) -> Own {
+fn own(
+    options: &NodeOptions,
+    log: &Arc<Log>,
+    runs: Arc<Runs>,
+    thresholds: Thresholds,
+) -> LocalIdentity {
     // Connections may outlive the node, and must not keep its log open.
     let log = Arc::downgrade(log);
     let has_state = move || {
@@ -386,5 +391,5 @@ fn own(options: &NodeOptions, log: &Arc<Log>, runs: Arc<Runs>, thresholds: Thres
         initialized: false,
     };
     let hello = Arc::new(move || Hello { initialized: has_state(), ..hello.clone() });
-    Own { hello, runs: Some(runs), timing: options.replica.timing, thresholds }
+    LocalIdentity { hello, runs: Some(runs), timing: options.replica.timing, thresholds }
 }

@@ -1,4 +1,4 @@
-//! What a node reports: its status, its time and whether it can serve.
+//! A node's status, time and readiness.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ impl Cluster {
         self.inner.group.node_id
     }
 
-    /// What this node knows of itself and the cluster.
+    /// This node's view of its own and the cluster's status.
     pub fn status(&self) -> ClusterStatus {
         let (status, transport) = (self.inner.group.replica.status(), &self.inner.group.transport);
         let nodes = status.members.iter().map(|(id, member)| {
@@ -50,7 +50,7 @@ impl Cluster {
             purged: status.purged,
             nodes: nodes.gather(),
             peers: self.inner.reachability.peers(),
-            rules: self.store().rules(),
+            rules: self.store().active_version(),
             time: self.time(),
             room: self.inner.disks.of_any(self.node_id()),
             eviction_blocked: self.inner.disks.blocked(),

@@ -22,7 +22,7 @@ use crate::outcome::SubmitError;
 
 /// How long a barrier or a command for a backup may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The hold of backups that take none of their own, and how long it lasts.
+/// The ID and duration of the default hold, for backups without their own.
 const SHARED_HOLD: (u64, u64) = (1, 120_000);
 
 impl Cluster {

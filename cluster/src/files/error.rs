@@ -1,4 +1,4 @@
-//! Why the bytes of a file were not stored or read.
+//! Errors from storing or reading file contents.
 
 use roost_storage::parts::PartName;
 

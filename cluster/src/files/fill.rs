@@ -1,8 +1,10 @@
-//! Keeps this node's parts equal to what the state names: fetches those that are missing or corrupt, and removes the rest.
+//! Reconciles this node's file parts with the replicated state: fetches missing or corrupt ones, and removes unlisted
+//! ones.
 //!
-//! A file's record is committed before any of its parts is written, and its ID is never used again. So a part that was on
-//! the disk before a read barrier, and has no record after it, belongs to a deleted file. No clock is needed for that. The same
-//! holds for an uncommitted part whose attempt the state does not admit, and for a part of a file that has moved to the bucket.
+//! A file's record is committed before any of its parts is written, and its ID is never used again. So a part that was
+//! on the disk before a read barrier, and has no record after it, belongs to a deleted file. No clock is needed for
+//! that. The same holds for an uncommitted part whose attempt the state does not admit, and for a part of a file that
+//! has moved to the bucket.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +23,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::error::FileError;
-use super::ledger::Left;
+use super::ledger::Remaining;
 use super::local::Files;
 use super::transfer::{PARTS_PER_LANE, Transfer};
 use crate::Backups;
@@ -34,9 +36,9 @@ const RETRY_UNAVAILABLE: Duration = Duration::from_secs(60);
 /// The longest wait between checks for shutdown.
 const IDLE: Duration = Duration::from_secs(60);
 /// Files that are compared at a time. Together they fetch no more bytes at once than one lane carries.
-const FILES_AT_ONCE: usize = 16;
+const CONCURRENT_FILES: usize = 16;
 /// How long the newest part of a running upload may take to get here after its commit.
-const ARRIVAL: Duration = Duration::from_millis(200);
+const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(200);
 /// Records that are read at a time.
 const PAGE: usize = 256;
 /// A scrub has a 10% duty cycle: after each part it pauses for this multiple of the read time, subject to a minimum.
@@ -55,7 +57,7 @@ pub(crate) fn job() -> Job {
     Job::every("file_replication", IDLE).critical().limit_minutes(30)
 }
 
-/// Compares what is due.
+/// Compares the files that are due.
 pub(crate) async fn run(filler: &Filler) {
     let ledger = &filler.files.ledger;
     loop {
@@ -74,10 +76,10 @@ pub(crate) async fn run(filler: &Filler) {
                 let compare = |id| async move {
                     ledger.begin(id);
                     let failed =
-                        || Left { retry_in: Some(RETRY), is_missing: true, unavailable: 0 };
+                        || Remaining { retry_in: Some(RETRY), is_missing: true, unavailable: 0 };
                     ledger.end(id, &filler.compare(id, fetching).await.unwrap_or_else(failed));
                 };
-                stream::iter(due).for_each_concurrent(FILES_AT_ONCE, compare).await;
+                stream::iter(due).for_each_concurrent(CONCURRENT_FILES, compare).await;
             }
             Err(next) => {
                 if next.is_none() {
@@ -91,8 +93,8 @@ pub(crate) async fn run(filler: &Filler) {
     }
 }
 
-/// What the state says of a file's parts.
-struct Wanted {
+/// A file's parts according to the replicated state.
+struct ExpectedParts {
     /// Who may commit more; `None` without a record.
     details: Option<FileDetails>,
     parts: Vec<Part>,
@@ -100,7 +102,7 @@ struct Wanted {
     is_needed: bool,
 }
 
-impl Wanted {
+impl ExpectedParts {
     /// Whether a part is not committed, and never will be if this was read after a barrier.
     fn excludes(&self, name: &PartName) -> bool {
         match self.parts.get(name.number as usize) {
@@ -153,7 +155,7 @@ impl Filler {
         let mut after = None;
         loop {
             let kept = self.group.view(move |view| view.kept_files(after, PAGE)).await.ok()?;
-            kept.iter().for_each(|id| self.files.ledger.doubt(*id));
+            kept.iter().for_each(|id| self.files.ledger.recheck(*id));
             let Some(last) = kept.last() else { break };
             after = Some(*last);
         }
@@ -165,74 +167,81 @@ impl Filler {
             let mut listed = self.list(first_byte).await?;
             while let Some((id, parts)) = page.next_if(|(id, _)| id.0[0] == first_byte) {
                 if named(id, &parts).filter(|(name, _)| !listed.remove(name)).count() > 0 {
-                    self.files.ledger.doubt(id);
+                    self.files.ledger.recheck(id);
                 }
                 if page.peek().is_none() {
                     page = self.next_files(Some(id)).await?.into_iter().peekable();
                 }
             }
-            listed.into_iter().for_each(|name| self.files.ledger.doubt(name.file));
+            listed.into_iter().for_each(|name| self.files.ledger.recheck(name.file));
         }
         Some(())
     }
 
     /// Brings one file's parts in line with the state; `None` if that could not be tried.
-    async fn compare(&self, id: FileId, fetching: &Semaphore) -> Option<Left> {
+    async fn compare(&self, id: FileId, fetching: &Semaphore) -> Option<Remaining> {
         let mut listed = self.list(id.0[0]).await?;
         listed.retain(|name| name.file == id);
-        let mut wanted = self.wanted(id).await?;
-        if listed.iter().any(|name| wanted.excludes(name) && !is_superseded(name, &wanted.parts)) {
+        let mut expected = self.expected_parts(id).await?;
+        if listed
+            .iter()
+            .any(|name| expected.excludes(name) && !is_superseded(name, &expected.parts))
+        {
             self.transfer.refresh().await.ok()?;
-            wanted = self.wanted(id).await?;
+            expected = self.expected_parts(id).await?;
         }
         let is_arriving = |name: &PartName| {
-            wanted.details.as_ref().is_some_and(|it| it.attempts.is_some())
+            expected.details.as_ref().is_some_and(|it| it.attempts.is_some())
                 && !listed.contains(name)
         };
-        if named(id, &wanted.parts).last().is_some_and(|(name, _)| is_arriving(&name)) {
+        if named(id, &expected.parts).last().is_some_and(|(name, _)| is_arriving(&name)) {
             // Otherwise the version that it extends would go, and all of the part would be written again.
-            sleep(ARRIVAL).await;
+            sleep(ARRIVAL_TIMEOUT).await;
             let arrived = self.list(id.0[0]).await?;
             listed.extend(
-                named(id, &wanted.parts)
+                named(id, &expected.parts)
                     .map(|(name, _)| name)
                     .filter(|name| arrived.contains(name)),
             );
         }
         let lacks = |name: &PartName| !listed.contains(name) || self.files.ledger.is_corrupt(name);
-        let missing: Vec<_> =
-            named(id, &wanted.parts).filter(|(name, _)| wanted.is_needed && lacks(name)).collect();
+        let missing: Vec<_> = named(id, &expected.parts)
+            .filter(|(name, _)| expected.is_needed && lacks(name))
+            .collect();
         let mut fetches = stream::iter(missing)
             .map(|(name, part)| self.fetch(name, part, fetching))
             .buffer_unordered(PARTS_PER_LANE);
-        self.remove(listed.iter().copied().filter(|name| wanted.excludes(name)).collect()).await?;
-        let mut left = Left::default();
-        while let Some(is_there) = fetches.next().await {
-            left.unavailable += u64::from(!is_there?);
+        self.remove(listed.iter().copied().filter(|name| expected.excludes(name)).collect())
+            .await?;
+        let mut left = Remaining::default();
+        while let Some(exists) = fetches.next().await {
+            left.unavailable += u64::from(!exists?);
         }
         if left.unavailable > 0 {
             // The peers may have applied its deletion, its move, or a longer version of its last part, before this node did.
             self.transfer.refresh().await.ok()?;
-            self.wanted(id).await.filter(|now| now.is_needed && now.parts == wanted.parts)?;
+            self.expected_parts(id)
+                .await
+                .filter(|now| now.is_needed && now.parts == expected.parts)?;
             left.retry_in = Some(RETRY_UNAVAILABLE);
         }
         Some(left)
     }
 
-    async fn wanted(&self, id: FileId) -> Option<Wanted> {
+    async fn expected_parts(&self, id: FileId) -> Option<ExpectedParts> {
         let forgets_kept = planted::is(Bug::OnlyLeaderKeepsParts) && !self.group.is_leader();
         let read = self.group.view(move |view| {
             let stage = view.placement(id)?.map(|it| it.stage);
             if stage == Some(Stage::Moved)
                 || stage == Some(Stage::Copying) && planted::is(Bug::PartsDroppedEarly)
             {
-                return Ok(Wanted { details: None, parts: Vec::new(), is_needed: false });
+                return Ok(ExpectedParts { details: None, parts: Vec::new(), is_needed: false });
             }
             // Before the parts: an attempt may commit some and end between the two reads.
             let details = view.file(id)?.map(|_| view.file_details(id)).transpose()?;
             let parts =
                 if forgets_kept && details.is_none() { Vec::new() } else { view.parts(id)? };
-            Ok(Wanted { details, parts, is_needed: view.needs_parts(id)? })
+            Ok(ExpectedParts { details, parts, is_needed: view.needs_parts(id)? })
         });
         read.await.ok()
     }
@@ -280,9 +289,9 @@ impl Filler {
     ) -> Result<Vec<(PartName, bool)>, String> {
         let mut outcomes = Vec::new();
         for id in self.files.ledger.unavailable() {
-            let wanted = self.wanted(id).await.ok_or("the store cannot be read")?;
-            for (name, part) in Vec::from_iter(named(id, &wanted.parts)) {
-                if wanted.is_needed && self.transfer.read_here(name, part).await.is_none() {
+            let expected = self.expected_parts(id).await.ok_or("the store cannot be read")?;
+            for (name, part) in Vec::from_iter(named(id, &expected.parts)) {
+                if expected.is_needed && self.transfer.read_here(name, part).await.is_none() {
                     let bytes = from.read(name, part).await?;
                     outcomes.push((name, bytes.is_some()));
                     if let Some(bytes) = bytes {
@@ -290,7 +299,7 @@ impl Filler {
                     }
                 }
             }
-            self.files.ledger.doubt(id);
+            self.files.ledger.recheck(id);
         }
         Ok(outcomes)
     }
@@ -322,16 +331,16 @@ pub(crate) async fn scrub(
     {
         for (id, parts) in page {
             for (name, part) in named(id, &parts) {
-                let began = Instant::now();
+                let started = Instant::now();
                 filler.transfer.read_here(name, part).await;
                 if rests {
-                    jobs::tick_after((PAUSE_FACTOR * began.elapsed()).max(MIN_PAUSE)).await;
+                    jobs::tick_after((PAUSE_FACTOR * started.elapsed()).max(MIN_PAUSE)).await;
                 }
             }
             after = Some(id);
             reached(id);
         }
     }
-    // For parts that somebody put there.
-    filler.files.ledger.doubt_all();
+    // Finds parts that were added by hand.
+    filler.files.ledger.recheck_all();
 }

@@ -1,4 +1,4 @@
-//! Which files this node has yet to compare with its disk, and what it found there. All of it is in memory: after a start,
+//! Tracks the files that this node must still compare with its disk, and the results. Not persisted: after a start,
 //! every file is compared.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,20 +38,20 @@ pub struct FileStatus {
 
 /// A file that is to be compared.
 #[derive(Debug, Clone, Copy)]
-struct Due {
+struct DueFile {
     at: Instant,
     /// The first log entry whose parts may be missing here; `u64::MAX` if none are.
     from: u64,
 }
 
-/// What a comparison left to do.
+/// The work that remains after a comparison.
 #[derive(Debug, Default)]
-pub(super) struct Left {
+pub(super) struct Remaining {
     /// When to compare again, if at all.
     pub(super) retry_in: Option<Duration>,
     /// Whether parts are missing that a peer may have.
     pub(super) is_missing: bool,
-    /// How many parts no node that answers has.
+    /// The number of parts that no responding node has.
     pub(super) unavailable: u64,
 }
 
@@ -61,8 +61,8 @@ struct State {
     passes: (u64, Option<u64>),
     /// The newest entry whose files are noted here.
     noted: u64,
-    due: BTreeMap<FileId, Due>,
-    /// The [`Due::from`] of the files that are being compared.
+    due: BTreeMap<FileId, DueFile>,
+    /// The [`DueFile::from`] of the files that are being compared.
     comparing: BTreeMap<FileId, u64>,
     corrupt: BTreeSet<PartName>,
     unavailable: BTreeMap<FileId, u64>,
@@ -71,9 +71,9 @@ struct State {
 }
 
 impl State {
-    fn note(&mut self, id: FileId, new: Due) {
+    fn note(&mut self, id: FileId, new: DueFile) {
         let due = self.due.entry(id).or_insert(new);
-        *due = Due { at: due.at.min(new.at), from: due.from.min(new.from) };
+        *due = DueFile { at: due.at.min(new.at), from: due.from.min(new.from) };
     }
 
     fn needs_pass(&self) -> bool {
@@ -101,20 +101,20 @@ impl Ledger {
         state.noted = index;
         for effect in effects {
             if let Effect::FileChanged { id } = effect {
-                state.note(*id, Due { at: Instant::now() + SETTLE, from: index });
+                state.note(*id, DueFile { at: Instant::now() + SETTLE, from: index });
                 self.work.notify_one();
             }
         }
     }
 
     /// Schedules a comparison of all files.
-    pub(crate) fn doubt_all(&self) {
+    pub(crate) fn recheck_all(&self) {
         self.change(|state| state.passes.0 += 1);
     }
 
     /// Schedules a comparison of a file with a missing or extra part.
-    pub(super) fn doubt(&self, id: FileId) {
-        self.change(|state| state.note(id, Due { at: Instant::now() + SETTLE, from: 0 }));
+    pub(super) fn recheck(&self, id: FileId) {
+        self.change(|state| state.note(id, DueFile { at: Instant::now() + SETTLE, from: 0 }));
     }
 
     /// The files of which no node has all parts.
@@ -126,7 +126,7 @@ impl Ledger {
     pub(super) fn written(&self, name: PartName) {
         self.change(|state| {
             state.corrupt.remove(&name);
-            state.note(name.file, Due { at: Instant::now() + SETTLE, from: u64::MAX });
+            state.note(name.file, DueFile { at: Instant::now() + SETTLE, from: u64::MAX });
         });
     }
 
@@ -136,7 +136,7 @@ impl Ledger {
             if state.corrupt.insert(name) {
                 tracing::warn!(part = %name, "a part of a file is corrupt; it is fetched from a peer");
                 state.counts.corrupt += 1;
-                state.note(name.file, Due { at: Instant::now(), from: 0 });
+                state.note(name.file, DueFile { at: Instant::now(), from: 0 });
             }
         });
     }
@@ -186,11 +186,11 @@ impl Ledger {
     }
 
     /// Records the result of a file's comparison.
-    pub(super) fn end(&self, id: FileId, left: &Left) {
+    pub(super) fn end(&self, id: FileId, left: &Remaining) {
         let mut state = self.state.lock();
         let from = state.comparing.remove(&id).filter(|_| left.is_missing).unwrap_or(u64::MAX);
         if let Some(pause) = left.retry_in {
-            state.note(id, Due { at: Instant::now() + pause, from });
+            state.note(id, DueFile { at: Instant::now() + pause, from });
         }
         if left.unavailable == 0 {
             state.unavailable.remove(&id);
@@ -201,10 +201,10 @@ impl Ledger {
     }
 
     /// Has the files that were unavailable tried again before this node [counts as filled](Self::is_filled).
-    pub(super) fn doubt_unavailable(&self) {
+    pub(super) fn recheck_unavailable(&self) {
         self.change(|state| {
             for id in state.unavailable.keys().copied().collect::<Vec<_>>() {
-                state.note(id, Due { at: Instant::now(), from: 0 });
+                state.note(id, DueFile { at: Instant::now(), from: 0 });
             }
         });
     }

@@ -12,17 +12,17 @@ use tokio::sync::{RwLock, Semaphore};
 
 use super::bucket::store::Bucket;
 use super::ledger::{FileStatus, Ledger};
-use super::pace::Pace;
+use super::pace::Throttle;
 use crate::disk::shortage::DiskUsage;
 use crate::disk::{Disks, MeasureDisk};
 use crate::group::Group;
 use crate::outcome::SubmitError;
 
-/// Uploads are refused where they would take a voter's disk past this share of what it may hold, in percent. So they are
-/// refused before text is, and after eviction has begun.
-const UPLOADS_TO: u64 = 95;
+/// The percentage of a voter's disk limit beyond which uploads are rejected. It is above the threshold for eviction, and
+/// below the one for rejecting messages.
+const MAX_UPLOAD_PERCENT: u64 = 95;
 
-/// This node's parts, and what it knows of them.
+/// This node's file parts and their replication state.
 pub(crate) struct Files {
     pub(crate) parts: Parts,
     pub(crate) ledger: Ledger,
@@ -33,9 +33,9 @@ pub(crate) struct Files {
     pub(super) lanes: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     attempts: AtomicU64,
     /// Attempts whose request has committed all that it wrote. The upload's next request here need not be admitted again.
-    pub(super) resting: Mutex<BTreeMap<FileId, u64>>,
-    pub(crate) pace: Pace,
-    /// What [`Parts::bytes`] said when the disk was last measured.
+    pub(super) idle_attempts: Mutex<BTreeMap<FileId, u64>>,
+    pub(crate) pace: Throttle,
+    /// The value of [`Parts::bytes`] at the last disk measurement.
     measured_bytes: AtomicU64,
 }
 
@@ -44,14 +44,15 @@ impl Files {
     pub(crate) fn new(parts: Parts, first_attempt: u64) -> Self {
         // Neighbouring numbers must not lead to overlapping ranges.
         let first_attempt = first_attempt.wrapping_mul(0xd6e8_feb8_6659_fd93);
-        let (ledger, bucket, voters, lanes, resting, pace, measured_bytes) = Default::default();
+        let (ledger, bucket, voters, lanes, idle_attempts, pace, measured_bytes) =
+            Default::default();
         Self {
             parts,
             ledger,
             bucket,
             voters,
             lanes,
-            resting,
+            idle_attempts,
             pace,
             attempts: first_attempt.into(),
             measured_bytes,
@@ -86,7 +87,7 @@ impl Files {
         })
     }
 
-    /// Refuses so many more bytes if a voter's disk has too little space for them. Nothing is reserved.
+    /// Rejects additional bytes if a voter's disk lacks the space. Nothing is reserved.
     pub(crate) fn check_space(
         &self,
         group: &Group,
@@ -96,7 +97,7 @@ impl Files {
         let coming = self.parts.bytes().saturating_sub(self.measured_bytes()).saturating_add(size);
         for node in group.replica.status().voters {
             if let Some(space) = disks.of(node)
-                && space.used.saturating_add(coming) > space.most / 100 * UPLOADS_TO
+                && space.used.saturating_add(coming) > space.most / 100 * MAX_UPLOAD_PERCENT
             {
                 return Err(SubmitError::NoRoom(node));
             }
@@ -119,7 +120,7 @@ impl Files {
 /// among the other files, so nothing is evicted for it.
 fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
     let space = usage.space();
-    let refused_from = u128::from(space.most / 100 * UPLOADS_TO + 1);
+    let refused_from = u128::from(space.most / 100 * MAX_UPLOAD_PERCENT + 1);
     let used = refused_from - refused_from * u128::from(free.min(all)) / u128::from(all.max(1));
     let counted =
         DiskUsage { other: usage.other + (used as u64).saturating_sub(space.used), ..usage };
@@ -129,7 +130,7 @@ fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::shortage::{Gauge, Need};
+    use crate::disk::shortage::{DiskAction, Gauge};
 
     #[test]
     fn few_inodes_warn_and_stop_uploads_but_neither_stop_text_nor_evict() {
@@ -138,7 +139,7 @@ mod tests {
         assert_eq!(with_inodes(usage, (30, 100)), usage);
         assert!(with_inodes(usage, (10, 100)).space().is_scarce());
         let none = with_inodes(usage, (0, 100));
-        assert!(none.space().used > 10 * UPLOADS_TO && !none.space().is_full());
-        assert_eq!(Gauge::after(None, none).need(), Need::OtherFiles);
+        assert!(none.space().used > 10 * MAX_UPLOAD_PERCENT && !none.space().is_full());
+        assert_eq!(Gauge::after(None, none).need(), DiskAction::OtherFiles);
     }
 }

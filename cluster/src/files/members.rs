@@ -1,4 +1,5 @@
-//! Changes of the membership wait for parts: a node votes once it has them all, and leaves once most of the others do.
+//! Membership changes wait for file replication: a node votes once it has all parts, and leaves once a majority of the
+//! others do.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -21,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Waits until this node has every part that was committed up to an entry; `false` if the deadline comes first.
 pub(crate) async fn fills(files: &Files, index: u64, deadline: Instant) -> bool {
     let ledger = &files.ledger;
-    ledger.doubt_unavailable();
+    ledger.recheck_unavailable();
     loop {
         let progress = pin!(ledger.progress.notified());
         if ledger.is_filled(index) || Instant::now() >= deadline {
@@ -41,7 +42,7 @@ async fn are_filled(
     are_enough: impl Fn(usize) -> bool,
     deadline: Instant,
 ) -> Result<bool, NodeChangeError> {
-    if group.store().rules() < version::FILES {
+    if group.store().active_version() < version::FILES {
         return Ok(true);
     }
     let index = group.replica.read_index(deadline).await.map_err(MembershipError::from)?.index;

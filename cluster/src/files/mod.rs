@@ -1,9 +1,9 @@
-//! The bytes of files, which travel beside the log.
+//! File contents, which are replicated outside the Raft log.
 //!
 //! | | |
 //! | --- | --- |
 //! | [`writer`] | an upload: parts go to all members, and are committed once a majority has synced them |
-//! | [`pace`] | when those parts are stored |
+//! | [`pace`] | throttling of those writes |
 //! | [`transfer`] | storing and reading one part, here or at a peer |
 //! | [`local`] | the parts on this node's disk |
 //! | [`ledger`] | which files this node has yet to compare with its disk |

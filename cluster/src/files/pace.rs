@@ -10,29 +10,29 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 
 /// Parts that all uploads at a node store at a time.
-const PARTS_AT_ONCE: usize = 8;
+const CONCURRENT_PARTS: usize = 8;
 /// The upload rate limit while messages are being sent, in bytes per second.
 const BYTES_PER_SECOND: u32 = 32 * 1024 * 1024;
 /// The leader's rate limit for bucket copies during that time.
 const MOVED_PER_SECOND: u32 = 8 * 1024 * 1024;
 /// How long throttling lasts after a message.
-const QUIET: Duration = Duration::from_millis(250);
+const THROTTLE_PERIOD: Duration = Duration::from_millis(250);
 
 /// The least that a part counts for when it is copied to a bucket.
 const MIN_MOVED_BYTES: u64 = 64 * 1024;
 
-pub(crate) struct Pace {
-    places: Arc<Semaphore>,
+pub(crate) struct Throttle {
+    permits: Arc<Semaphore>,
     last_message: Mutex<Option<Instant>>,
     /// When the next part may begin.
     next: Mutex<Option<Instant>>,
     next_move: Mutex<Option<Instant>>,
 }
 
-impl Default for Pace {
+impl Default for Throttle {
     fn default() -> Self {
         Self {
-            places: Arc::new(Semaphore::new(PARTS_AT_ONCE)),
+            permits: Arc::new(Semaphore::new(CONCURRENT_PARTS)),
             last_message: None.into(),
             next: None.into(),
             next_move: None.into(),
@@ -40,7 +40,7 @@ impl Default for Pace {
     }
 }
 
-impl Pace {
+impl Throttle {
     /// Records an applied entry. Called on the apply path.
     pub(crate) fn applied(&self, effects: &[Effect]) {
         if effects
@@ -52,14 +52,14 @@ impl Pace {
     }
 
     pub(super) fn has_messages(&self) -> bool {
-        self.last_message.lock().is_some_and(|at| at.elapsed() < QUIET)
+        self.last_message.lock().is_some_and(|at| at.elapsed() < THROTTLE_PERIOD)
     }
 
     /// Waits for a permit to store a part of this length.
     pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
-        let place = self.places.clone().acquire_owned().await.ok();
+        let permit = self.permits.clone().acquire_owned().await.ok();
         self.space_out(&self.next, Duration::from_secs(len.into()) / BYTES_PER_SECOND).await;
-        place
+        permit
     }
 
     /// Waits until a part of this length may be copied to the bucket.
@@ -90,7 +90,7 @@ mod tests {
     async fn parts_are_spaced_only_while_messages_are_sent() {
         let message = [Effect::QueueGrew { user: "ann".parse().unwrap(), seq: 1 }];
         for (effects, seconds) in [(&message[..0], 0), (&message[..], 2)] {
-            let (pace, began) = (Pace::default(), Instant::now());
+            let (pace, began) = (Throttle::default(), Instant::now());
             for _ in 0..=64 {
                 pace.applied(effects);
                 drop(pace.turn(BYTES_PER_SECOND / 32).await);

@@ -24,7 +24,7 @@ use crate::wire::{Answer, Call};
 
 /// Parts on their way to one member at a time. A member that is slower than the majority misses some, and fetches them.
 pub(super) const PARTS_PER_LANE: usize = 4;
-/// How long a peer may take for a part, behind the others of its lane.
+/// Timeout for a peer to handle a part, including the wait in its lane.
 const PART_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often a fetch checks whether its peer has been lost.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -54,7 +54,7 @@ impl Transfer {
             let lane = self.files.lanes.lock().entry(node).or_insert_with(new_lane).clone();
             let (transfer, stored, bytes) = (self.clone(), stored.clone(), bytes.clone());
             host::spawn(async move {
-                let _place = tokio::select! {
+                let _slot = tokio::select! {
                     biased;
                     place = lane.acquire() => place,
                     () = stored.closed() => return,
@@ -64,7 +64,7 @@ impl Transfer {
                     false => transfer.send((node, &member), (name, part), shorter, bytes).await,
                 };
                 if is_stored {
-                    // Nobody listens once a majority has it.
+                    // The receiver is dropped once a majority has the part.
                     let _ = stored.send(node);
                 }
             });
@@ -179,8 +179,9 @@ impl Transfer {
     /// Reads a part from this node's disk. A corrupt one is noted for repair.
     async fn find(&self, name: PartName, part: Part) -> Found {
         let files = self.files.clone();
-        let found =
-            host::apart(move || files.parts.read(name, &part)).await.unwrap_or(Found::Missing);
+        let found = host::run_blocking(move || files.parts.read(name, &part))
+            .await
+            .unwrap_or(Found::Missing);
         if found == Found::Corrupt {
             self.files.ledger.corrupt(name);
         }
@@ -188,7 +189,7 @@ impl Transfer {
     }
 
     /// Answers [`Call::FetchPart`]. A missing part is not looked for, or two nodes that lack it would ask each other for ever.
-    pub(crate) async fn give(&self, name: PartName, part: Part) -> Answer {
+    pub(crate) async fn serve_part(&self, name: PartName, part: Part) -> Answer {
         if let Found::Intact(bytes) = self.find(name, part).await {
             return Answer::Part(Some(bytes));
         }
@@ -244,13 +245,13 @@ impl Transfer {
     pub(super) async fn read_here(&self, name: PartName, part: Part) -> Option<Bytes> {
         match self.find(name, part).await {
             Found::Intact(bytes) => return Some(bytes),
-            Found::Missing => self.files.ledger.doubt(name.file),
+            Found::Missing => self.files.ledger.recheck(name.file),
             Found::Corrupt => {}
         }
         None
     }
 
-    /// Asks the peers for a part, one after the other; else says which of them answered that they lack it.
+    /// Fetches a part from each peer in turn. On failure, returns the peers that reported it missing.
     pub(super) async fn fetch(
         &self,
         name: PartName,
@@ -349,7 +350,7 @@ impl Transfer {
             }
         }
         if is_expected || found.is_none() {
-            bucket.note_lost(object);
+            bucket.record_lost(object);
         }
         found.map(Some).ok_or(FileError::Lost(name))
     }

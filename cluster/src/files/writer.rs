@@ -24,15 +24,15 @@ use crate::submit::Submitter;
 
 /// Parts of one upload that are being stored at a time. With the one that fills, this bounds its memory.
 const PARTS_IN_FLIGHT: usize = 3;
-/// A slow upload commits what it has this often, so that it is not taken for stalled.
-const COMMIT_EVERY: Duration = Duration::from_secs(10);
+/// A slow upload commits at this interval, so that it does not count as stalled.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a commit may take.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How often an attempt renews its lease.
-const RENEW_EVERY: Duration = Duration::from_millis(UPLOAD_LEASE_MS / 5);
-/// Most uploads whose attempt a node remembers between two requests.
-const MAX_RESTING: usize = 4_096;
+const RENEW_INTERVAL: Duration = Duration::from_millis(UPLOAD_LEASE_MS / 5);
+/// Maximum uploads whose attempt a node remembers between two requests.
+const MAX_IDLE_ATTEMPTS: usize = 4_096;
 
 /// A part that these nodes have synced.
 struct Stored {
@@ -49,13 +49,13 @@ pub struct FileWriter {
     id: FileId,
     /// `None` before the version that admits attempts.
     attempt: Option<u64>,
-    /// What is submitted if it is dropped before it has finished.
-    farewell: Option<Command>,
+    /// The command to submit if the writer is dropped unfinished.
+    on_drop: Option<Command>,
     /// The committed version of the part that fills, if that is to be extended.
     shorter: Option<Part>,
     size: u64,
     part_bytes: usize,
-    /// The bytes that are committed, and those that were taken.
+    /// The bytes committed, and the bytes received.
     committed: u64,
     taken: u64,
     /// The part that fills, with its number.
@@ -67,7 +67,7 @@ pub struct FileWriter {
 
 impl Drop for FileWriter {
     fn drop(&mut self) {
-        if let Some(command) = self.farewell.take() {
+        if let Some(command) = self.on_drop.take() {
             // If this is lost, the upload expires, or later attempts replace this one.
             drop(self.submitter.submit(command, self.group.deadline(COMMIT_TIMEOUT)));
         }
@@ -85,7 +85,7 @@ impl FileWriter {
     ) -> Result<Self, FileError> {
         let (id, full) = (record.upload.file.id, record.upload.part_bytes);
         let (mut number, mut begun) = (record.parts(), BytesMut::new());
-        let has_attempts = group.store().rules() >= version::FILE_LIFECYCLE;
+        let has_attempts = group.store().active_version() >= version::FILE_LIFECYCLE;
         let mut shorter = None;
         if !record.is_complete() && !record.received.is_multiple_of(full.into()) {
             number -= 1;
@@ -116,7 +116,7 @@ impl FileWriter {
         Ok(Self {
             attempt,
             shorter,
-            farewell: abandon.or(cancel),
+            on_drop: abandon.or(cancel),
             group: group.clone(),
             transfer: transfer.clone(),
             submitter: submitter.clone(),
@@ -137,7 +137,7 @@ impl FileWriter {
         submitter: &Submitter,
         id: FileId,
     ) -> Result<u64, SubmitError> {
-        let (group, resting) = (&transfer.group, transfer.files.resting.lock().remove(&id));
+        let (group, resting) = (&transfer.group, transfer.files.idle_attempts.lock().remove(&id));
         if let Some(attempt) = resting
             && group.view(move |view| view.file_details(id)).await?.admits(attempt)
         {
@@ -158,10 +158,10 @@ impl FileWriter {
         let (submitter, id, attempt) = (self.submitter.clone(), self.id, self.attempt);
         async move {
             let Some(attempt) = attempt else { return std::future::pending().await };
-            let mut next = Instant::now() + RENEW_EVERY;
+            let mut next = Instant::now() + RENEW_INTERVAL;
             loop {
                 tokio::time::sleep_until(next).await;
-                next = Instant::now() + RENEW_EVERY;
+                next = Instant::now() + RENEW_INTERVAL;
                 let renewed =
                     submitter.submit(Command::File(FileCommand::Renew { id, attempt }), next);
                 if let Err(why @ SubmitError::Rejected(_)) = renewed.await {
@@ -194,7 +194,7 @@ impl FileWriter {
             // The last part waits for `finish`: a file whose request turns out too long must not become complete.
             if now.len() == space && self.taken < self.size {
                 self.store_part().await?;
-                let is_slow = self.committed_at.elapsed() >= COMMIT_EVERY;
+                let is_slow = self.committed_at.elapsed() >= COMMIT_INTERVAL;
                 self.settle(if is_slow { 0 } else { PARTS_IN_FLIGHT - 1 }).await?;
             }
         }
@@ -210,10 +210,10 @@ impl FileWriter {
             self.store_part().await?;
         }
         self.settle(0).await?;
-        self.farewell = None;
+        self.on_drop = None;
         if let Some(attempt) = self.attempt.filter(|_| self.committed < self.size) {
-            let mut resting = self.transfer.files.resting.lock();
-            if resting.len() >= MAX_RESTING {
+            let mut resting = self.transfer.files.idle_attempts.lock();
+            if resting.len() >= MAX_IDLE_ATTEMPTS {
                 resting.clear();
             }
             resting.insert(self.id, attempt);
@@ -244,7 +244,8 @@ impl FileWriter {
         Ok(())
     }
 
-    /// Waits until at most so many parts are in flight. Commits whenever a command is full, and all if none may be left.
+    /// Waits until at most `in_flight` parts are in flight. Commits whenever a command is full, and all if none may be
+    /// left.
     async fn settle(&mut self, in_flight: usize) -> Result<(), FileError> {
         while self.storing.len() > in_flight
             && let Some(next) = self.storing.pop_front()

@@ -77,7 +77,7 @@ pub(crate) enum Histories {
     Differ(u64, Vec<NodeId>),
 }
 
-/// Compares what this node has with what the others have at the same entries, or in the same terms.
+/// Compares this node's history with its peers', at the same entries or terms.
 pub(crate) fn histories(
     voters: &BTreeSet<NodeId>,
     own: &[Point],
@@ -113,28 +113,28 @@ mod tests {
         (1..=count).collect()
     }
 
-    fn judged(count: u64, ahead_ms: &[(NodeId, i64)]) -> Clocks {
+    fn evaluate(count: u64, ahead_ms: &[(NodeId, i64)]) -> Clocks {
         clocks(1, &nodes(count), &ahead_ms.iter().copied().collect())
     }
 
     #[test]
-    fn a_majority_of_all_voters_says_what_the_time_is() {
-        assert_eq!(judged(3, &[(2, 900), (3, DAY)]).trust, ClockTrust::Shared);
-        assert_eq!(judged(3, &[(2, -900)]).majority, [2]);
-        let wrong = judged(3, &[(2, -40 * DAY), (3, -40 * DAY + 900)]);
+    fn a_majority_of_all_voters_decides_the_time() {
+        assert_eq!(evaluate(3, &[(2, 900), (3, DAY)]).trust, ClockTrust::Shared);
+        assert_eq!(evaluate(3, &[(2, -900)]).majority, [2]);
+        let wrong = evaluate(3, &[(2, -40 * DAY), (3, -40 * DAY + 900)]);
         assert_eq!((wrong.trust, wrong.majority), (ClockTrust::Contradicted, vec![2, 3]));
         assert!((40 * DAY - 900..=40 * DAY).contains(&wrong.ahead_ms));
     }
 
     #[test]
-    fn where_no_majority_can_tell_nobody_is_wrong() {
-        assert_eq!(judged(1, &[]), Clocks::default());
-        assert_eq!(judged(2, &[(2, DAY)]), Clocks::default());
-        assert_eq!(judged(3, &[(2, DAY)]), Clocks::default());
-        assert_eq!(judged(3, &[(2, DAY), (3, 2 * DAY)]), Clocks::default());
-        assert_eq!(judged(5, &[(2, DAY), (3, DAY)]), Clocks::default());
+    fn without_a_majority_no_clock_counts_as_wrong() {
+        assert_eq!(evaluate(1, &[]), Clocks::default());
+        assert_eq!(evaluate(2, &[(2, DAY)]), Clocks::default());
+        assert_eq!(evaluate(3, &[(2, DAY)]), Clocks::default());
+        assert_eq!(evaluate(3, &[(2, DAY), (3, 2 * DAY)]), Clocks::default());
+        assert_eq!(evaluate(5, &[(2, DAY), (3, DAY)]), Clocks::default());
         // Non-voters do not count.
-        assert_eq!(judged(3, &[(4, 0), (5, 0)]), Clocks::default());
+        assert_eq!(evaluate(3, &[(4, 0), (5, 0)]), Clocks::default());
     }
 
     fn compared(own: &[Point], others: &[(NodeId, &[Point])]) -> Histories {

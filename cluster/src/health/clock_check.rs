@@ -16,18 +16,18 @@ use crate::wire::millis;
 
 /// A node with a wrong clock that is re-elected after a transfer keeps leading for this long: it may be the only one
 /// that reaches a majority.
-const HANDOVER_EVERY: Duration = Duration::from_secs(60);
+const HANDOVER_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The result of the latest comparison of clocks.
 #[derive(Default)]
 pub(crate) struct ClockCheck {
-    seen: Mutex<Seen>,
+    seen: Mutex<Observations>,
 }
 
 #[derive(Default)]
-struct Seen {
+struct Observations {
     clocks: Clocks,
-    /// When they were compared, and what this node's clock said then.
+    /// The instant of the last comparison, and this node's wall clock then.
     compared: Option<(Instant, u64)>,
     /// When this node became leader, or last proposed its clock status.
     spoke: Option<Instant>,
@@ -35,7 +35,7 @@ struct Seen {
     handed_over: Option<(u64, Instant)>,
 }
 
-impl Seen {
+impl Observations {
     /// Whether a majority has this node's time, which has not jumped since that was found.
     fn is_shared(&self) -> bool {
         let runs_on = self.compared.is_some_and(|(then, unix_ms)| {
@@ -76,10 +76,10 @@ impl ClockCheck {
         (seen.clocks.trust, seen.clocks.ahead_ms)
     }
 
-    /// The time by which the log would delete data if this node, which leads, told it of its clock now.
+    /// The settled time for deletions that would result if this leader reported its clock now.
     pub(crate) fn settles_at_ms(&self, store: &Store) -> u64 {
         let (seen, now_ms) = (self.seen.lock(), host::unix_ms());
-        if store.rules() < version::SETTLED_TIME || seen.is_shared() {
+        if store.active_version() < version::SETTLED_TIME || seen.is_shared() {
             return now_ms;
         }
         let ran_ms = seen.spoke.map_or(0, |since| millis(since.elapsed()));
@@ -96,11 +96,11 @@ impl ClockCheck {
         };
         let (now, Some(spoke)) = (Instant::now(), spoke) else { return false };
         let ran_ms = millis(now.saturating_duration_since(spoke));
-        let heard = group.propose_as_leader(vec![Command::Clock { shared, ran_ms }]).await;
-        if heard {
+        let received = group.propose_as_leader(vec![Command::Clock { shared, ran_ms }]).await;
+        if received {
             self.seen.lock().spoke = Some(now);
         }
-        heard
+        received
     }
 
     /// Whether a node that leads in this term with a wrong clock hands over. A call that got lost is repeated.
@@ -108,7 +108,7 @@ impl ClockCheck {
         let (mut seen, now) = (self.seen.lock(), Instant::now());
         let may = seen
             .handed_over
-            .is_none_or(|(then, at)| then == term || now.duration_since(at) >= HANDOVER_EVERY);
+            .is_none_or(|(then, at)| then == term || now.duration_since(at) >= HANDOVER_INTERVAL);
         if may {
             seen.handed_over = Some((term, now));
         }
@@ -116,12 +116,12 @@ impl ClockCheck {
     }
 
     /// Starts to measure how long this node has led, unless it does so already.
-    pub(crate) fn note_leading(&self) {
+    pub(crate) fn record_leading(&self) {
         self.seen.lock().spoke.get_or_insert_with(Instant::now);
     }
 
     /// Ends that measurement.
-    pub(crate) fn note_following(&self) {
+    pub(crate) fn record_following(&self) {
         self.seen.lock().spoke = None;
     }
 }

@@ -14,7 +14,7 @@ const STALLED: Duration = Duration::from_millis(500);
 /// After this time the node stops serving and leading.
 const HUNG: Duration = Duration::from_secs(5);
 /// The least time between two warnings about short stalls.
-const WARN_EVERY: Duration = Duration::from_secs(10);
+const WARN_INTERVAL: Duration = Duration::from_secs(10);
 /// How long openraft may take to accept a leadership transfer. If it is blocked on the disk, it sends no heartbeats either.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -48,7 +48,7 @@ pub(crate) async fn watch(handover: &Handover, stall: &Stall) {
                 tracing::warn!(
                     "this node's disk is stalled: it has completed no write for {time:?}"
                 );
-                warn_at = Instant::now() + WARN_EVERY;
+                warn_at = Instant::now() + WARN_INTERVAL;
             }
             continue;
         }

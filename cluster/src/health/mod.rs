@@ -1,4 +1,4 @@
-//! What a node knows about its own health and that of its peers. The [monitor](crate::monitor) updates it.
+//! The health of this node and its peers, updated by the [monitor](crate::monitor).
 
 pub(crate) mod agreement;
 pub(crate) mod clock_check;

@@ -31,8 +31,8 @@ pub(crate) struct Reachability(Mutex<Peers>);
 struct Peers {
     /// By how many milliseconds each one's clock is ahead of this node's.
     ahead_ms: BTreeMap<NodeId, i64>,
-    /// When each answered last, or was asked first.
-    heard: BTreeMap<NodeId, Instant>,
+    /// The time of each peer's last response, or of the first probe.
+    last_response: BTreeMap<NodeId, Instant>,
     lost: BTreeSet<NodeId>,
     no_majority: bool,
 }
@@ -45,7 +45,7 @@ impl Reachability {
             let reached = !seen.lost.contains(&peer);
             (peer, PeerStatus { reached, clock_ahead_ms: seen.ahead_ms.get(&peer).copied() })
         };
-        seen.heard.keys().map(status).gather()
+        seen.last_response.keys().map(status).gather()
     }
 
     /// Whether a peer has been silent for a while.
@@ -66,19 +66,19 @@ impl Reachability {
         peers.ahead_ms = ahead_ms;
         let now = Instant::now();
         // Forget former members.
-        peers.heard.retain(|peer, _| answers.contains_key(peer));
+        peers.last_response.retain(|peer, _| answers.contains_key(peer));
         peers.lost.retain(|peer| answers.contains_key(peer));
         let mut in_doubt = false;
         for (&peer, answer) in answers {
-            let heard = peers.heard.entry(peer).or_insert(now);
+            let received = peers.last_response.entry(peer).or_insert(now);
             match answer {
                 Ok(()) => {
-                    *heard = now;
+                    *received = now;
                     if peers.lost.remove(&peer) {
                         tracing::info!("node {peer} is reachable again");
                     }
                 }
-                Err(why) if now - *heard >= group.timing().scale(LOST_AFTER) => {
+                Err(why) if now - *received >= group.timing().scale(LOST_AFTER) => {
                     if peers.lost.insert(peer) {
                         tracing::warn!("node {peer} is unreachable: {why}");
                     }

@@ -8,7 +8,7 @@ use roost_raft::{NodeId, Timing};
 
 use crate::wire::{Report, millis};
 
-/// A figure is the median of so many of the latest samples.
+/// Each statistic is the median of this many recent samples.
 const SAMPLES: usize = 7;
 /// No advice rests on fewer samples.
 const MIN_SAMPLES: usize = 3;
@@ -37,9 +37,9 @@ pub struct LatencyStatus {
 pub struct LatencyAdvice {
     /// The value to set on every node.
     pub value: Duration,
-    /// What is wrong.
+    /// A description of the problem.
     pub reason: String,
-    /// What to do, in a sentence that names the value.
+    /// The remedy, including the recommended value.
     pub action: String,
 }
 
@@ -55,7 +55,7 @@ impl fmt::Display for LatencyAdvice {
 pub struct PeerLatency {
     /// The round trip to it.
     pub round_trip: Duration,
-    /// How long its syncs take.
+    /// Its sync latency.
     pub sync: Option<Duration>,
     /// Its setting.
     pub expected: Option<Duration>,
@@ -93,12 +93,12 @@ pub(super) struct Peer {
 }
 
 #[derive(Default)]
-pub(super) struct Figures {
+pub(super) struct LatencyStats {
     pub(super) syncs: Samples,
     pub(super) peers: BTreeMap<NodeId, Peer>,
 }
 
-impl Figures {
+impl LatencyStats {
     /// The peers that elections depend on: all of them before there is a membership.
     fn voting(&self, voters: &[NodeId]) -> impl Iterator<Item = (NodeId, &Peer)> {
         let votes = move |id: &NodeId| voters.is_empty() || voters.contains(id);
@@ -169,9 +169,9 @@ fn advice(
         ),
     };
     let highest = settings.values().copied().fold(expected, Duration::max);
-    let (wanted, limit) =
+    let (requested, limit) =
         (exceeding(highest).map_or(highest, with_margin), *Timing::LATENCIES.end());
-    let value = wanted.min(limit);
+    let value = requested.min(limit);
     let mut action = format!("Start every node with --peer-latency {}ms", millis(value));
     if exceeding(limit).is_some() {
         action += ", the largest value, and use faster links or disks";
@@ -224,7 +224,8 @@ mod tests {
 
     /// The status of node 1, whose syncs take 2 ms, beside the voter 2.
     fn status(expected: u64, peers: impl IntoIterator<Item = (NodeId, Peer)>) -> LatencyStatus {
-        let figures = Figures { syncs: samples(&[2, 2, 2]), peers: peers.into_iter().collect() };
+        let figures =
+            LatencyStats { syncs: samples(&[2, 2, 2]), peers: peers.into_iter().collect() };
         figures.status(ms(expected), false, &[1, 2], false)
     }
 
@@ -249,16 +250,16 @@ mod tests {
     }
 
     #[test]
-    fn a_distant_replica_is_told_only_its_own_setting() {
+    fn a_distant_replica_gets_advice_for_its_own_setting_only() {
         let peers = [(1, peer(&[200; 3], 70, 2, 3))].into();
-        let figures = Figures { syncs: samples(&[2, 2, 2]), peers };
+        let figures = LatencyStats { syncs: samples(&[2, 2, 2]), peers };
         let advice = |expected| figures.status(ms(expected), false, &[1], true).advice;
         assert_eq!(advice(70).unwrap().action, "Start this replica with --peer-latency 250ms");
         assert_eq!(advice(250), None);
     }
 
     #[test]
-    fn nodes_that_disagree_are_told_the_highest_setting() {
+    fn nodes_that_disagree_recommend_the_highest_setting() {
         for (own, theirs) in [(70, 200), (200, 70)] {
             let advice = status(own, [(2, peer(&[1; 3], theirs, 2, 3))]).advice.unwrap();
             assert_eq!(advice.value, ms(200));

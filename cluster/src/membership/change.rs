@@ -22,7 +22,7 @@ use crate::propose::Proposer;
 use crate::wire::{NodeChange, NodeChangeError, NodeChanged};
 
 /// Time for the leader to look for a node that moved.
-const ANNOUNCING: Duration = Duration::from_secs(3);
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a change waits for an election that is under way.
 const ELECTION_WAIT: Duration = Duration::from_secs(3);
 
@@ -35,7 +35,7 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    /// Has the leader carry a change out, which may be this node.
+    /// Executes a change on the leader, which may be this node.
     pub(crate) async fn change(
         &self,
         change: NodeChange,
@@ -54,14 +54,14 @@ impl Membership {
         }
         let leaves = matches!(change, NodeChange::Remove { node } if node == leader);
         if !leaves {
-            return self.carry_out(change, deadline).await;
+            return self.execute(change, deadline).await;
         }
         let successor = self.handover.hand_over(deadline).await?;
         ask_leader(&self.group, successor, change, deadline).await
     }
 
     /// Carries a change out, if this node leads.
-    pub(crate) async fn carry_out(
+    pub(crate) async fn execute(
         &self,
         change: NodeChange,
         deadline: Instant,
@@ -114,7 +114,7 @@ impl Membership {
                     false => Err(NodeChangeError::NotFound(node)),
                 }
             }
-            // Another node was asked: it asks the next leader.
+            // The forwarding node retries at the next leader.
             NodeChange::Remove { node } if node == self.group.node_id => {
                 self.handover.hand_over(deadline).await?;
                 Err(NodeChangeError::NotAvailable)
@@ -162,9 +162,9 @@ impl Membership {
             return;
         }
         let change = NodeChange::Move { node: self.group.node_id, peer_addr: peer_addr.clone() };
-        let deadline = self.group.deadline(ANNOUNCING);
+        let deadline = self.group.deadline(ANNOUNCE_TIMEOUT);
         let told = match self.group.is_leader() {
-            true => vec![self.carry_out(change, deadline).await],
+            true => vec![self.execute(change, deadline).await],
             false => {
                 let others = others.into_iter();
                 join_all(others.map(|id| ask_leader(&self.group, id, change.clone(), deadline)))
@@ -185,7 +185,7 @@ impl Membership {
 
     /// Logs that a node ID must never be reused, once all nodes support such entries.
     async fn retire(&self, node: NodeId, deadline: Instant) -> Result<(), NodeChangeError> {
-        if self.group.store().rules() < version::EPOCHS {
+        if self.group.store().active_version() < version::EPOCHS {
             return Ok(());
         }
         let retired =

@@ -1,4 +1,4 @@
-//! What the leader checks before it adds, moves or removes a node.
+//! The leader's checks before it adds, moves or removes a node.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub(crate) async fn newest_number(
 
 /// Identifies a joining node. IDs are never reused, since a node that forgot its vote must not vote again. A data
 /// directory that belongs to a cluster is rejected, unless it [was joining this one](super::interrupted_join).
-pub(crate) async fn meet(
+pub(crate) async fn identify(
     group: &Group,
     node: NodeId,
     peer_addr: String,
@@ -48,7 +48,7 @@ pub(crate) async fn meet(
     if retired.contains(&node) {
         return refused(format!("node {node} is being removed; repeat the removal to finish it"));
     }
-    let hello = match group.transport.meet(node, &peer_addr, deadline).await {
+    let hello = match group.transport.identify(node, &peer_addr, deadline).await {
         Ok(hello) => hello,
         Err(why) => return refused(format!("node {node} at {peer_addr}: {why}")),
     };
@@ -78,7 +78,7 @@ pub(crate) async fn find(
     }
     let refused =
         |why: String| NodeChangeError::Refused(format!("node {node} at {peer_addr}: {why}"));
-    let hello = group.transport.meet(node, &peer_addr, deadline).await.map_err(refused)?;
+    let hello = group.transport.identify(node, &peer_addr, deadline).await.map_err(refused)?;
     if hello.store_id != member.store_id {
         return Err(refused("its data directory is not the one it joined with".to_owned()));
     }

@@ -13,21 +13,21 @@ use crate::group::Group;
 use crate::latency::{self, Latencies};
 use crate::wire::NodeChangeError;
 
-/// How often a node that avoids leading checks whether it leads, and who could instead.
-const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How long a successor may take to say that it can lead.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Interval at which a node that avoids leading checks whether it must hand over, and to whom.
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// Timeout for a successor to confirm that it can lead.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long it may take to win. A handover that fails costs an election, so the pause before the next doubles from this.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest such pause, in timeouts.
 const MAX_BACKOFF_TIMEOUTS: u32 = 32;
 /// Entries that a successor may lack: it must get them within an election timeout.
-const CLOSE_BEHIND: u64 = 16;
+const MAX_LAG_ENTRIES: u64 = 16;
 
 /// Whether a peer has acknowledged nearly all of this leader's log in this term.
 fn is_close_behind(status: &ReplicaStatus, peer: NodeId) -> bool {
     status.matched.get(&peer).copied().flatten().is_some_and(|matched| {
-        matched.term == status.term && Some(matched.index + CLOSE_BEHIND) >= status.last_log
+        matched.term == status.term && Some(matched.index + MAX_LAG_ENTRIES) >= status.last_log
     })
 }
 
@@ -80,13 +80,13 @@ impl Handover {
     }
 
     /// A voter that says right now that it can lead.
-    async fn willing(&self, status: &ReplicaStatus) -> Option<NodeId> {
+    async fn ready_voter(&self, status: &ReplicaStatus) -> Option<NodeId> {
         let said_so = |id: &NodeId| {
             is_close_behind(status, *id)
                 && self.latencies.report_of(*id).is_some_and(|report| report.can_lead)
         };
         let successor = self.successor(status, status.voters.iter().copied().filter(said_so))?;
-        let deadline = Instant::now() + self.group.timing().scale(ANSWER_TIMEOUT);
+        let deadline = Instant::now() + self.group.timing().scale(RESPONSE_TIMEOUT);
         let can_lead = latency::ask(&self.group, successor, deadline).await?.can_lead;
         self.successor(&self.group.replica.status(), can_lead.then_some(successor))
     }
@@ -119,20 +119,20 @@ impl Handover {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("avoid_leading", CHECK_EVERY)
+    Job::every("avoid_leading", CHECK_INTERVAL)
 }
 
 /// Hands leadership back whenever this node has it. Its backoff must outlast the election after a failed attempt.
 pub(crate) async fn hand_back(handover: &Handover) {
-    let (mut pause, mut timeouts) = (CHECK_EVERY, 1);
+    let (mut pause, mut timeouts) = (CHECK_INTERVAL, 1);
     let mut term = 0;
-    while jobs::tick_after(std::mem::replace(&mut pause, CHECK_EVERY)).await {
+    while jobs::tick_after(std::mem::replace(&mut pause, CHECK_INTERVAL)).await {
         let status = handover.group.replica.status();
         // The first check of a term leaves time for the former leader's request to arrive.
         if status.role != Role::Leader || std::mem::replace(&mut term, status.term) != status.term {
             continue;
         }
-        let Some(successor) = handover.willing(&status).await else { continue };
+        let Some(successor) = handover.ready_voter(&status).await else { continue };
         if handover.needed.try_write().is_err() {
             continue;
         }

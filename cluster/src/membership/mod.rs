@@ -1,4 +1,4 @@
-//! Which nodes belong to the cluster, in which role, and which one leads. Start with [`change`].
+//! Cluster membership, roles and leadership transfer. Start with [`change`].
 
 pub(crate) mod change;
 mod request;

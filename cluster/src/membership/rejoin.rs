@@ -37,7 +37,7 @@ use crate::wire::{
 /// Time for the leader to change the members.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a peer's answer, with such a change.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(6);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Handshake timeout.
 const GREETING: Duration = Duration::from_secs(1);
 /// Pause between attempts to replace the predecessor.
@@ -48,10 +48,10 @@ pub fn successor_store(store_id: u64) -> u64 {
     store_id.wrapping_add(1)
 }
 
-/// The members that the node at a peer address knows. A node that lost all of its data finds its place among them.
+/// Fetches the member list from a peer address, so that a node that lost its data can identify itself.
 ///
 /// # Errors
-/// Why there is no answer.
+/// The call failed.
 pub fn members_at<'a>(
     tls: &'a PeerTls,
     address: &'a str,
@@ -74,20 +74,20 @@ pub fn name_successor<'a>(
     request: CertificateRequest,
 ) -> BoxFuture<'a, Result<(NodeId, String), String>> {
     Box::pin(async move {
-        let asking = Asking { transport: caller(options, peers)?, shard: options.shard, peers };
+        let asking = Applicant { transport: caller(options, peers)?, shard: options.shard, peers };
         let named = asking.successor(options, request).await;
         asking.transport.close().await;
         named
     })
 }
 
-struct Asking<'a> {
+struct Applicant<'a> {
     transport: Transport,
     shard: ShardId,
     peers: &'a BTreeMap<NodeId, String>,
 }
 
-impl Asking<'_> {
+impl Applicant<'_> {
     async fn successor(
         &self,
         options: &ClusterOptions,
@@ -117,7 +117,7 @@ impl Asking<'_> {
         let call = Call::Rejoin { shard: self.shard, request };
         let mut refusals = Vec::new();
         for &peer in self.peers.keys() {
-            let deadline = Instant::now() + self.transport.scale(ANSWER_TIMEOUT);
+            let deadline = Instant::now() + self.transport.scale(RESPONSE_TIMEOUT);
             let why = match self.transport.call(peer, None, &call, deadline).await {
                 Ok(Answer::Granted(granted)) => return Ok(granted),
                 Ok(Answer::Refused(why)) => why,
@@ -153,8 +153,8 @@ pub(crate) async fn grant(
 }
 
 async fn at_hand(authority: Option<Arc<dyn Authority>>) -> Result<Arc<dyn Authority>, String> {
-    let looked = host::apart(move || authority.filter(|it| it.is_here()));
-    looked.await.ok().flatten().ok_or_else(|| "it has no ca.key".to_owned())
+    let result = host::run_blocking(move || authority.filter(|it| it.is_here()));
+    result.await.ok().flatten().ok_or_else(|| "it has no ca.key".to_owned())
 }
 
 async fn certify(
@@ -162,8 +162,8 @@ async fn certify(
     node: NodeId,
     request: CertificateRequest,
 ) -> Result<Granted, String> {
-    let made = host::apart(move || authority.certify(node, &request));
-    made.await.map_err(|why| why.to_string())?.map(Granted::Certificate)
+    let created = host::run_blocking(move || authority.certify(node, &request));
+    created.await.map_err(|why| why.to_string())?.map(Granted::Certificate)
 }
 
 fn successor_of(group: &Group, node: NodeId) -> Option<NodeId> {
@@ -213,7 +213,7 @@ async fn is_running(group: &Group, node: NodeId, member: &MemberNode) -> bool {
 /// Removes this node's former IDs, then makes it a voter unless it is a replica. Idempotent; returns once both are done.
 pub(crate) async fn complete(membership: &Membership, barrier: &Barrier, formerly: &[NodeId]) {
     loop {
-        match take_place(membership, barrier, formerly).await {
+        match replace_member(membership, barrier, formerly).await {
             Ok(NodeChanged::Done) => return,
             not_yet => tracing::debug!(?not_yet, "this node is not a voter yet"),
         }
@@ -221,7 +221,7 @@ pub(crate) async fn complete(membership: &Membership, barrier: &Barrier, formerl
     }
 }
 
-async fn take_place(
+async fn replace_member(
     membership: &Membership,
     barrier: &Barrier,
     formerly: &[NodeId],

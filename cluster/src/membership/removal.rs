@@ -21,21 +21,21 @@ use crate::wire::Call;
 
 /// Membership poll interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How often nodes that were lost for good are called, should they be back.
-pub(crate) const CALL_EVERY: Duration = Duration::from_secs(5);
-/// How long a peer may take to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Interval between calls to permanently lost nodes, in case they return.
+pub(crate) const CALL_INTERVAL: Duration = Duration::from_secs(5);
+/// Peer response timeout.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Stops this node once it learns that it left the cluster.
 pub(crate) async fn watch(group: &Group) {
     if planted::is(Bug::RemovedServesOn) {
         return;
     }
-    let mut told = group.transport.removal().subscribe();
+    let mut notices = group.transport.removal().subscribe();
     loop {
         // Poll after a notification or a timeout.
-        let _ = jobs::idle(timeout(POLL_INTERVAL, told.changed())).await;
-        let word = told.borrow_and_update().clone();
+        let _ = jobs::idle(timeout(POLL_INTERVAL, notices.changed())).await;
+        let word = notices.borrow_and_update().clone();
         // Ignore such claims from nodes that were themselves removed.
         if let Some((_, reason)) = word.filter(|(peer, _)| !group.replica.has_left(*peer)) {
             return stop(group, &reason).await;
@@ -55,7 +55,7 @@ async fn ask(group: &Group) {
     let mut peers: BTreeMap<_, _> = group.transport.configured().map(|peer| (peer, None)).collect();
     peers.extend(group.peers().map(|(peer, member)| (peer, Some(member))));
     peers.remove(&group.node_id);
-    let deadline = group.deadline(ANSWER_TIMEOUT);
+    let deadline = group.deadline(RESPONSE_TIMEOUT);
     // Unresponsive peers are retried.
     join_all(
         peers.iter().map(|(peer, member)| group.transport.greet(*peer, member.as_ref(), deadline)),
@@ -76,8 +76,8 @@ pub(crate) async fn call_lost(group: &Group, lost: &BTreeMap<NodeId, String>) {
         for (id, address) in lost {
             // Only the log says who left.
             if group.replica.has_left(*id) {
-                let deadline = group.deadline(ANSWER_TIMEOUT);
-                if group.transport.meet(*id, address, deadline).await.is_ok() {
+                let deadline = group.deadline(RESPONSE_TIMEOUT);
+                if group.transport.identify(*id, address, deadline).await.is_ok() {
                     let call = Call::Removed { reason: removal_reason(*id) };
                     // A failed call is retried later.
                     let _ = group.transport.call(*id, None, &call, deadline).await;

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use crate::group::Group;
 use crate::wire::{Answer, Call, NodeChange, NodeChangeError, NodeChanged, millis};
 
-/// The part of a request's time that the leader may take, in quarters: the answer takes some too.
+/// The leader's share of a request's timeout, in quarters. The rest is for the response.
 const LEADERS_QUARTERS: u32 = 3;
 
 /// Asks a node that may lead.

@@ -10,7 +10,7 @@ use roost_raft::{MemberNode, NodeId};
 use roost_storage::{Gather as _, version};
 use tokio::time::Instant;
 
-use super::checks::{leaves_majority, meet, newest_number};
+use super::checks::{identify, leaves_majority, newest_number};
 use super::handover::Handover;
 use super::request::ask_leader;
 use crate::disk::Disks;
@@ -22,7 +22,7 @@ use crate::health::reachability::Reachability;
 use crate::wire::{Answer, Call, MAX_NODES, NodeChange, NodeChangeError, NodeChanged};
 
 /// Timeout of the status request before a promotion.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn refused<T>(why: String) -> Result<T, NodeChangeError> {
     Err(NodeChangeError::Refused(why))
@@ -30,13 +30,13 @@ fn refused<T>(why: String) -> Result<T, NodeChangeError> {
 
 /// Refuses what a leader of an older build would not understand.
 pub(crate) fn check_version(group: &Group) -> Result<(), NodeChangeError> {
-    if group.store().rules() >= version::REPLICAS {
+    if group.store().active_version() >= version::REPLICAS {
         return Ok(());
     }
     Err(NodeChangeError::Upgrading(version::REPLICAS))
 }
 
-/// Refuses one more member if there are as many as there may be, not counting the one that it replaces.
+/// Rejects a new member at the size limit, not counting the one that it replaces.
 pub(crate) fn check_size(
     members: &BTreeMap<NodeId, MemberNode>,
     replaces: Option<NodeId>,
@@ -66,7 +66,7 @@ pub(crate) async fn join(
         members => check_size(&members, replaces),
     };
     check_capacity()?;
-    let member = meet(group, node, peer_addr, deadline).await?;
+    let member = identify(group, node, peer_addr, deadline).await?;
     // Again: another node may have joined during the wait.
     check_capacity()?;
     match group.replica.members().get(&node).map(|known| known.replica) {
@@ -120,9 +120,9 @@ pub(crate) async fn promote(
     let member = staying(group, node, deadline).await?;
     if node != group.node_id && !group.replica.has_vote(node) {
         let call = Call::Health { shard: group.shard };
-        let until = deadline.min(group.deadline(ANSWER_TIMEOUT));
+        let until = deadline.min(group.deadline(RESPONSE_TIMEOUT));
         let why = match group.transport.call(node, Some(&member), &call, until).await {
-            Ok(Answer::Health(it)) if it.version < group.store().rules() => {
+            Ok(Answer::Health(it)) if it.version < group.store().active_version() => {
                 Some("it runs an older build; upgrade it first")
             }
             Ok(Answer::Health(it)) => it

@@ -15,7 +15,7 @@ use roost_storage::{Gather as _, codec};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use super::greeting::{Own, check_store, greet, judge};
+use super::greeting::{LocalIdentity, check_store, greet, judge};
 use super::link::{Link, LinkConnection};
 use super::removal::Removal;
 use crate::wire::{self, Answer, Call, Hello, peer_version};
@@ -23,7 +23,7 @@ use crate::wire::{self, Answer, Call, Hello, peer_version};
 /// How long a connection attempt may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Failed calls over this time, without any that succeeded, drop the connection.
-const SILENCE: Duration = Duration::from_millis(800);
+const FAILURE_TIMEOUT: Duration = Duration::from_millis(800);
 /// Calls of at least this size use a second connection, to avoid head-of-line blocking.
 const LONG_CALL_BYTES: usize = 256 * 1024;
 
@@ -35,26 +35,26 @@ pub(crate) struct Transport {
 
 struct Inner {
     link: Arc<dyn Link>,
-    own: Own,
+    own: LocalIdentity,
     /// Addresses from this node's configuration.
     configured: BTreeMap<NodeId, String>,
-    /// Those that the membership has.
+    /// Peer addresses from the Raft membership.
     members: Mutex<BTreeMap<NodeId, String>>,
     peers: Mutex<HashMap<NodeId, Arc<Peer>>>,
     removal: Removal,
-    trouble: Notify,
+    call_failed: Notify,
 }
 
 /// One peer's connections.
 #[derive(Default)]
 struct Peer {
-    short: Line,
-    long: Line,
-    files: Line,
+    short: ConnectionSlot,
+    long: ConnectionSlot,
+    files: ConnectionSlot,
     /// The latest rejection in either direction, kept so that it is logged only once.
     refusal: Mutex<Option<String>>,
     /// The address that it announced, while the membership has another.
-    says: Mutex<Option<String>>,
+    announced: Mutex<Option<String>>,
     /// Failed connection attempts. Each advances to the next candidate address.
     missed: AtomicUsize,
 }
@@ -76,7 +76,7 @@ impl Lane {
 }
 
 impl Peer {
-    fn line(&self, lane: Lane) -> &Line {
+    fn line(&self, lane: Lane) -> &ConnectionSlot {
         match lane {
             Lane::Short => &self.short,
             Lane::Long => &self.long,
@@ -87,15 +87,15 @@ impl Peer {
 
 /// A connection and its setup lock.
 ///
-/// `making` prevents duplicate attempts. A peer's handshake is answered without it, or two nodes that connect to each
+/// `connecting` prevents duplicate attempts. A peer's handshake is answered without it, or two nodes that connect to each
 /// other at the same time would deadlock.
 #[derive(Default)]
-struct Line {
-    making: Arc<tokio::sync::Mutex<()>>,
+struct ConnectionSlot {
+    connecting: Arc<tokio::sync::Mutex<()>>,
     live: Mutex<Option<Arc<Live>>>,
 }
 
-impl Line {
+impl ConnectionSlot {
     /// The connection, if it is open.
     fn live(&self) -> Option<Arc<Live>> {
         self.live.lock().clone().filter(|live| !live.connection.is_closed())
@@ -111,10 +111,16 @@ struct Live {
 }
 
 impl Transport {
-    pub(crate) fn new(link: Arc<dyn Link>, own: Own, configured: BTreeMap<NodeId, String>) -> Self {
+    pub(crate) fn new(
+        link: Arc<dyn Link>,
+        own: LocalIdentity,
+        configured: BTreeMap<NodeId, String>,
+    ) -> Self {
         let (members, peers) = (Mutex::default(), Mutex::default());
-        let (removal, trouble) = (Removal::new(), Notify::new());
-        Self { inner: Arc::new(Inner { link, own, configured, members, peers, removal, trouble }) }
+        let (removal, call_failed) = (Removal::new(), Notify::new());
+        Self {
+            inner: Arc::new(Inner { link, own, configured, members, peers, removal, call_failed }),
+        }
     }
 
     /// A timeout that is `local` on a local network.
@@ -123,7 +129,7 @@ impl Transport {
     }
 
     /// Records the members' addresses.
-    pub(crate) fn note_members(&self, members: &BTreeMap<NodeId, MemberNode>) {
+    pub(crate) fn record_members(&self, members: &BTreeMap<NodeId, MemberNode>) {
         let addresses = members.iter().map(|(id, node)| (*id, node.peer_addr.clone()));
         *self.inner.members.lock() = addresses.gather();
     }
@@ -160,8 +166,8 @@ impl Transport {
     }
 
     /// Returns once a call to a peer has failed.
-    pub(crate) async fn trouble(&self) {
-        self.inner.trouble.notified().await;
+    pub(crate) async fn wait_for_failure(&self) {
+        self.inner.call_failed.notified().await;
     }
 
     /// The address to try. Failures rotate through the configured address, the membership's, and the one that the peer
@@ -169,39 +175,39 @@ impl Transport {
     pub(crate) fn address(&self, target: NodeId, node: Option<&MemberNode>) -> Option<String> {
         let peer = self.peer(target);
         let configured = self.inner.configured.get(&target).cloned();
-        // What a caller knows may be older.
+        // The caller's address may be stale.
         let newest = self.inner.members.lock().get(&target).cloned();
         let member = newest.or_else(|| node.map(|node| node.peer_addr.clone()));
-        let mut places: Vec<String> = Vec::new();
-        for place in [configured, member, peer.says.lock().clone()].into_iter().flatten() {
-            if !places.contains(&place) {
-                places.push(place);
+        let mut addresses: Vec<String> = Vec::new();
+        for address in [configured, member, peer.announced.lock().clone()].into_iter().flatten() {
+            if !addresses.contains(&address) {
+                addresses.push(address);
             }
         }
-        let turn = peer.missed.load(Ordering::Relaxed) % places.len().max(1);
-        places.into_iter().nth(turn)
+        let turn = peer.missed.load(Ordering::Relaxed) % addresses.len().max(1);
+        addresses.into_iter().nth(turn)
     }
 
     /// Records the address that a peer announced.
-    pub(crate) fn note_moved(&self, target: NodeId, address: &str) {
-        *self.peer(target).says.lock() = Some(address.to_owned());
+    pub(crate) fn record_moved(&self, target: NodeId, address: &str) {
+        *self.peer(target).announced.lock() = Some(address.to_owned());
     }
 
     /// The address at which a node is connected, or else the one being tried.
     pub(crate) fn found_at(&self, node: NodeId, member: &MemberNode) -> Option<String> {
         let peer = self.peer(node);
-        let live = [&peer.short, &peer.long].into_iter().find_map(Line::live);
+        let live = [&peer.short, &peer.long].into_iter().find_map(ConnectionSlot::live);
         live.map(|live| live.address.clone()).or_else(|| self.address(node, Some(member)))
     }
 
-    /// Where clients reach a node, as it says: this one, or a peer that is connected.
+    /// The announced client address of this node or a connected peer.
     pub(crate) fn client_address(&self, node: NodeId) -> Option<String> {
         let own = (self.inner.own.hello)();
         if own.node_id == node {
             return Some(own.client_addr);
         }
         let peer = self.inner.peers.lock().get(&node).cloned()?;
-        let live = [&peer.short, &peer.long].into_iter().find_map(Line::live)?;
+        let live = [&peer.short, &peer.long].into_iter().find_map(ConnectionSlot::live)?;
         Some(live.hello.client_addr.clone())
     }
 
@@ -241,9 +247,9 @@ impl Transport {
         Some(live.ok()?.ok()?.connection.version())
     }
 
-    fn told_outdated(&self, peer: NodeId, reason: &str) {
+    fn on_outdated_notice(&self, peer: NodeId, reason: &str) {
         if let Some(runs) = &self.inner.own.runs {
-            runs.told(peer, reason);
+            runs.on_notice(peer, reason);
         }
     }
 
@@ -277,7 +283,7 @@ impl Transport {
         deadline: Instant,
     ) -> Result<Answer, TransportError> {
         let unreachable = |reason: String| {
-            self.inner.trouble.notify_one();
+            self.inner.call_failed.notify_one();
             TransportError::Unreachable(reason)
         };
         let live = timeout_at(deadline, self.connection(target, node, lane))
@@ -291,9 +297,9 @@ impl Transport {
         match &result {
             Ok(_) => *live.last_answer.lock() = Instant::now(),
             Err(TransportError::Timeout)
-                if live.last_answer.lock().elapsed() < self.scale(SILENCE) => {}
+                if live.last_answer.lock().elapsed() < self.scale(FAILURE_TIMEOUT) => {}
             Err(_) => {
-                self.inner.trouble.notify_one();
+                self.inner.call_failed.notify_one();
                 live.connection.close();
             }
         }
@@ -301,11 +307,11 @@ impl Transport {
             .map_err(|error| TransportError::Lost(error.to_string()))?;
         match answer {
             Answer::Removed(reason) => {
-                self.inner.removal.told(target, &reason);
+                self.inner.removal.on_notice(target, &reason);
                 Err(unreachable(reason))
             }
             Answer::Outdated(reason) => {
-                self.told_outdated(target, &reason);
+                self.on_outdated_notice(target, &reason);
                 Err(unreachable(reason))
             }
             answer => Ok(answer),
@@ -336,14 +342,14 @@ impl Transport {
     }
 
     /// Connects to a node that may be no member yet, and learns who it is.
-    pub(crate) async fn meet(
+    pub(crate) async fn identify(
         &self,
         target: NodeId,
         address: &str,
         deadline: Instant,
     ) -> Result<Hello, String> {
         let peer = self.peer(target);
-        let _making = peer.short.making.lock().await;
+        let _making = peer.short.connecting.lock().await;
         let deadline = deadline.min(Instant::now() + self.scale(CONNECT_TIMEOUT));
         let live = timeout_at(deadline, self.connect(target, None, address, false))
             .await
@@ -376,19 +382,19 @@ impl Transport {
         if let Some(live) = line.live() {
             return Ok(live);
         }
-        let making = line.making.clone().lock_owned().await;
+        let making = line.connecting.clone().lock_owned().await;
         if let Some(live) = line.live() {
             return Ok(live);
         }
         // Connecting takes three round trips and a heartbeat waits for one, so the attempt outlasts its caller.
         let (transport, node) = (self.clone(), node.cloned());
-        let (done, made) = oneshot::channel();
+        let (done, created) = oneshot::channel();
         host::spawn(async move {
-            let made = transport.make(target, node.as_ref(), lane).await;
+            let created = transport.make(target, node.as_ref(), lane).await;
             drop(making);
-            let _ = done.send(made);
+            let _ = done.send(created);
         });
-        made.await.unwrap_or_else(|_| Err("this node is shutting down".to_owned()))
+        created.await.unwrap_or_else(|_| Err("this node is shutting down".to_owned()))
     }
 
     /// Makes one of a peer's connections.
@@ -432,14 +438,14 @@ impl Transport {
                     .map(|()| greeting.hello)
             }
             Ok(Answer::Outdated(reason)) => {
-                self.told_outdated(target, &reason);
+                self.on_outdated_notice(target, &reason);
                 Err(reason)
             }
             Ok(Answer::Removed(_)) if !is_known => {
                 Err("it already belongs to a cluster of which this node is not a member".to_owned())
             }
             Ok(Answer::Removed(reason)) => {
-                self.inner.removal.told(target, &reason);
+                self.inner.removal.on_notice(target, &reason);
                 Err(reason)
             }
             Ok(Answer::Refused(reason)) => {

@@ -1,4 +1,4 @@
-//! Calls and their answers as frames on a stream of bytes: many at a time, answered in any order.
+//! Multiplexed request and response frames on a byte stream. Responses may arrive in any order.
 //!
 //! ```text
 //! frame   length u32 | call u64 | as many bytes as the length says
@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::wire::MAX_FRAME_BYTES;
 
-/// What a frame begins with.
+/// A frame header.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Head {
     pub(super) call: u64,
@@ -48,7 +48,7 @@ pub(super) async fn read_body(
     Ok(body.into_inner().into())
 }
 
-/// Writes a frame whose body comes in pieces. Nothing else may be written after this was given up.
+/// Writes a frame from several buffers. Not cancel-safe: nothing may be written after a cancellation.
 pub(super) async fn write(
     to: &mut (impl AsyncWrite + Unpin),
     call: u64,

@@ -13,7 +13,7 @@ use crate::wire::{self, Answer, Call, Greeting, Hello, peer_version};
 
 /// This node's identity.
 #[derive(Clone)]
-pub(crate) struct Own {
+pub(crate) struct LocalIdentity {
     pub(crate) hello: Arc<dyn Fn() -> Hello + Send + Sync>,
     /// None for a node whose replica does not run.
     pub(crate) runs: Option<Arc<Runs>>,
@@ -45,7 +45,10 @@ pub(super) async fn ask(connection: &dyn LinkConnection, call: &Call) -> Result<
 }
 
 /// Sends this node's handshake, with its runs if the peer supports them.
-pub(super) async fn greet(connection: &dyn LinkConnection, own: &Own) -> Result<Answer, String> {
+pub(super) async fn greet(
+    connection: &dyn LinkConnection,
+    own: &LocalIdentity,
+) -> Result<Answer, String> {
     let hello = (own.hello)();
     let call = match own.runs.as_ref().filter(|_| connection.version() >= peer_version::RUNS) {
         Some(runs) => Call::Greeting(runs.greeting(hello)),
@@ -58,10 +61,10 @@ pub(super) async fn greet(connection: &dyn LinkConnection, own: &Own) -> Result<
     ask(connection, &call).await
 }
 
-/// Judges the runs that a peer answered with. An outdated one is told: it may never call this node itself.
+/// Checks the runs in a peer's response. An outdated peer is notified, since it may never call this node.
 pub(super) async fn judge(
     connection: &dyn LinkConnection,
-    own: &Own,
+    own: &LocalIdentity,
     (target, greeting): (NodeId, &Greeting),
 ) -> Result<(), String> {
     let Some(Err(refusal)) = own.runs.as_ref().map(|runs| runs.judge(greeting)) else {

@@ -66,7 +66,7 @@ pub(crate) trait Answers: Send + Sync + 'static {
     /// The thresholds of this node's store.
     fn thresholds(&self) -> Thresholds;
 
-    /// Takes a peer's greeting, or gives the answer that refuses it.
+    /// Accepts a peer's handshake, or returns the rejection to send.
     fn greeted(&self, hello: &Hello) -> Result<Hello, Answer>;
 
     /// Accepts or rejects a handshake that includes the peer's runs.

@@ -28,7 +28,7 @@ use self::tls::ANY_NODE;
 use crate::wire::{Answer, Call, peer_version};
 
 pub(crate) use client::Transport;
-pub(crate) use greeting::{Own, check_store};
+pub(crate) use greeting::{LocalIdentity, check_store};
 pub(crate) use link::Answers;
 pub use link::{Link, LinkConnection, PeerServer};
 pub(crate) use removal::removal_reason;

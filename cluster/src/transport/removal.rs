@@ -1,5 +1,5 @@
-//! What the transport has learned about removed nodes, including this one.
-//! [`membership::removal`](crate::membership::removal) acts on it.
+//! The transport's record of removed nodes, including this one. [`membership::removal`](crate::membership::removal) acts
+//! on it.
 
 use std::collections::HashMap;
 use std::sync::OnceLock;
@@ -18,10 +18,10 @@ pub(crate) fn removal_reason(node: NodeId) -> String {
     )
 }
 
-/// What this node was told of its own removal, and whom it refused.
+/// Notices of this node's removal, and the peers that it rejected.
 pub(crate) struct Removal {
     /// The latest removal notice and its sender.
-    told: watch::Sender<Option<(NodeId, String)>>,
+    notice: watch::Sender<Option<(NodeId, String)>>,
     /// Why this node does not belong to the cluster any more.
     reason: OnceLock<String>,
     /// The last start of each node that was refused.
@@ -31,12 +31,12 @@ pub(crate) struct Removal {
 impl Removal {
     pub(crate) fn new() -> Self {
         let (reason, refused) = (OnceLock::new(), Mutex::default());
-        Self { told: watch::Sender::new(None), reason, refused }
+        Self { notice: watch::Sender::new(None), reason, refused }
     }
 
     /// A peer says that this node was removed.
-    pub(crate) fn told(&self, peer: NodeId, reason: &str) {
-        self.told.send_replace(Some((peer, reason.to_owned())));
+    pub(crate) fn on_notice(&self, peer: NodeId, reason: &str) {
+        self.notice.send_replace(Some((peer, reason.to_owned())));
     }
 
     /// Whether this node was removed, and stops for that.
@@ -54,7 +54,7 @@ impl Removal {
 
     /// Follows what peers say about this node's removal.
     pub(crate) fn subscribe(&self) -> watch::Receiver<Option<(NodeId, String)>> {
-        self.told.subscribe()
+        self.notice.subscribe()
     }
 
     /// Records that this node was removed. The first reason stays.

@@ -39,7 +39,7 @@ const MAX_GREETED: usize = 4 * MAX_NODES;
 /// File descriptors for peers: both limits above, plus outgoing connections.
 pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 3 * MAX_NODES;
 /// Bytes of one connection's calls that are worked on at the same time.
-const MAX_BYTES_UNDER_WAY: usize = 32 * 1024 * 1024;
+const MAX_BYTES_IN_FLIGHT: usize = 32 * 1024 * 1024;
 /// The minimum weight of a call, which caps concurrent calls at 512.
 const MIN_CALL_BYTES: u32 = 64 * 1024;
 /// Bytes that are read from the system at a time: TLS by itself asks for 4 KiB.
@@ -47,7 +47,7 @@ const READ_BYTES: usize = 64 * 1024;
 /// Pause after `accept` fails, for example with too many open files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-const _: () = assert!(MAX_FRAME_BYTES <= MAX_BYTES_UNDER_WAY);
+const _: () = assert!(MAX_FRAME_BYTES <= MAX_BYTES_IN_FLIGHT);
 
 type Stream = TlsStream<BufReader<TcpStream>>;
 
@@ -110,8 +110,8 @@ impl Link for TcpLink {
         let stream = connecting.await.map_err(|error| format!("{address}: {error}"))?;
         let version = version_of(stream.get_ref().1.alpn_protocol());
         let (read, write) = tokio::io::split(stream.into());
-        let shared = Arc::new(Shared { calls: Calls::default(), outlet: Outlet::new(write) });
-        let task = self.spawn(Answers(shared.clone()).take_in(read));
+        let shared = Arc::new(Shared { calls: Calls::default(), writer: FrameWriter::new(write) });
+        let task = self.spawn(Answers(shared.clone()).read_responses(read));
         Ok(Arc::new(TcpConnection { shared, task, version }))
     }
 
@@ -143,8 +143,8 @@ impl TcpLink {
             Ok(listener) => listener,
             Err(error) => return tracing::error!(%error, "cannot accept peer connections"),
         };
-        let places = Arc::new(Semaphore::new(MAX_GREETED));
-        let mut arrivals = Arrivals::default();
+        let permits = Arc::new(Semaphore::new(MAX_GREETED));
+        let mut arrivals = PendingHandshakes::default();
         let mut refused = false;
         loop {
             let stream = match listener.accept().await {
@@ -159,8 +159,8 @@ impl TcpLink {
                 }
             };
             refused = false;
-            let (acceptor, server, places) =
-                (self.acceptor.lock().clone(), server.clone(), places.clone());
+            let (acceptor, server, permits) =
+                (self.acceptor.lock().clone(), server.clone(), permits.clone());
             let (displaced, timing) = (arrivals.add(), self.timing);
             self.spawn(async move {
                 let greeting = async {
@@ -173,7 +173,7 @@ impl TcpLink {
                 let ended = async {
                     let (from, stream) =
                         greeted.unwrap_or_else(|_| Err("the handshake timed out".to_owned()))?;
-                    let _place = places.try_acquire().map_err(|_| {
+                    let _slot = permits.try_acquire().map_err(|_| {
                         tracing::warn!(
                             "refused node {from}: {MAX_GREETED} peer connections are open"
                         );
@@ -191,9 +191,9 @@ impl TcpLink {
 
 /// Connections awaiting a handshake, oldest first. Each can be evicted.
 #[derive(Default)]
-struct Arrivals(VecDeque<oneshot::Sender<()>>);
+struct PendingHandshakes(VecDeque<oneshot::Sender<()>>);
 
-impl Arrivals {
+impl PendingHandshakes {
     /// Adds a connection. The returned receiver fires when it is evicted.
     fn add(&mut self) -> oneshot::Receiver<()> {
         self.0.retain(|arrival| !arrival.is_closed());
@@ -224,25 +224,25 @@ fn prepared(stream: TcpStream, timing: Timing) -> io::Result<BufReader<TcpStream
 /// A connection's writing half, for one frame at a time.
 ///
 /// It is gone once a frame was given up half-way, or the connection has ended.
-struct Outlet(tokio::sync::Mutex<Option<WriteHalf<Stream>>>);
+struct FrameWriter(tokio::sync::Mutex<Option<WriteHalf<Stream>>>);
 
-impl Outlet {
+impl FrameWriter {
     fn new(half: WriteHalf<Stream>) -> Self {
         Self(tokio::sync::Mutex::new(Some(half)))
     }
 
     async fn write(&self, call: u64, body: &[Bytes]) -> io::Result<()> {
-        let mut place = self.0.lock().await;
-        let mut half = place.take().ok_or(io::ErrorKind::NotConnected)?;
+        let mut guard = self.0.lock().await;
+        let mut half = guard.take().ok_or(io::ErrorKind::NotConnected)?;
         frames::write(&mut half, call, body).await?;
-        *place = Some(half);
+        *guard = Some(half);
         Ok(())
     }
 
     /// Whoever is writing just now drops it with the connection.
     fn close(&self) {
-        if let Ok(mut place) = self.0.try_lock() {
-            *place = None;
+        if let Ok(mut guard) = self.0.try_lock() {
+            *guard = None;
         }
     }
 }
@@ -280,14 +280,14 @@ impl Calls {
 /// What a connection's callers and its task have in common.
 struct Shared {
     calls: Calls,
-    outlet: Outlet,
+    writer: FrameWriter,
 }
 
 /// Routes responses to their callers. Dropping it ends the connection.
 struct Answers(Arc<Shared>);
 
 impl Answers {
-    async fn take_in(self, mut from: ReadHalf<Stream>) {
+    async fn read_responses(self, mut from: ReadHalf<Stream>) {
         let ended: io::Result<()> = async {
             loop {
                 let head = read_head(&mut from).await?;
@@ -308,11 +308,11 @@ impl Answers {
 impl Drop for Answers {
     fn drop(&mut self) {
         *self.0.calls.0.lock() = None;
-        self.0.outlet.close();
+        self.0.writer.close();
     }
 }
 
-/// Forgets a call when nobody waits for it any more.
+/// Unregisters a pending call on drop.
 struct Pending<'a>(&'a Calls, u64);
 
 impl Drop for Pending<'_> {
@@ -336,7 +336,7 @@ impl LinkConnection for TcpConnection {
         let (caller, answer) = oneshot::channel();
         let call = self.shared.calls.begin(caller).ok_or_else(ended)?;
         let _pending = Pending(&self.shared.calls, call);
-        self.shared.outlet.write(call, &request).await.map_err(|error| lost(&error))?;
+        self.shared.writer.write(call, &request).await.map_err(|error| lost(&error))?;
         answer.await.map_err(|_| ended())
     }
 
@@ -381,17 +381,17 @@ async fn greeted(
 /// Answers a peer's calls until the connection ends; says why it did.
 async fn answer_all(from: NodeId, stream: Stream, server: PeerServer) -> io::Result<()> {
     let (mut read, write) = tokio::io::split(stream);
-    let outlet = Arc::new(Outlet::new(write));
-    let permits = Arc::new(Semaphore::new(MAX_BYTES_UNDER_WAY));
+    let writer = Arc::new(FrameWriter::new(write));
+    let permits = Arc::new(Semaphore::new(MAX_BYTES_IN_FLIGHT));
     loop {
         let head = read_head(&mut read).await?;
         let permit = permits.clone().acquire_many_owned(head.len.max(MIN_CALL_BYTES)).await;
         let request = read_body(&mut read, head).await?;
-        let (server, outlet) = (server.clone(), outlet.clone());
+        let (server, writer) = (server.clone(), writer.clone());
         tokio::spawn(async move {
             match server.answer(from, &request).await {
-                // Where the connection has ended, nobody waits for it.
-                Ok(answer) => drop(outlet.write(head.call, &[answer.into()]).await),
+                // If the connection has closed, the response is not needed.
+                Ok(answer) => drop(writer.write(head.call, &[answer.into()]).await),
                 Err(reason) => tracing::debug!(peer = from, "peer call: {reason}"),
             }
             // Backpressure for a peer that does not read its responses.

@@ -11,11 +11,11 @@ pub(crate) enum BucketCall {
     Probe { at: Destination, name: ObjectName, part: Part, writes: bool },
     /// Which of these returning files it has whole, once it has applied this entry.
     Holds { index: u64, files: Vec<FileId> },
-    /// What fails there.
+    /// Requests the peer's bucket errors.
     Problems,
 }
 
-/// The answer to any of them.
+/// The response to any bucket call.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct BucketAnswer {
     pub(crate) files: Vec<FileId>,

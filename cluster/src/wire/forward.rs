@@ -1,4 +1,4 @@
-//! How a node names and orders the batches that it forwards.
+//! The IDs and ordering of forwarded batches.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! How a node identifies itself to a peer.
+//! The peer handshake.
 
 use roost_raft::NodeId;
 use serde::{Deserialize, Serialize};

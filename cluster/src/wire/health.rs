@@ -1,4 +1,4 @@
-//! What nodes regularly report to each other: clocks, digests, disk space and latency.
+//! Periodic health reports between nodes: clocks, digests, disk space and latency.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ impl Health {
 pub(crate) struct Report {
     /// Its configured latency.
     pub(crate) expected: Duration,
-    /// How long its syncs take, if it has measured enough of them.
+    /// Its sync latency, given enough samples.
     pub(crate) sync: Option<Duration>,
     /// Its longest round trip to a voter, plus the longer sync of the two nodes.
     pub(crate) measured: Option<Duration>,

@@ -57,7 +57,7 @@ pub enum NodeChanged {
 /// Why a change failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum NodeChangeError {
-    /// There is no leader that can be asked.
+    /// No leader is reachable.
     #[error("no leader is available")]
     NotAvailable,
     /// The outcome is unknown. The request may be retried.
@@ -93,11 +93,11 @@ pub(crate) struct NodeHistory {
     pub(crate) has_belonged: bool,
     /// The members that it knows, each with the id of its data folder.
     pub(crate) members: Vec<(NodeId, u64)>,
-    /// What it has applied.
+    /// Its applied history.
     pub(crate) lineage: Lineage,
 }
 
-/// What a successor wants certified.
+/// A replacement node's certificate request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateRequest {
     /// Its public key, in PEM.
@@ -106,7 +106,7 @@ pub struct CertificateRequest {
     pub hosts: Vec<String>,
 }
 
-/// What a node without a log asks of a peer.
+/// A request from a node that lost its log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RejoinRequest {
     /// Can you certify?

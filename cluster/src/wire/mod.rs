@@ -67,25 +67,25 @@ pub(crate) enum Call {
     Online { users: Vec<OnlineUser> },
     /// A user is typing, at the calling node; a member, as whoever applied this index knows.
     Typing { shard: ShardId, applied: u64, conversation: ConversationId, user: UserId },
-    /// The called node leads: it is to carry out this change.
+    /// Asks the leader to execute a membership change.
     ChangeNodes { shard: ShardId, ttl_ms: u64, change: NodeChange },
-    /// What is your clock, which version do you support, and what is your state?
+    /// Requests the peer's clock, supported version and state.
     Health { shard: ShardId },
     /// The called node does not belong to the cluster any more, for this reason.
     Removed { reason: String },
     /// The calling node's state is damaged: it asks for the called one's from `offset` on. That must go up to `least`.
     State { shard: ShardId, least: u64, offset: u64 },
-    /// The calling node lost its log, and wants to go on under another number.
+    /// The caller lost its log, and asks to rejoin under a new ID.
     Rejoin { shard: ShardId, request: RejoinRequest },
     /// These requests of the calling node are traced: report what you did for them.
     Traced { shard: ShardId, requests: Vec<Traced> },
     /// The called node is to be added, and has Raft state: where is that from?
     NodeHistory { shard: ShardId },
-    /// In the place of [`Call::Hello`]. This call and those after it need [`peer_version::RUNS`].
+    /// Replaces [`Call::Hello`]. This call and those after it need [`peer_version::RUNS`].
     Greeting(Greeting),
     /// The called node runs on an older copy of its data folder.
     Outdated { reason: String },
-    /// Who are the members? Asked in the place of a greeting, by a node without data.
+    /// Requests the member list. A node without data sends this instead of a handshake.
     Members,
     /// Give me the private key of this certificate authority.
     AuthorityKey { fingerprint: String },
@@ -123,7 +123,7 @@ pub(crate) enum Call {
 /// Why a request to the leader failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Declined {
-    /// The called node does not lead; it knows this one, or none. Nothing was done.
+    /// The callee is not the leader, and did nothing. Carries a leader hint.
     NotLeader(Option<NodeId>),
     /// It may or may not take effect.
     Unknown,
@@ -189,7 +189,7 @@ pub(crate) enum Answer {
 /// The `serde` variant index of [`Call::Raft`].
 const RAFT: u32 = 1;
 
-/// A [`Call::Raft`] in pieces: those of its message, and what goes before.
+/// Encodes a [`Call::Raft`] as a header followed by the message's buffers.
 pub(crate) fn raft_call(shard: ShardId, message: &[Bytes]) -> Vec<Bytes> {
     let mut to = codec::Writer::default();
     to.put(&(RAFT, shard));

@@ -18,6 +18,6 @@ pub struct ClaimTime {
 pub struct ReadPoint {
     /// The log index that shows everything acknowledged before the barrier was asked for.
     pub index: u64,
-    /// Its place among all barriers of the cluster.
+    /// Its position in the cluster-wide order of barriers.
     pub time: ClaimTime,
 }

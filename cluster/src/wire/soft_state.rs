@@ -1,4 +1,4 @@
-//! What nodes exchange outside the log: device claims, presence, signals and traces.
+//! Peer messages outside the log: device claims, presence, signals and traces.
 
 use std::collections::BTreeMap;
 
@@ -32,17 +32,17 @@ pub struct OnlineUser {
     pub devices: Vec<OnlineDevice>,
 }
 
-/// Something that connected members of a conversation are told.
+/// An ephemeral event for a conversation's connected members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveEvent {
     pub conversation: ConversationId,
     pub user: UserId,
-    /// From which of its devices, which is not told; `None` for a backend.
+    /// The sending device, which is not notified; `None` for a backend.
     pub device: Option<DeviceId>,
     pub content: LiveContent,
 }
 
-/// What a [`LiveEvent`] says.
+/// The payload of a [`LiveEvent`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LiveContent {
     Signal {
@@ -57,7 +57,7 @@ pub enum LiveContent {
     Piece {
         /// The message.
         seq: u64,
-        /// Where it begins in the whole text, in bytes.
+        /// The byte offset in the whole text.
         offset: u64,
         text: String,
     },
@@ -77,7 +77,7 @@ pub enum TextRequest {
     Shown,
 }
 
-/// A node lacks what comes before a piece.
+/// A node lacks the text before a piece.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// The message's conversation.

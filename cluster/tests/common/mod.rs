@@ -26,15 +26,15 @@ use tokio::time::Instant;
 /// The size of a node's disk.
 pub(crate) const DISK_BYTES: u64 = 1_000_000_000;
 
-/// What one node was told.
+/// Records one node's observer callbacks.
 #[derive(Default)]
-pub(crate) struct Seen {
+pub(crate) struct RecordingObserver {
     pub(crate) effects: Mutex<Vec<Effect>>,
     pub(crate) claims: Mutex<Vec<(UserId, DeviceId)>>,
     pub(crate) stopped: Mutex<Option<String>>,
 }
 
-impl Observer for Seen {
+impl Observer for RecordingObserver {
     fn applied(&self, _index: u64, effects: &[Effect]) {
         self.effects.lock().extend_from_slice(effects);
     }
@@ -52,17 +52,17 @@ impl Observer for Seen {
     }
 }
 
-/// What a node keeps when it is restarted.
-pub(crate) struct Place {
+/// A node's storage, which survives restarts.
+pub(crate) struct NodeStorage {
     pub(crate) disk: SimDisk,
     pub(crate) engine: Arc<MemoryEngine>,
     pub(crate) store_id: u64,
     pub(crate) thresholds: Thresholds,
-    /// What its disk holds. The store takes what its engine says, if that is more.
+    /// Simulated disk usage. The store counts with its engine's size, if that is larger.
     pub(crate) space: Arc<Mutex<DiskUsage>>,
 }
 
-impl Place {
+impl NodeStorage {
     pub(crate) fn new(store_id: u64) -> Self {
         let (disk, engine) = (SimDisk::new(), Arc::new(MemoryEngine::new()));
         let space = DiskUsage { capacity: DISK_BYTES, limit: u64::MAX, ..DiskUsage::default() };
@@ -89,7 +89,7 @@ impl Place {
 }
 
 /// The cluster's authority and addresses.
-pub(crate) struct Town {
+pub(crate) struct TestCluster {
     ca: rcgen::Certificate,
     issuer: Issuer<'static, KeyPair>,
     pub(crate) peers: BTreeMap<NodeId, String>,
@@ -97,7 +97,7 @@ pub(crate) struct Town {
     pub(crate) leader: Option<NodeId>,
 }
 
-impl Town {
+impl TestCluster {
     pub(crate) fn new(nodes: u64) -> Self {
         take_turn(Load::Light);
         let key = KeyPair::generate().unwrap();
@@ -118,22 +118,26 @@ impl Town {
             .unwrap()
     }
 
-    pub(crate) async fn start(&self, id: NodeId, place: &Place) -> (Cluster, Arc<Seen>) {
-        self.start_on(id, place, None).await
+    pub(crate) async fn start(
+        &self,
+        id: NodeId,
+        storage: &NodeStorage,
+    ) -> (Cluster, Arc<RecordingObserver>) {
+        self.start_on(id, storage, None).await
     }
 
     /// Starts a node on the given link, or on TCP if there is none.
     pub(crate) async fn start_on(
         &self,
         id: NodeId,
-        place: &Place,
+        storage: &NodeStorage,
         link: Option<Arc<dyn Link>>,
-    ) -> (Cluster, Arc<Seen>) {
-        let seen = Arc::new(Seen::default());
-        let disk = Arc::new(place.disk.clone());
+    ) -> (Cluster, Arc<RecordingObserver>) {
+        let seen = Arc::new(RecordingObserver::default());
+        let disk = Arc::new(storage.disk.clone());
         let log = Log::open(disk.clone(), Path::new("log"), LogOptions::default()).unwrap();
-        let engine = place.engine.clone();
-        let options = StoreOptions { thresholds: place.thresholds, ..StoreOptions::default() };
+        let engine = storage.engine.clone();
+        let options = StoreOptions { thresholds: storage.thresholds, ..StoreOptions::default() };
         let store = Store::open(disk.clone(), Path::new("state"), engine, options).unwrap();
         let options = ClusterOptions {
             node_id: id,
@@ -143,13 +147,13 @@ impl Town {
             client_addr: format!("client-{id}"),
             peers: self.peers.clone(),
             founding: Founding::Allowed,
-            store_id: place.store_id,
+            store_id: storage.store_id,
             incarnation: rand_u64(),
             log_keep_entries: 1_000,
             expire_every: Duration::from_millis(100),
             authority: None,
             measure_room: Some(Arc::new({
-                let disk = place.space.clone();
+                let disk = storage.space.clone();
                 move |store| {
                     let usage = *disk.lock();
                     DiskUsage { store: usage.store.max(store.tier_stats().cold_bytes), ..usage }
@@ -174,11 +178,14 @@ impl Town {
     }
 
     /// Starts nodes 1, 2 and 3, and waits until each has the membership. Before that, none could replace the founder.
-    pub(crate) async fn start_three(&self, places: &[Place; 3]) -> [(Cluster, Arc<Seen>); 3] {
+    pub(crate) async fn start_three(
+        &self,
+        storages: &[NodeStorage; 3],
+    ) -> [(Cluster, Arc<RecordingObserver>); 3] {
         let nodes = [
-            self.start(1, &places[0]).await,
-            self.start(2, &places[1]).await,
-            self.start(3, &places[2]).await,
+            self.start(1, &storages[0]).await,
+            self.start(2, &storages[1]).await,
+            self.start(3, &storages[2]).await,
         ];
         eventually("every node has a log", async || {
             nodes.iter().all(|(node, _)| node.status().last_log.is_some())

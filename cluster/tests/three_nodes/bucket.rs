@@ -7,13 +7,14 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use roost_cluster::{Cluster, ObjectStore};
-use roost_storage::command::{Attempt, Command, Target, Wanted};
+use roost_storage::command::{Attempt, Command, Target};
 use roost_storage::files::bucket::{BucketCommand, Destination, ObjectName, Stage};
 use roost_storage::files::{Attachment, FileId, FileRef, Files, Upload};
+use roost_storage::messages::PostRequest;
 use roost_storage::model::Extras;
 use roost_storage::version;
 
-use crate::common::{Place, Town, eventually, soon, user};
+use crate::common::{NodeStorage, TestCluster, eventually, soon, user};
 
 /// Each byte is a part.
 const CONTENT: &[u8] = b"abc";
@@ -58,10 +59,13 @@ impl ObjectStore for MemoryBucket {
 }
 
 /// Three nodes with a bucket.
-async fn start(town: &Town, places: &[Place; 3]) -> ([Cluster; 3], Arc<MemoryBucket>) {
-    let nodes = town.start_three(places).await.map(|(node, _)| node);
+async fn start(
+    harness: &TestCluster,
+    storages: &[NodeStorage; 3],
+) -> ([Cluster; 3], Arc<MemoryBucket>) {
+    let nodes = harness.start_three(storages).await.map(|(node, _)| node);
     eventually("the newest version is active", async || {
-        nodes[0].store().rules() == version::NEWEST
+        nodes[0].store().active_version() == version::NEWEST
     })
     .await;
     let bucket = Arc::new(MemoryBucket::default());
@@ -92,7 +96,7 @@ async fn send_file(node: &Cluster, id: FileId) {
         Extras { files: Files::Asked(vec![FileRef { id, from: None }]), ..Extras::default() };
     let target = Target::User(user("bob"));
     let wanted =
-        Wanted::Message { target, body: "a".into(), content_type: None, ttl_ms: None, extras };
+        PostRequest::Message { target, body: "a".into(), content_type: None, ttl_ms: None, extras };
     let client_id = id.to_string().parse().unwrap();
     let post =
         Command::Post { user: user("ann"), client_id, attempt: Attempt(0), asked: None, wanted };
@@ -105,8 +109,8 @@ fn stage(node: &Cluster, id: FileId) -> Option<Stage> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_file_holds_up_no_other_and_is_verified_again() {
-    let (town, places) = (Town::new(3), Place::three());
-    let (nodes, bucket) = start(&town, &places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let (nodes, bucket) = start(&harness, &storages).await;
     let [refused, other] = [1, 2].map(|byte| FileId([byte; 16]));
     let [second, last] = [1, 2].map(|part| ObjectName::new((refused, 1), part));
     *bucket.refused.lock() = Some(last);

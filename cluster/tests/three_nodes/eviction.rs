@@ -9,15 +9,15 @@ use roost_storage::limits::MESSAGE_SEGMENT_BYTES;
 use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::version;
 
-use crate::common::{DISK_BYTES, Place, Town, eventually, send, soon, user};
+use crate::common::{DISK_BYTES, NodeStorage, TestCluster, eventually, send, soon, user};
 
 const MESSAGES: u64 = 25;
 
 /// Three nodes, led by the first, with eviction enabled and messages that are nearly all of their stores.
-async fn filled(town: &Town, places: &[Place; 3]) -> [Cluster; 3] {
-    let nodes = town.start_three(places).await.map(|(node, _)| node);
+async fn filled(harness: &TestCluster, storages: &[NodeStorage; 3]) -> [Cluster; 3] {
+    let nodes = harness.start_three(storages).await.map(|(node, _)| node);
     eventually("the newest version is active", async || {
-        nodes[0].store().rules() == version::NEWEST
+        nodes[0].store().active_version() == version::NEWEST
     })
     .await;
     nodes[0].change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
@@ -47,8 +47,8 @@ async fn set(node: &Cluster, min_age_ms: Option<u64>) {
 }
 
 /// Limits a node so that its store takes 95 %.
-fn squeeze(node: &Cluster, place: &Place) {
-    place.space.lock().limit = node.store().tier_stats().cold_bytes * 100 / 95;
+fn squeeze(node: &Cluster, storage: &NodeStorage) {
+    storage.space.lock().limit = node.store().tier_stats().cold_bytes * 100 / 95;
 }
 
 /// The state of eviction and the number of messages, as acknowledged anywhere.
@@ -69,10 +69,10 @@ async fn recovered(node: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
-    let (town, places) = (Town::new(3), Place::three());
-    let nodes = filled(&town, &places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let nodes = filled(&harness, &storages).await;
     set(&nodes[0], Some(3_600_000)).await;
-    nodes.iter().zip(&places).for_each(|(node, place)| squeeze(node, place));
+    nodes.iter().zip(&storages).for_each(|(node, storage)| squeeze(node, storage));
     blocked(&nodes[1], EvictionBlocked::TooFewMessages).await;
     let forecast = nodes[1].would_evict(0).await.unwrap().unwrap().unwrap();
     assert_eq!(state(&nodes[1]).await.1, MESSAGES);
@@ -80,7 +80,7 @@ async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
     set(&nodes[0], Some(0)).await;
     for node in &nodes {
         recovered(node).await;
-        let is_back = async || node.status().room.is_some_and(|room| !room.is_scarce());
+        let is_back = async || node.status().room.is_some_and(|space| !space.is_scarce());
         eventually("the space is back", is_back).await;
     }
     let (eviction, left) = state(&nodes[2]).await;
@@ -91,12 +91,12 @@ async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn other_files_on_one_disk_refuse_writes_and_delete_nothing() {
     for is_foreign in [true, false] {
-        let (town, places) = (Town::new(3), Place::three());
-        let nodes = filled(&town, &places).await;
+        let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+        let nodes = filled(&harness, &storages).await;
         {
             // Deleting a fifth of the messages would be enough.
             let added = DISK_BYTES - nodes[2].store().tier_stats().cold_bytes;
-            let mut space = places[2].space.lock();
+            let mut space = storages[2].space.lock();
             *(if is_foreign { &mut space.foreign } else { &mut space.other }) = added;
         }
         blocked(&nodes[2], EvictionBlocked::OtherFiles).await;
@@ -109,24 +109,24 @@ async fn other_files_on_one_disk_refuse_writes_and_delete_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_a_restart_nor_another_leader_evicts_again_before_the_space_is_back() {
-    let (town, places) = (Town::new(3), Place::three());
-    let [one, two, three] = filled(&town, &places).await;
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let [one, two, three] = filled(&harness, &storages).await;
     // Its engine keeps its files for now.
-    places[1].space.lock().store = two.store().tier_stats().cold_bytes;
-    squeeze(&two, &places[1]);
+    storages[1].space.lock().store = two.store().tier_stats().cold_bytes;
+    squeeze(&two, &storages[1]);
     blocked(&two, EvictionBlocked::SpaceNotBack).await;
     let (eviction, left) = state(&two).await;
     assert!(eviction.rounds == 1 && left < MESSAGES, "{eviction:?}, {left}");
 
     two.shutdown(Duration::ZERO).await;
     drop(two);
-    town.freed(2).await;
+    harness.freed(2).await;
     one.change_nodes(NodeChange::Lead { node: 3 }, soon()).await.unwrap();
-    let (two, _) = town.start(2, &places[1]).await;
+    let (two, _) = harness.start(2, &storages[1]).await;
     blocked(&two, EvictionBlocked::SpaceNotBack).await;
     assert_eq!(state(&three).await, (eviction, left));
 
-    places[1].space.lock().store = 0;
+    storages[1].space.lock().store = 0;
     recovered(&two).await;
     assert_eq!(state(&one).await.1, left);
 }
@@ -134,10 +134,12 @@ async fn neither_a_restart_nor_another_leader_evicts_again_before_the_space_is_b
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_are_evicted_before_the_queues_of_many_users_are_trimmed() {
     const MEMBERS: u64 = 6_000;
-    let (town, place) = (Town::new(1), Place::new(1));
-    let (node, _) = town.start(1, &place).await;
-    eventually("the newest version is active", async || node.store().rules() == version::NEWEST)
-        .await;
+    let (harness, storage) = (TestCluster::new(1), NodeStorage::new(1));
+    let (node, _) = harness.start(1, &storage).await;
+    eventually("the newest version is active", async || {
+        node.store().active_version() == version::NEWEST
+    })
+    .await;
     let id: ConversationId = "c-0-1".parse().unwrap();
     let create = Command::CreateConversation {
         owner: user("ann"),

@@ -1,4 +1,4 @@
-//! Nodes whose folder is not what the others know: an older copy, or with another state.
+//! Nodes that start on a stale copy of their data folder, or with a diverged state.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,17 +7,18 @@ use roost_cluster::DIVERGED;
 use roost_storage::command::Command;
 use roost_storage::fs::sim::CrashPolicy;
 
-use crate::common::{Place, Town, eventually, send, soon};
+use crate::common::{NodeStorage, TestCluster, eventually, send, soon};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_leader_refuses_a_copy_that_was_made_while_the_node_ran() {
-    let (town, places) = (Town::new(3), Place::three());
-    let nodes = town.start_three(&places).await.map(|(node, _)| node);
+    let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
+    let nodes = harness.start_three(&storages).await.map(|(node, _)| node);
     eventually("all are ready", async || nodes.iter().all(|node| node.is_ready())).await;
     let at = usize::from(nodes[0].status().role == "leader");
-    let (id, node, place) = (at as u64 + 1, &nodes[at], &places[at]);
-    let (engine, disk) = (Arc::new(place.engine.crash(0)), place.disk.crash(CrashPolicy::KeepAll));
-    let copy = Place { disk, engine, ..Place::new(place.store_id) };
+    let (id, node, storage) = (at as u64 + 1, &nodes[at], &storages[at]);
+    let (engine, disk) =
+        (Arc::new(storage.engine.crash(0)), storage.disk.crash(CrashPolicy::KeepAll));
+    let copy = NodeStorage { disk, engine, ..NodeStorage::new(storage.store_id) };
 
     let index = node.submit(send("alice", "bob", "later"), soon()).await.unwrap().index;
     eventually("the leader knows that it has the entry", async || {
@@ -25,16 +26,16 @@ async fn the_leader_refuses_a_copy_that_was_made_while_the_node_ran() {
     })
     .await;
     node.shutdown(Duration::ZERO).await;
-    town.freed(id).await;
-    let (older, _) = town.start(id, &copy).await;
+    harness.freed(id).await;
+    let (older, _) = harness.start(id, &copy).await;
     eventually("it stops", async || older.outdated().is_some() && older.fault().is_some()).await;
     assert!(nodes.iter().any(|node| node.status().outdated == [id]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_state_that_the_majority_contradicts_counts_as_damage() {
-    let town = Town::new(3);
-    let nodes = town.start_three(&Place::three()).await.map(|(node, _)| node);
+    let harness = TestCluster::new(3);
+    let nodes = harness.start_three(&NodeStorage::three()).await.map(|(node, _)| node);
     eventually("all are ready", async || nodes.iter().all(|node| node.is_ready())).await;
     let odd = &nodes[usize::from(nodes[0].status().role == "leader")];
     let retired = odd.submit(Command::RetireNode { node: 9 }, soon()).await.unwrap();

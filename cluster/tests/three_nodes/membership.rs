@@ -16,13 +16,13 @@ use roost_storage::command::{Actor, Attempt, Command, Reply};
 use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::version;
 
-use crate::common::{Place, Town, eventually, send, soon, user};
+use crate::common::{NodeStorage, TestCluster, eventually, send, soon, user};
 
 /// Nodes that call each other directly.
 #[derive(Default)]
 pub(crate) struct Net {
     pub(crate) servers: Mutex<BTreeMap<NodeId, PeerServer>>,
-    /// Pairs that do not hear each other, the lower number first.
+    /// Partitioned node pairs, with the lower ID first.
     pub(crate) cut: Mutex<BTreeSet<Pair>>,
     /// A node whose forwarded batches are carried out, but get no response.
     unanswered: Mutex<Option<NodeId>>,
@@ -103,17 +103,20 @@ impl LinkConnection for Connection {
 }
 
 /// Starts a node on an empty disk.
-async fn start(town: &Town, net: &Arc<Net>, id: NodeId, store_id: u64) -> Cluster {
+async fn start(harness: &TestCluster, net: &Arc<Net>, id: NodeId, store_id: u64) -> Cluster {
     let link = Arc::new(End(net.clone(), id));
-    let (node, _) = town.start_on(id, &Place::new(store_id), Some(link)).await;
+    let (node, _) = harness.start_on(id, &NodeStorage::new(store_id), Some(link)).await;
     eventually("it listens", async || net.servers.lock().contains_key(&id)).await;
     node
 }
 
 /// Three nodes that have stored a message.
-async fn three(town: &Town, net: &Arc<Net>) -> [Cluster; 3] {
-    let nodes =
-        [start(town, net, 1, 1).await, start(town, net, 2, 2).await, start(town, net, 3, 3).await];
+async fn three(harness: &TestCluster, net: &Arc<Net>) -> [Cluster; 3] {
+    let nodes = [
+        start(harness, net, 1, 1).await,
+        start(harness, net, 2, 2).await,
+        start(harness, net, 3, 3).await,
+    ];
     nodes[0].submit(send("alice", "bob", "m"), soon()).await.unwrap();
     nodes
 }
@@ -138,12 +141,12 @@ pub(crate) async fn change(at: &Cluster, change: NodeChange) -> Result<(), Strin
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_one() {
-    let (mut town, net) = (Town::new(3), Arc::new(Net::default()));
-    let [one, two, _three] = three(&town, &net).await;
+    let (mut harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let [one, two, _three] = three(&harness, &net).await;
     change(&one, NodeChange::Lead { node: 1 }).await.unwrap();
-    town.peers.insert(4, free_address().to_string());
-    let four = start(&town, &net, 4, 4).await;
-    let add = NodeChange::Add { node: 4, peer_addr: town.peers[&4].clone() };
+    harness.peers.insert(4, free_address().to_string());
+    let four = start(&harness, &net, 4, 4).await;
+    let add = NodeChange::Add { node: 4, peer_addr: harness.peers[&4].clone() };
 
     *net.trap.lock() = Some((4, vec![(1, 2), (1, 3)]));
     let has_entries = eventually("it is a learner", async || four.status().nodes.contains_key(&4));
@@ -166,9 +169,9 @@ async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
-    let (town, net) = (Town::new(3), Arc::new(Net::default()));
-    let nodes = three(&town, &net).await;
-    let mut other = Town::new(0);
+    let (harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let nodes = three(&harness, &net).await;
+    let mut other = TestCluster::new(0);
     other.peers.insert(4, free_address().to_string());
     let alone = start(&other, &net, 4, 4).await;
     alone.submit(send("carol", "dave", "m"), soon()).await.unwrap();
@@ -184,8 +187,8 @@ async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_without_a_majority_never_reports_that_another_is_gone() {
-    let (town, net) = (Town::new(3), Arc::new(Net::default()));
-    let [one, _two, _three] = three(&town, &net).await;
+    let (harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let [one, _two, _three] = three(&harness, &net).await;
     change(&one, NodeChange::Lead { node: 1 }).await.unwrap();
     net.cut.lock().extend([(1, 2), (1, 3)]);
     let deadline = tokio::time::Instant::now() + Duration::from_secs(1);
@@ -194,24 +197,26 @@ async fn a_node_without_a_majority_never_reports_that_another_is_gone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_node_without_a_log_hears_it_from_any_configured_peer() {
-    let (town, net) = (Town::new(3), Arc::new(Net::default()));
-    let [one, two, three] = three(&town, &net).await;
+async fn a_removed_node_without_a_log_learns_of_it_from_any_configured_peer() {
+    let (harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let [one, two, three] = three(&harness, &net).await;
     change(&three, NodeChange::Lead { node: 3 }).await.unwrap();
     one.shutdown(Duration::ZERO).await;
     change(&three, NodeChange::Remove { node: 1 }).await.unwrap();
     // The first node would form a cluster, and the first peer that it asks is down.
     two.shutdown(Duration::ZERO).await;
-    let wiped = start(&town, &net, 1, 99).await;
+    let wiped = start(&harness, &net, 1, 99).await;
     eventually("it knows that it was removed", async || wiped.removed().is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_batch_that_is_forwarded_again_undoes_no_removal_at_the_same_leader_or_the_next() {
-    let (town, net) = (Town::new(3), Arc::default());
-    let [one, _two, three] = three(&town, &net).await;
-    eventually("the newest version is active", async || three.store().rules() == version::NEWEST)
-        .await;
+    let (harness, net) = (TestCluster::new(3), Arc::default());
+    let [one, _two, three] = three(&harness, &net).await;
+    eventually("the newest version is active", async || {
+        three.store().active_version() == version::NEWEST
+    })
+    .await;
     let create = Command::CreateConversation {
         owner: user("ann"),
         kind: ConversationKind::Group,

@@ -1,4 +1,4 @@
-//! Replicas: their role lasts, changes on request, and never holds back the voters.
+//! Non-voting replicas: the role persists, changes on request, and never slows the voters.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,29 +9,29 @@ use roost_storage::model::ConversationId;
 use roost_storage::store::Thresholds;
 use roost_storage::version;
 
-use crate::common::{Place, Town, eventually, send, soon, user};
+use crate::common::{NodeStorage, TestCluster, eventually, send, soon, user};
 use crate::membership::{End, Net, change};
 
 /// Nodes on a network that can be cut. The first ones are voters, and node 1 leads.
 struct Site {
-    town: Town,
+    harness: TestCluster,
     net: Arc<Net>,
-    nodes: Vec<(Cluster, Place)>,
+    nodes: Vec<(Cluster, NodeStorage)>,
 }
 
 impl Site {
     async fn new(voters: u64) -> Self {
-        Self::of(Town::new(voters)).await
+        Self::of(TestCluster::new(voters)).await
     }
 
-    async fn of(town: Town) -> Self {
-        let voters = town.peers.len() as u64;
-        let mut site = Self { town, net: Arc::default(), nodes: Vec::new() };
+    async fn of(harness: TestCluster) -> Self {
+        let voters = harness.peers.len() as u64;
+        let mut site = Self { harness, net: Arc::default(), nodes: Vec::new() };
         for id in 1..=voters {
-            site.start(id, Place::new(id * 10)).await;
+            site.start(id, NodeStorage::new(id * 10)).await;
         }
         eventually("the newest version is active", async || {
-            site.node(1).store().rules() == version::NEWEST
+            site.node(1).store().active_version() == version::NEWEST
         })
         .await;
         change(site.node(1), NodeChange::Lead { node: 1 }).await.unwrap();
@@ -42,24 +42,28 @@ impl Site {
         &self.nodes[id as usize - 1].0
     }
 
-    async fn start(&mut self, id: NodeId, place: Place) {
-        self.town.peers.entry(id).or_insert_with(|| roost_launcher::free_address().to_string());
+    async fn start(&mut self, id: NodeId, storage: NodeStorage) {
+        self.harness.peers.entry(id).or_insert_with(|| roost_launcher::free_address().to_string());
         let link = Arc::new(End(self.net.clone(), id));
-        let (node, _) = self.town.start_on(id, &place, Some(link)).await;
+        let (node, _) = self.harness.start_on(id, &storage, Some(link)).await;
         eventually("it listens", async || self.net.servers.lock().contains_key(&id)).await;
-        self.nodes.push((node, place));
+        self.nodes.push((node, storage));
     }
 
-    async fn join(&mut self, place: Place, replaces: Option<NodeId>) -> Result<NodeId, String> {
+    async fn join(
+        &mut self,
+        storage: NodeStorage,
+        replaces: Option<NodeId>,
+    ) -> Result<NodeId, String> {
         let node = self.nodes.len() as u64 + 1;
-        self.start(node, place).await;
-        let peer_addr = self.town.peers[&node].clone();
+        self.start(node, storage).await;
+        let peer_addr = self.harness.peers[&node].clone();
         change(self.node(1), NodeChange::Join { node, peer_addr, replica: true, replaces }).await?;
         Ok(node)
     }
 
     async fn add_replica(&mut self) -> NodeId {
-        let node = self.join(Place::new(7), None).await.unwrap();
+        let node = self.join(NodeStorage::new(7), None).await.unwrap();
         eventually("it knows its role", async || self.node(node).status().role == "replica").await;
         node
     }
@@ -82,21 +86,21 @@ async fn the_only_voter_is_demoted_only_after_a_replica_was_promoted() {
     let mut site = Site::new(1).await;
     site.add_replica().await;
     site.write(2, "forwarded").await;
-    let peer_addr = site.town.peers[&2].clone();
-    for (wish, reason) in [
+    let peer_addr = site.harness.peers[&2].clone();
+    for (request, reason) in [
         (NodeChange::Demote { node: 1 }, "only voting node"),
         (NodeChange::Remove { node: 1 }, "only voting node"),
         (NodeChange::Lead { node: 2 }, "cannot lead"),
         (NodeChange::Add { node: 2, peer_addr }, "roost node promote 2"),
     ] {
-        let refused = change(site.node(1), wish).await.unwrap_err();
+        let refused = change(site.node(1), request).await.unwrap_err();
         assert!(refused.contains(reason), "{refused}");
     }
     assert_eq!(site.voters(2).await, [1]);
 
-    for wish in [NodeChange::Promote { node: 2 }, NodeChange::Demote { node: 1 }] {
-        change(site.node(2), wish.clone()).await.unwrap();
-        change(site.node(1), wish).await.unwrap();
+    for request in [NodeChange::Promote { node: 2 }, NodeChange::Demote { node: 1 }] {
+        change(site.node(2), request.clone()).await.unwrap();
+        change(site.node(1), request).await.unwrap();
     }
     assert_eq!(site.voters(1).await, [2]);
     assert_eq!(site.node(1).status().role, "replica");
@@ -117,9 +121,9 @@ async fn a_leader_that_stops_hands_over_to_a_voter() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_that_misses_the_leader_or_all_voters_is_not_ready_and_is_not_promoted() {
     // Another leader, elected on a busy machine, would reach the replica.
-    let mut town = Town::new(3);
-    town.leader = Some(1);
-    let mut site = Site::of(town).await;
+    let mut harness = TestCluster::new(3);
+    harness.leader = Some(1);
+    let mut site = Site::of(harness).await;
     let (behind, alone) = (site.add_replica().await, site.add_replica().await);
     site.net.cut.lock().extend([(1, behind), (1, alone), (2, alone), (3, alone)]);
     let refused = change(site.node(2), NodeChange::Promote { node: alone }).await.unwrap_err();
@@ -164,10 +168,10 @@ async fn a_full_replica_stops_no_send_and_evicts_nothing() {
     .await;
     let evict = Command::SetEviction { enabled: Some(true), min_age_ms: None };
     site.node(1).submit(evict, soon()).await.unwrap();
-    let place = Place::new(7);
-    let space = place.space.clone();
+    let storage = NodeStorage::new(7);
+    let space = storage.space.clone();
     (space.lock().store, space.lock().limit) = (850_000, 1_000_000);
-    site.join(place, None).await.unwrap();
+    site.join(storage, None).await.unwrap();
     eventually("it knows its role", async || site.node(2).status().role == "replica").await;
     space.lock().store = 1_000_000;
     eventually("it is full", async || site.node(2).unfit() == Some(Unfit::DiskFull)).await;
@@ -188,11 +192,11 @@ async fn a_full_replica_stops_no_send_and_evicts_nothing() {
 async fn a_cluster_of_the_largest_size_takes_a_replacement_but_no_further_node() {
     let mut site = Site::new(1).await;
     for _ in 1..MAX_NODES {
-        site.join(Place::new(7), None).await.unwrap();
+        site.join(NodeStorage::new(7), None).await.unwrap();
     }
-    let refused = site.join(Place::new(7), None).await.unwrap_err();
+    let refused = site.join(NodeStorage::new(7), None).await.unwrap_err();
     assert!(refused.contains("at most 16 nodes"), "{refused}");
-    let new = site.join(Place::new(7), Some(2)).await.unwrap();
+    let new = site.join(NodeStorage::new(7), Some(2)).await.unwrap();
     change(site.node(1), NodeChange::Remove { node: 2 }).await.unwrap();
     site.write(new, "m").await;
     assert_eq!(site.node(1).status().nodes.len(), MAX_NODES);
@@ -200,15 +204,16 @@ async fn a_cluster_of_the_largest_size_takes_a_replacement_but_no_further_node()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_with_different_thresholds_refuse_each_other() {
-    let place = |thresholds| Place { thresholds, ..Place::new(7) };
+    let storage = |thresholds| NodeStorage { thresholds, ..NodeStorage::new(7) };
     let (small, shipped) = (Thresholds::SMALL, Thresholds::SHIPPED);
     for (own, other) in [(small, shipped), (shipped, small)] {
-        let mut site = Site { town: Town::new(1), net: Arc::default(), nodes: Vec::new() };
-        site.start(1, place(own)).await;
+        let mut site =
+            Site { harness: TestCluster::new(1), net: Arc::default(), nodes: Vec::new() };
+        site.start(1, storage(own)).await;
         eventually("it is ready", async || site.node(1).is_ready()).await;
-        let refused = site.join(place(other), None).await.unwrap_err();
+        let refused = site.join(storage(other), None).await.unwrap_err();
         assert!(refused.contains("different thresholds"), "{refused}");
-        let same = site.join(place(own), None).await.unwrap();
+        let same = site.join(storage(own), None).await.unwrap();
         site.write(same, "m").await;
     }
 }

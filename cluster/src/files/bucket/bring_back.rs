@@ -48,7 +48,7 @@ pub(super) async fn round(mover: &Mover, state: &BucketState) -> Result<bool, Fi
     }
 }
 
-/// Finishes the returns of those of these files that a majority has; gives the others.
+/// Completes the return of the files that a majority has. Returns the others.
 async fn finish(mover: &Mover, files: Vec<Placement>) -> Result<Vec<Placement>, FileError> {
     // The entry that began a return may be visible before it counts as applied.
     mover.transfer.refresh().await?;

@@ -7,21 +7,21 @@ use futures_util::stream::{self, StreamExt as _};
 use roost_storage::files::bucket::{BucketState, Destination, ObjectName};
 use tokio::time::Instant;
 
-use super::mover::{AT_ONCE, Mover};
+use super::mover::{CONCURRENCY, Mover};
 use crate::files::error::FileError;
 
 /// The time after which a page ends.
 const PAGE_TIME: Duration = Duration::from_secs(3);
 
-/// What a comparison found.
+/// The result of a bucket check.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct BucketCheck {
-    /// How many objects are as the state says.
+    /// The number of objects that match the state.
     pub intact: u64,
-    /// Those that are missing or corrupt.
+    /// Missing or corrupt objects.
     pub lost: Vec<ObjectName>,
-    /// Those that the state does not name.
+    /// Objects that the state does not list.
     pub orphans: Vec<ObjectName>,
     /// After which name the next page begins, if there may be one.
     pub next: Option<ObjectName>,
@@ -58,7 +58,7 @@ pub(crate) async fn page(
         let len = listed.get(&name).copied().filter(|_| !reads);
         async move { (name, compare(mover, at, name, len).await) }
     };
-    let mut findings = stream::iter(names).map(compare).buffered(AT_ONCE);
+    let mut findings = stream::iter(names).map(compare).buffered(CONCURRENCY);
     while let Some((name, finding)) = findings.next().await {
         match finding? {
             Finding::Intact => page.intact += 1,
@@ -108,6 +108,6 @@ pub(super) async fn compare(
     if named().await?.is_none() || mover.state().await?.version != version {
         return Ok(Finding::Changing);
     }
-    bucket.note_lost(name);
+    bucket.record_lost(name);
     Ok(Finding::Lost)
 }

@@ -14,7 +14,7 @@ use roost_storage::parts::PartName;
 use roost_storage::planted::{self, Bug};
 use tokio::time::Instant;
 
-use super::mover::{AT_ONCE, BATCH_FILES, Mover, batch};
+use super::mover::{BATCH_FILES, CONCURRENCY, Mover, batch};
 use super::peers;
 use crate::disk::space::DiskSpace;
 use crate::files::error::FileError;
@@ -27,10 +27,10 @@ const BATCH_BYTES: u64 = 16 * 1024 * 1024;
 const PACED_BATCH_BYTES: u64 = 512 * 1024;
 /// How long a confirmation that the members can read an object stays valid.
 const CONFIRMED: Duration = Duration::from_secs(10);
-/// How long a file is skipped of which no node gave a part.
-const SKIPPED: Duration = Duration::from_secs(10);
+/// Retry delay for a file with a part that no node could supply.
+const SKIP_PERIOD: Duration = Duration::from_secs(10);
 
-/// What this leader has done so far. The next one copies unfinished files again.
+/// This leader's copy progress. The next leader copies unfinished files again.
 #[derive(Default)]
 pub(super) struct Copier {
     /// Objects that need no second put if they can still be read.
@@ -63,10 +63,10 @@ impl Copier {
         let has_capacity = files.len() + BATCH_FILES <= FILES_PER_STEP;
         let moves: BTreeSet<_> = files.iter().map(Placement::current).collect();
         self.written.retain(|name| moves.contains(&name.of));
-        self.skipped.retain(|_, since| since.elapsed() < SKIPPED);
+        self.skipped.retain(|_, since| since.elapsed() < SKIP_PERIOD);
         files.retain(|it| !self.skipped.contains_key(&it.file));
         let failed = files.iter().position(|it| Some(it.file) == self.failed);
-        files.rotate_left(failed.map_or(0, |place| place + 1));
+        files.rotate_left(failed.map_or(0, |index| index + 1));
 
         let mut files = batch(files, BATCH_BYTES);
         // While a member blocks written files, reading them in every round would only cost traffic.
@@ -108,7 +108,7 @@ impl Copier {
                 },
             )
         };
-        let mut copies = stream::iter(names).map(copy).buffer_unordered(AT_ONCE);
+        let mut copies = stream::iter(names).map(copy).buffer_unordered(CONCURRENCY);
         while let Some((name, copied)) = copies.next().await {
             match copied {
                 Ok(false) => {}
@@ -193,7 +193,7 @@ async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
 /// Writes an object unless it is still there, and reads it back; `false` if its move is no longer this node's to finish.
 async fn copy(mover: &Mover, name: ObjectName, is_written: bool) -> Result<bool, FileError> {
     let (id, bucket) = (name.of.0, &mover.files.bucket);
-    let wanted = || {
+    let is_needed = || {
         mover.group.view(move |view| {
             // The destination after the placement: if it has changed in between, this move has ended.
             let lasts = view
@@ -203,7 +203,7 @@ async fn copy(mover: &Mover, name: ObjectName, is_written: bool) -> Result<bool,
             Ok(state.destination.zip(view.part(id, name.part)?).filter(|_| lasts && state.is_on))
         })
     };
-    let Some((at, part)) = wanted().await?.filter(|_| mover.group.is_leader()) else {
+    let Some((at, part)) = is_needed().await?.filter(|_| mover.group.is_leader()) else {
         return Ok(false);
     };
     if is_paced(mover) {
@@ -215,12 +215,12 @@ async fn copy(mover: &Mover, name: ObjectName, is_written: bool) -> Result<bool,
     let bytes = mover.transfer.read(PartName::new(id, name.part, &part), part).await?;
     // A deposed leader must not write what its successor has deleted.
     mover.transfer.refresh().await?;
-    let Some((to, _)) = wanted().await? else { return Ok(false) };
+    let Some((to, _)) = is_needed().await? else { return Ok(false) };
     bucket.store()?.put(&to, name, bytes).await.map_err(FileError::Bucket)?;
     if planted::is(Bug::ObjectNotVerified) || bucket.read(&to, name, part).await?.is_some() {
         return Ok(true);
     }
-    match wanted().await? {
+    match is_needed().await? {
         Some(_) => Err(FileError::Bucket(
             "an object that was just written is missing or has other bytes".to_owned(),
         )),

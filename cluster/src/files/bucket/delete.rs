@@ -4,7 +4,7 @@ use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use roost_storage::files::bucket::{BucketCommand, Deletion, ObjectName};
 use tokio::time::Instant;
 
-use super::mover::{AT_ONCE, BATCH_FILES, Mover};
+use super::mover::{BATCH_FILES, CONCURRENCY, Mover};
 use crate::files::error::FileError;
 
 /// This leader's deletion progress.
@@ -14,7 +14,7 @@ pub(super) struct Deleter {
     mark: Option<(Instant, u64)>,
     /// Deletions up to this entry are old enough to be repeated.
     due_to: u64,
-    /// Where the pass continues, so that a refused deletion holds up no other.
+    /// The pass's resume position, so that one failing deletion blocks no other.
     after: Option<Deletion>,
 }
 
@@ -43,14 +43,14 @@ impl Deleter {
             (
                 it,
                 parts
-                    .try_for_each_concurrent(AT_ONCE, |part| {
+                    .try_for_each_concurrent(CONCURRENCY, |part| {
                         store.delete(from, ObjectName::new(it.of, part))
                     })
                     .await,
             )
         };
         let (mut done, mut result) = (Vec::new(), Ok(!due.is_empty()));
-        let mut deletions = stream::iter(due).map(delete).buffered(AT_ONCE);
+        let mut deletions = stream::iter(due).map(delete).buffered(CONCURRENCY);
         while let Some((deletion, deleted)) = deletions.next().await {
             self.after = Some(deletion);
             match deleted {

@@ -19,7 +19,7 @@ use crate::files::error::FileError;
 const PAUSE: Duration = Duration::from_secs(1);
 const DOUBLINGS: u32 = 3;
 /// Interval of each node's bucket reachability check.
-const WATCH_EVERY: Duration = Duration::from_secs(10);
+const WATCH_INTERVAL: Duration = Duration::from_secs(10);
 
 enum Work {
     Copy(Copier),
@@ -54,7 +54,7 @@ async fn await_bucket(mover: &Arc<Mover>) {
     start(job("bucket_delete"), |it| {
         repeat(it, "deleting objects", Work::Delete(Deleter::default())).boxed()
     });
-    start(Job::every("bucket_probe", WATCH_EVERY), |it| {
+    start(Job::every("bucket_probe", WATCH_INTERVAL), |it| {
         repeat(it, READING, Work::Watch(None)).boxed()
     });
 }

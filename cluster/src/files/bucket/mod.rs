@@ -2,9 +2,9 @@
 //!
 //! | | |
 //! | --- | --- |
-//! | [`store`] | what a bucket can do, and this node's access to it |
-//! | [`peers`] | what nodes ask each other: whether they reach the bucket, and whether they have a file again |
-//! | [`mover`] | what the following share |
+//! | [`store`] | the object store interface, and this node's access to it |
+//! | [`peers`] | peer checks of bucket access and of returned files |
+//! | [`mover`] | state shared by the jobs |
 //! | [`copy`], [`bring_back`], [`delete`] | the leader's jobs |
 //! | [`replicate`], [`recover`] | giving a destination the objects that it lacks, from another bucket or a backup |
 //! | [`check`] | comparing the bucket with the state |

@@ -17,9 +17,9 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Most files in one batch.
 pub(super) const BATCH_FILES: usize = 128;
 /// Requests that a job makes at a time.
-pub(super) const AT_ONCE: usize = 4;
+pub(super) const CONCURRENCY: usize = 4;
 /// Returning files fill a disk to this share, in percent, which is below where eviction begins.
-const RETURNS_TO: u64 = 80;
+const MAX_RETURN_PERCENT: u64 = 80;
 
 /// Moves files between the nodes and the bucket.
 pub(crate) struct Mover {
@@ -27,7 +27,7 @@ pub(crate) struct Mover {
     pub(crate) files: Arc<Files>,
     pub(crate) transfer: Arc<Transfer>,
     pub(crate) submitter: Submitter,
-    /// Between the two deletions of an object, at least.
+    /// Minimum delay between an object's two deletions.
     pub(crate) deletes_again: Duration,
 }
 
@@ -74,7 +74,7 @@ impl Mover {
         Ok(self.group.wait_applied(done.index, deadline).await?)
     }
 
-    /// Takes a step for these files; whether there were any.
+    /// Advances these files by one step. Returns whether there were any.
     pub(super) async fn step(
         &self,
         step: MoveStep,
@@ -87,12 +87,13 @@ impl Mover {
         Ok(!files.is_empty())
     }
 
-    /// Refuses to bring so many bytes back if a member's disk has too little space for them.
+    /// Rejects bringing back `bytes` if a member's disk lacks the space.
     pub(crate) fn check_space(&self, bytes: u64) -> Result<(), FileError> {
         let unmeasured = self.files.parts.bytes().saturating_sub(self.files.measured_bytes());
         for node in self.group.replica.members().into_keys() {
             let Some(space) = self.transfer.disks.of_any(node) else { continue };
-            let free = (space.most / 100 * RETURNS_TO).saturating_sub(space.used + unmeasured);
+            let free =
+                (space.most / 100 * MAX_RETURN_PERCENT).saturating_sub(space.used + unmeasured);
             if bytes > free {
                 return Err(FileError::Bucket(format!(
                     "the files need {bytes} bytes of disk space, and node {node} has {free} for them; add space or raise max_disk"
@@ -103,7 +104,7 @@ impl Mover {
     }
 }
 
-/// The first of these files, until they have so many bytes.
+/// The first of these files, up to a total of `bytes`.
 pub(super) fn batch(mut files: Vec<Placement>, bytes: u64) -> Vec<Placement> {
     let mut sum = 0;
     files.retain(|it| {

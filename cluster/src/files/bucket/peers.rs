@@ -19,11 +19,11 @@ use crate::wire::{Answer, BucketAnswer, BucketCall, Call};
 /// How long the requests of one probe may take, and the read of a whole part.
 const PROBE: Duration = Duration::from_secs(4);
 const READ: Duration = Duration::from_secs(30);
-/// How long a peer may take besides.
-const ANSWER: Duration = Duration::from_secs(1);
+/// Additional time for a peer's response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const CONTENT: Bytes = Bytes::from_static(b"probe");
 
-/// Asks all members, this one too. `None` stands for no answer.
+/// Queries all members, including this one. `None` means no response.
 pub(crate) async fn ask_all(
     group: &Group,
     files: &Arc<Files>,
@@ -50,10 +50,10 @@ pub(crate) async fn ask_all(
                     }
                 }
             };
-            // A quick question first, so that nobody waits long for a node that is down.
-            match send(BucketCall::Problems, group.deadline(ANSWER)).await {
+            // Probe first, to fail fast if the node is down.
+            match send(BucketCall::Problems, group.deadline(RESPONSE_TIMEOUT)).await {
                 Some(_) if !time.is_zero() => {
-                    (node, send(call, group.deadline(ANSWER) + time).await)
+                    (node, send(call, group.deadline(RESPONSE_TIMEOUT) + time).await)
                 }
                 first => (node, first),
             }
@@ -84,7 +84,7 @@ pub(crate) async fn answer(group: &Group, files: &Arc<Files>, call: BucketCall) 
         }
         BucketCall::Holds { index, files: asked } => {
             // If it stays behind, it holds none.
-            let _ = group.wait_applied(index, group.deadline(ANSWER)).await;
+            let _ = group.wait_applied(index, group.deadline(RESPONSE_TIMEOUT)).await;
             for id in asked {
                 if holds(group, files, id, index).await == Some(true) {
                     answer.files.push(id);

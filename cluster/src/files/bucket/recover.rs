@@ -29,7 +29,7 @@ pub(crate) async fn page(
     let copy =
         ObjectCopy { store: mover.group.store(), objects: bucket.store()?, to, source, trusts };
     let page = copy.page(after).await.map_err(FileError::Bucket)?;
-    page.missing.iter().for_each(|name| bucket.note_lost(*name));
+    page.missing.iter().for_each(|name| bucket.record_lost(*name));
     bucket.lost.lock().retain(|name| !page.copied.contains(name));
     Ok(page)
 }

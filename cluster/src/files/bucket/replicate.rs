@@ -1,5 +1,5 @@
-//! The one operation behind a restore's files, a repair and a change of the bucket: it gives a destination the objects that the
-//! state names. It skips what is there, so it can be repeated. It needs no running node, and touches no disk.
+//! Copies the objects that the state lists to a destination, for restores, repairs and bucket changes. Existing objects
+//! are skipped, so it is idempotent. It needs neither a running node nor a disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,13 +22,13 @@ use super::store::ObjectStore;
 /// The objects and the time after which a page ends.
 const PAGE_OBJECTS: usize = 1_000;
 const PAGE_TIME: Duration = Duration::from_secs(3);
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// Gives a part's verified bytes, if it has them.
 pub(crate) type Source<'a> =
     &'a (dyn Fn(PartName, Part) -> BoxFuture<'a, Result<Option<Bytes>, String>> + Sync);
 
-/// What to copy.
+/// A copy request.
 #[doc(hidden)]
 pub struct ObjectCopy<'a> {
     pub store: &'a Arc<Store>,
@@ -39,20 +39,20 @@ pub struct ObjectCopy<'a> {
     pub trusts: &'a (dyn Fn(ObjectName) -> bool + Sync),
 }
 
-/// What one page did.
+/// The result of copying one page.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct CopiedPage {
     pub copied: Vec<ObjectName>,
-    /// Those that neither side has.
+    /// Objects missing from both source and destination.
     pub missing: Vec<ObjectName>,
     /// After which name the next page begins, if there may be one.
     pub next: Option<ObjectName>,
 }
 
 enum Outcome {
-    Needless,
+    Unneeded,
     Copied,
     Missing,
 }
@@ -86,10 +86,10 @@ impl ObjectCopy<'_> {
             let mut copies = stream::iter(names)
                 .take_while(|_| ready(!ends.load(Ordering::Relaxed)))
                 .map(copy)
-                .buffered(AT_ONCE);
+                .buffered(CONCURRENCY);
             while let Some((name, outcome)) = copies.next().await {
                 match outcome {
-                    Ok(Outcome::Needless) => {}
+                    Ok(Outcome::Unneeded) => {}
                     Ok(Outcome::Copied) => page.copied.push(name),
                     Ok(Outcome::Missing) => page.missing.push(name),
                     Err(why) => error = Some(why),
@@ -110,7 +110,7 @@ impl ObjectCopy<'_> {
     }
 
     async fn object(&self, name: ObjectName, len: Option<u64>) -> Result<Outcome, String> {
-        let wanted = || {
+        let is_needed = || {
             let (id, copy) = (name.of.0, (self.to.clone(), name.of));
             self.view(move |view| {
                 Ok(if view.bucket_copy(id)? == Some(copy) {
@@ -120,25 +120,25 @@ impl ObjectCopy<'_> {
                 })
             })
         };
-        let Some(part) = wanted().await? else { return Ok(Outcome::Needless) };
-        let is_there = || async {
+        let Some(part) = is_needed().await? else { return Ok(Outcome::Unneeded) };
+        let exists = || async {
             self.objects
                 .get(self.to, name)
                 .await
                 .map(|it| it.is_some_and(|bytes| part.matches(&bytes)))
         };
-        if len == Some(part.len.into()) && ((self.trusts)(name) || is_there().await?) {
-            return Ok(Outcome::Needless);
+        if len == Some(part.len.into()) && ((self.trusts)(name) || exists().await?) {
+            return Ok(Outcome::Unneeded);
         }
         match (
             (self.source)(PartName::new(name.of.0, name.part, &part), part).await?,
-            wanted().await?,
+            is_needed().await?,
         ) {
-            (_, None) => return Ok(Outcome::Needless),
+            (_, None) => return Ok(Outcome::Unneeded),
             (None, _) => return Ok(Outcome::Missing),
             (Some(bytes), _) => self.objects.put(self.to, name, bytes).await?,
         }
-        match is_there().await? || wanted().await?.is_none() {
+        match exists().await? || is_needed().await?.is_none() {
             true => Ok(Outcome::Copied),
             false => {
                 Err("an object that was just written is missing or has other bytes".to_owned())

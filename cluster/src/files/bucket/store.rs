@@ -12,10 +12,11 @@ use roost_storage::parts::PartName;
 
 use crate::files::error::FileError;
 
-/// Most lost objects that a node remembers.
+/// Maximum lost objects that a node remembers.
 const MAX_LOST: usize = 10_000;
 
-/// Object storage. It encrypts with a destination's key. An error is the cause in words; the request may still take effect.
+/// Object storage. It encrypts with a destination's key. An error describes the cause; the request may still take
+/// effect.
 #[async_trait]
 pub trait ObjectStore: Send + Sync {
     /// Stores an object.
@@ -42,7 +43,7 @@ pub trait ObjectStore: Send + Sync {
         self.get(at, name).await.map(drop)
     }
 
-    /// What the service said about an object that it has, but does not give out.
+    /// The service's error for an object that exists but cannot be read.
     fn refusal(&self, _name: ObjectName) -> Option<String> {
         None
     }
@@ -61,7 +62,7 @@ pub trait Backups: Send + Sync {
     }
 }
 
-/// This node's access to the bucket, and what it has found wrong there.
+/// This node's bucket client, and the errors that it has seen.
 #[derive(Default)]
 pub(crate) struct Bucket {
     pub(crate) store: OnceLock<Arc<dyn ObjectStore>>,
@@ -120,7 +121,7 @@ impl Bucket {
     }
 
     /// Notes that an object could not be read, which the state still named after a later barrier.
-    pub(crate) fn note_lost(&self, name: ObjectName) {
+    pub(crate) fn record_lost(&self, name: ObjectName) {
         let mut lost = self.lost.lock();
         if lost.len() < MAX_LOST && lost.insert(name) {
             tracing::error!(object = %name, "an object in the bucket is missing or corrupt");

@@ -1,4 +1,4 @@
-//! Measuring the round trip to a peer, also where it is too long for any other call.
+//! Measures the round trip to a peer, even if it exceeds all other calls' timeouts.
 
 use std::time::Duration;
 
@@ -37,10 +37,10 @@ impl Transport {
     async fn timed(&self, live: &Live) -> Option<(Duration, Option<Report>)> {
         let is_current = live.connection.version() >= peer_version::LATENCY_REPORTS;
         let call = if is_current { Call::Latency } else { Call::Hello(self.own_hello()) };
-        let began = Instant::now();
+        let started = Instant::now();
         match timeout(PROBE_TIMEOUT, ask(&*live.connection, &call)).await.ok()?.ok()? {
-            Answer::Latency(report) => Some((began.elapsed(), Some(report))),
-            Answer::Hello(_) => Some((began.elapsed(), None)),
+            Answer::Latency(report) => Some((started.elapsed(), Some(report))),
+            Answer::Hello(_) => Some((started.elapsed(), None)),
             _ => None,
         }
     }

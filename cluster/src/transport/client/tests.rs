@@ -8,9 +8,9 @@ use tokio::sync::Semaphore;
 use super::super::link::PeerServer;
 use super::*;
 
-fn own() -> Own {
+fn own() -> LocalIdentity {
     let (timing, thresholds) = (Timing::default(), Thresholds::SHIPPED);
-    Own { hello: Arc::new(|| hello(1)), runs: None, timing, thresholds }
+    LocalIdentity { hello: Arc::new(|| hello(1)), runs: None, timing, thresholds }
 }
 
 fn hello(node_id: NodeId) -> Hello {
@@ -19,10 +19,10 @@ fn hello(node_id: NodeId) -> Hello {
 }
 
 /// A peer that handles each connection's calls in order, and never finishes a long one.
-struct Thorough(tokio::sync::Mutex<()>);
+struct SequentialPeer(tokio::sync::Mutex<()>);
 
 #[async_trait]
-impl Link for Thorough {
+impl Link for SequentialPeer {
     async fn connect(&self, _: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
         Ok(Arc::new(Self(tokio::sync::Mutex::default())))
     }
@@ -31,7 +31,7 @@ impl Link for Thorough {
 }
 
 #[async_trait]
-impl LinkConnection for Thorough {
+impl LinkConnection for SequentialPeer {
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError> {
         let _turn = self.0.lock().await;
         if request.concat().len() >= LONG_CALL_BYTES {
@@ -48,7 +48,7 @@ impl LinkConnection for Thorough {
 #[tokio::test]
 async fn a_long_call_holds_up_no_short_one() {
     let own = own();
-    let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
+    let link = Arc::new(SequentialPeer(tokio::sync::Mutex::default()));
     let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
     let deadline = Instant::now() + Duration::from_secs(60);
     let long = transport.send(2, None, vec![vec![0; LONG_CALL_BYTES].into()], deadline);
@@ -63,7 +63,7 @@ async fn a_long_call_holds_up_no_short_one() {
 #[tokio::test]
 async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder() {
     let own = own();
-    let link = Arc::new(Thorough(tokio::sync::Mutex::default()));
+    let link = Arc::new(SequentialPeer(tokio::sync::Mutex::default()));
     let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
     let deadline = Instant::now() + Duration::from_secs(60);
     assert_eq!(transport.hello(2, deadline).await.unwrap().store_id, 1);
@@ -79,13 +79,13 @@ async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder
 }
 
 /// A peer that answers a handshake only when released.
-struct Reluctant {
+struct GatedPeer {
     answers: Arc<Semaphore>,
     asked: Arc<Semaphore>,
 }
 
 #[async_trait]
-impl Link for Reluctant {
+impl Link for GatedPeer {
     async fn connect(&self, _: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
         let (answers, asked) = (self.answers.clone(), self.asked.clone());
         Ok(Arc::new(Self { answers, asked }))
@@ -95,7 +95,7 @@ impl Link for Reluctant {
 }
 
 #[async_trait]
-impl LinkConnection for Reluctant {
+impl LinkConnection for GatedPeer {
     async fn exchange(&self, _: Vec<Bytes>) -> Result<Bytes, TransportError> {
         self.asked.add_permits(1);
         self.answers.acquire().await.unwrap().forget();
@@ -112,7 +112,7 @@ impl LinkConnection for Reluctant {
 #[tokio::test]
 async fn a_greeting_is_answered_while_this_node_waits_for_its_own() {
     let (answers, asked) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
-    let link = Reluctant { answers: answers.clone(), asked: asked.clone() };
+    let link = GatedPeer { answers: answers.clone(), asked: asked.clone() };
     let own = own();
     let peers = BTreeMap::from([(2, "peer:1".to_owned())]);
     let transport = Transport::new(Arc::new(link), own, peers);
