@@ -1,4 +1,4 @@
-//! The protocol's hot pieces: envelopes to bytes and back, in both encodings.
+//! Benchmarks of envelope encoding and decoding, in both formats.
 
 use divan::counter::BytesCount;
 use divan::{Bencher, black_box};

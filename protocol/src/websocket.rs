@@ -231,14 +231,14 @@ fn unmask(payload: &mut [u8], key: [u8; KEY_BYTES]) {
     }
 }
 
-/// Writes an unfragmented server frame's header at the end of `room`, and returns its start offset.
-pub fn write_header(opcode: Opcode, payload: usize, room: &mut [u8; MAX_HEADER_BYTES]) -> usize {
+/// Writes an unfragmented server frame's header at the end of `buffer`, and returns its start offset.
+pub fn write_header(opcode: Opcode, payload: usize, buffer: &mut [u8; MAX_HEADER_BYTES]) -> usize {
     let start = match payload {
         0..=125 => MAX_HEADER_BYTES - 2,
         126..=0xffff => MAX_HEADER_BYTES - 4,
         _ => MAX_HEADER_BYTES - 10,
     };
-    let header = &mut room[start..];
+    let header = &mut buffer[start..];
     header[0] = FIN | opcode as u8;
     match header.len() {
         2 => header[1] = payload as u8,
@@ -256,10 +256,10 @@ pub fn write_header(opcode: Opcode, payload: usize, room: &mut [u8; MAX_HEADER_B
 
 /// A server's whole frame.
 pub fn frame(opcode: Opcode, payload: &[u8]) -> Bytes {
-    let mut room = [0; MAX_HEADER_BYTES];
-    let start = write_header(opcode, payload.len(), &mut room);
+    let mut buffer = [0; MAX_HEADER_BYTES];
+    let start = write_header(opcode, payload.len(), &mut buffer);
     let mut out = BytesMut::with_capacity(MAX_HEADER_BYTES - start + payload.len());
-    out.extend_from_slice(&room[start..]);
+    out.extend_from_slice(&buffer[start..]);
     out.extend_from_slice(payload);
     out.freeze()
 }

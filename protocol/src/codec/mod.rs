@@ -1,4 +1,4 @@
-//! Envelopes to bytes and back, in both encodings.
+//! Encodes and decodes envelopes as JSON or MessagePack.
 
 mod encoding;
 mod repair;

@@ -31,7 +31,7 @@ pub(crate) fn repair(text: &str) -> Option<Repaired> {
         match mark {
             b'"' => {
                 let string = rest;
-                rest = mend_string(rest, &mut repaired)?;
+                rest = repair_string(rest, &mut repaired)?;
                 if depth == 1 && string.starts_with("id\"") {
                     id = number_of_key(rest).or(id);
                 }
@@ -53,7 +53,7 @@ fn number_of_key(rest: &str) -> Option<u64> {
 }
 
 /// Copies a string through its closing quote, and returns the remaining input.
-fn mend_string<'t>(mut rest: &'t str, repaired: &mut String) -> Option<&'t str> {
+fn repair_string<'t>(mut rest: &'t str, repaired: &mut String) -> Option<&'t str> {
     loop {
         let at = rest.find(|c: char| matches!(c, '"' | '\\' | '\0'..='\x1f'))?;
         repaired.push_str(&rest[..at]);

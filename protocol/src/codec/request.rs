@@ -35,7 +35,7 @@ pub enum DecodeError {
         operation: Option<RequestKind>,
         /// `bad_request`, `too_large` or `unknown_operation`.
         code: ErrorCode,
-        /// Which field, and what is wrong with it.
+        /// Names the invalid field and the reason.
         message: String,
     },
 }
@@ -159,8 +159,8 @@ impl<'de> Visitor<'de> for EnvelopeSeed<'_> {
                     Value::Unsigned(id) => Some(id),
                     _ => None,
                 };
-                if let Some(told) = self.id {
-                    told.set(envelope.id);
+                if let Some(reported) = self.id {
+                    reported.set(envelope.id);
                 }
             } else if let Some(kind) = RequestKind::from_text(&key) {
                 let value = map.next_value_seed(ValueSeed::new(&mut budget))?;

@@ -1,8 +1,8 @@
-//! From a frame's bytes to a [`Frame`], on the client's side.
+//! Decodes a [`Frame`] on the client.
 //!
-//! A reply's shape depends on the request that it answers, which only the client knows. The decoder
-//! asks for it by id. A node writes the id first, so that one pass does; if `ok` comes before `id`,
-//! the caller reads the frame a second time with the id known.
+//! A reply's shape depends on the request that it answers, which only the client knows. The decoder asks for it by id. A
+//! node writes the id first, so that one pass does; if `ok` comes before `id`, the caller reads the frame a second time
+//! with the id known.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Why a request failed, and why a connection ends.
+//! Request errors and close reasons.
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
@@ -31,7 +31,7 @@ impl ErrorBody {
         Self { code, message: message.into(), retry: code.retry(), retry_after_ms: None }
     }
 
-    /// The same, with a time to wait.
+    /// Adds a retry delay.
     #[must_use]
     pub fn after_ms(mut self, retry_after_ms: u64) -> Self {
         self.retry_after_ms = Some(retry_after_ms);

@@ -1,4 +1,4 @@
-//! Who is online, and who is typing.
+//! Presence and typing indicators.
 
 use std::collections::BTreeMap;
 

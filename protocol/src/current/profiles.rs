@@ -1,4 +1,4 @@
-//! What users show to others.
+//! User profiles.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! How long conversations keep their messages.
+//! Message retention settings.
 
 use compact_str::CompactString;
 use serde::de::Error as _;

@@ -28,7 +28,7 @@ macro_rules! added_operations {
         }
 
         impl AddedOperation {
-            /// Which operation it is.
+            /// The operation's kind.
             pub fn kind(&self) -> AddedKind {
                 match self { $(Self::$variant(_) => AddedKind::$variant,)* }
             }

@@ -1,4 +1,4 @@
-//! A node's envelope as release 40f098e has it.
+//! The server envelope of release 40f098e.
 
 #![allow(unreachable_patterns, reason = "a new response or push needs no change here")]
 
@@ -22,7 +22,7 @@ use crate::current::{Joining, Response};
 pub enum AnyAnswer {
     /// One of a released type.
     Released(OkBody),
-    /// One that was added since.
+    /// A response added in a later release.
     Added(AddedAnswer),
 }
 
@@ -32,7 +32,7 @@ pub enum AnyAnswer {
 pub enum AnyPush {
     /// A released one.
     Released(Push),
-    /// One that was added since.
+    /// A push added in a later release.
     Added(AddedPush),
 }
 

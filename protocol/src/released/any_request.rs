@@ -20,7 +20,7 @@ impl WholeTerms {
     }
 }
 
-/// The fields of a request that its [`Operation`] has no place for. Other operations ignore them.
+/// The fields of a request that its [`Operation`] cannot represent. Other operations ignore them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Additions {
@@ -42,7 +42,7 @@ pub struct Additions {
     /// Of `edit` and `create_conversation`: the application's own data, all of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub data: Option<BTreeMap<CompactString, CompactString>>,
-    /// Of `create_conversation`: where its picture is.
+    /// For `create_conversation`: the picture's location.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub picture: Option<CompactString>,
     /// Of `create_conversation` and `change_conversation`: its permissions. If any is set, these replace the operation's own.
@@ -55,12 +55,12 @@ pub struct Additions {
 pub enum AnyOperation {
     /// A released one.
     Released(Operation, Additions),
-    /// One that was added since.
+    /// An operation added in a later release.
     Added(AddedOperation),
 }
 
 impl AnyOperation {
-    /// Which operation it is.
+    /// The operation's kind.
     pub fn kind(&self) -> AnyKind {
         match self {
             Self::Released(operation, _) => operation.kind().into(),

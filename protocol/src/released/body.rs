@@ -60,32 +60,32 @@ impl Body {
     /// Attaches files to an outgoing message. An edit does not change a message's files.
     #[must_use]
     pub fn with_files(self, files: Vec<FileRef>) -> Self {
-        self.with_options(|wanted| wanted.files = files)
+        self.with_options(|options| options.files = files)
     }
 
     /// Makes an outgoing message a reply in the thread with this root.
     #[must_use]
     pub fn in_thread(self, thread: Option<u64>) -> Self {
-        self.with_options(|wanted| wanted.thread = thread)
+        self.with_options(|options| options.thread = thread)
     }
 
     /// Marks an outgoing message as streaming: its text follows by `append`.
     #[must_use]
     pub fn streaming(self, streaming: bool) -> Self {
-        self.with_options(|wanted| wanted.streaming = streaming)
+        self.with_options(|options| options.streaming = streaming)
     }
 
     fn with_options(self, change: impl FnOnce(&mut SendOptions)) -> Self {
-        let mut wanted = self.wanted().cloned().unwrap_or_default();
-        change(&mut wanted);
+        let mut options = self.send_options().cloned().unwrap_or_default();
+        change(&mut options);
         let extension =
-            (wanted != SendOptions::default()).then(|| Arc::new(Extension::SendOptions(wanted)));
+            (options != SendOptions::default()).then(|| Arc::new(Extension::SendOptions(options)));
         Self { extension, ..self }
     }
 
-    fn wanted(&self) -> Option<&SendOptions> {
-        if let Some(Extension::SendOptions(wanted)) = self.extension.as_deref() {
-            Some(wanted)
+    fn send_options(&self) -> Option<&SendOptions> {
+        if let Some(Extension::SendOptions(options)) = self.extension.as_deref() {
+            Some(options)
         } else {
             None
         }
@@ -93,22 +93,22 @@ impl Body {
 
     /// Whether a message to send asks for files, a thread or streaming.
     pub fn wants_more(&self) -> bool {
-        self.wanted().is_some()
+        self.send_options().is_some()
     }
 
     /// The files that a message to send asks for.
     pub fn wanted_files(&self) -> &[FileRef] {
-        self.wanted().map_or(&[], |wanted| &wanted.files)
+        self.send_options().map_or(&[], |options| &options.files)
     }
 
     /// The thread that a message to send is for.
     pub fn wanted_thread(&self) -> Option<u64> {
-        self.wanted()?.thread
+        self.send_options()?.thread
     }
 
     /// Whether a message to send is to be streaming.
     pub fn wants_streaming(&self) -> bool {
-        self.wanted().is_some_and(|wanted| wanted.streaming)
+        self.send_options().is_some_and(|options| options.streaming)
     }
 
     /// Sets a sent message's files and status.

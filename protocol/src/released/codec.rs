@@ -55,7 +55,7 @@ pub enum RequestError {
         operation: Option<OperationKind>,
         /// `bad_request`, `too_large` or `unknown_operation`.
         code: ErrorCode,
-        /// Which field, and what is wrong with it.
+        /// Names the invalid field and the reason.
         message: String,
     },
 }

@@ -77,7 +77,7 @@ pub enum ItemContent {
         /// The new relation.
         relation: Relation,
     },
-    /// `expired`: what it referred to is gone.
+    /// `expired`: the referenced content no longer exists.
     Expired,
     /// A kind of a later version. A node never sends it.
     Other {

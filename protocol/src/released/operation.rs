@@ -16,13 +16,13 @@ pub enum Effect {
     Named,
 }
 
-/// A request that knows the type of its answer.
+/// A request with a typed response.
 pub trait Ask: Send {
-    /// The answer.
+    /// The response type.
     type Ok;
     /// The request as the protocol carries it.
     fn into_operation(self) -> Operation;
-    /// The answer as the protocol carries it; `None` if it is another one's.
+    /// Extracts the response; `None` if it belongs to another operation.
     fn from_ok(ok: OkBody) -> Option<Self::Ok>;
 }
 
@@ -45,7 +45,7 @@ macro_rules! released_operations {
         }
 
         impl Operation {
-            /// Which operation it is.
+            /// The operation's kind.
             pub fn kind(&self) -> OperationKind {
                 match self { $(Self::$variant(_) => OperationKind::$variant,)* }
             }

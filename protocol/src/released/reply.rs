@@ -211,7 +211,7 @@ pub enum ServerFrame {
     Reply {
         /// The request's id.
         id: u64,
-        /// The answer.
+        /// The response body.
         ok: OkBody,
     },
     /// A request was not carried out, or its outcome is unknown.

@@ -41,8 +41,8 @@ impl Refusal {
         Self::bad(name, &what)
     }
 
-    fn too_large(name: &str, most: usize, unit: &str) -> Self {
-        Self { code: ErrorCode::TooLarge, message: format!("`{name}` has more than {most} {unit}") }
+    fn too_large(name: &str, max: usize, unit: &str) -> Self {
+        Self { code: ErrorCode::TooLarge, message: format!("`{name}` has more than {max} {unit}") }
     }
 }
 
@@ -62,8 +62,8 @@ impl<'de> Fields<'de> {
     /// The field's value; null counts as absent. Of a repeated field the last one counts.
     #[inline]
     pub(crate) fn take(&mut self, name: &str) -> Option<Value<'de>> {
-        let place = self.0.iter().rposition(|(key, _)| key == name)?;
-        match self.0.swap_remove(place).1 {
+        let index = self.0.iter().rposition(|(key, _)| key == name)?;
+        match self.0.swap_remove(index).1 {
             Value::Null => None,
             value => Some(value),
         }
@@ -72,12 +72,12 @@ impl<'de> Fields<'de> {
     pub(crate) fn text(
         &mut self,
         name: &str,
-        most: usize,
+        max: usize,
     ) -> Result<Option<Cow<'de, str>>, Refusal> {
         match self.take(name) {
             None => Ok(None),
-            Some(Value::Text(text)) if text.len() <= most => Ok(Some(text)),
-            Some(Value::Text(_)) => Err(Refusal::too_large(name, most, "bytes")),
+            Some(Value::Text(text)) if text.len() <= max => Ok(Some(text)),
+            Some(Value::Text(_)) => Err(Refusal::too_large(name, max, "bytes")),
             Some(_) => Err(Refusal::bad(name, "is not a string")),
         }
     }
@@ -100,14 +100,14 @@ impl<'de> Fields<'de> {
     pub(crate) fn optional_ids(
         &mut self,
         name: &str,
-        most: usize,
+        max: usize,
     ) -> Result<Vec<CompactString>, Refusal> {
-        self.take(name).map_or(Ok(Vec::new()), |value| ids(name, value, most))
+        self.take(name).map_or(Ok(Vec::new()), |value| ids(name, value, max))
     }
 
     /// The elements of a list that may be absent.
-    pub(crate) fn list(&mut self, name: &str, most: usize) -> Result<Vec<Value<'de>>, Refusal> {
-        self.take(name).map_or(Ok(Vec::new()), |value| list(name, value, most))
+    pub(crate) fn list(&mut self, name: &str, max: usize) -> Result<Vec<Value<'de>>, Refusal> {
+        self.take(name).map_or(Ok(Vec::new()), |value| list(name, value, max))
     }
 
     /// Whether a field is there.
@@ -124,7 +124,7 @@ impl<'de> Fields<'de> {
     pub(crate) fn optional_texts(
         &mut self,
         name: &str,
-        most: usize,
+        max: usize,
     ) -> Result<Option<BTreeMap<CompactString, CompactString>>, Refusal> {
         let Some(value) = self.take(name) else { return Ok(None) };
         let Value::Object(fields) = value else {
@@ -139,7 +139,7 @@ impl<'de> Fields<'de> {
             bytes += key.len() + text.len();
             texts.insert(CompactString::from(key), CompactString::from(text));
         }
-        if bytes > most { Err(Refusal::too_large(name, most, "bytes")) } else { Ok(Some(texts)) }
+        if bytes > max { Err(Refusal::too_large(name, max, "bytes")) } else { Ok(Some(texts)) }
     }
 
     pub(crate) fn optional_u64(&mut self, name: &str) -> Result<Option<u64>, Refusal> {
@@ -205,15 +205,13 @@ impl<'de> Fields<'de> {
     }
 }
 
-fn ids(name: &str, value: Value<'_>, most: usize) -> Result<Vec<CompactString>, Refusal> {
-    list(name, value, most)?.into_iter().map(|value| checked_id(name, value)).collect()
+fn ids(name: &str, value: Value<'_>, max: usize) -> Result<Vec<CompactString>, Refusal> {
+    list(name, value, max)?.into_iter().map(|value| checked_id(name, value)).collect()
 }
 
-fn list<'de>(name: &str, value: Value<'de>, most: usize) -> Result<Vec<Value<'de>>, Refusal> {
+fn list<'de>(name: &str, value: Value<'de>, max: usize) -> Result<Vec<Value<'de>>, Refusal> {
     match value {
-        Value::List(values) if values.len() > most => {
-            Err(Refusal::too_large(name, most, "elements"))
-        }
+        Value::List(values) if values.len() > max => Err(Refusal::too_large(name, max, "elements")),
         Value::List(values) => Ok(values),
         Value::Other => Err(Refusal::unreadable(name, "a list")),
         _ => Err(Refusal::bad(name, "is not a list")),

@@ -1,4 +1,4 @@
-//! Every bound of the protocol, by name, in one place; a node publishes them in `connect`'s reply.
+//! The protocol's limits. A node publishes them in the reply to `connect`.
 
 /// Longest envelope, in bytes of its encoding, in either direction.
 pub const MAX_FRAME_BYTES: usize = 1024 * 1024;

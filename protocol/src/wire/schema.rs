@@ -125,8 +125,8 @@ fn text(max_bytes: usize) -> ObjectBuilder {
     of(Type::String).max_length(Some(max_bytes))
 }
 
-fn ids(most: usize) -> ArrayBuilder {
-    ArrayBuilder::new().items(Ref::from_schema_name("Id")).max_items(Some(most))
+fn ids(max: usize) -> ArrayBuilder {
+    ArrayBuilder::new().items(Ref::from_schema_name("Id")).max_items(Some(max))
 }
 
 pub(crate) fn one_of<'a>(words: impl IntoIterator<Item = &'a str>) -> ObjectBuilder {

@@ -23,11 +23,11 @@ pub(crate) enum Value<'de> {
     Binary(Cow<'de, [u8]>),
     List(Vec<Value<'de>>),
     Object(Vec<(Cow<'de, str>, Value<'de>)>),
-    /// Anything else: negative or fractional numbers, extensions, what is too deep or too much.
+    /// Anything else: negative or fractional numbers, extensions, and values that are too deep or too large.
     Other,
 }
 
-/// How much of one request may still be kept.
+/// The remaining decoding budget of one request.
 pub(crate) struct Budget(usize);
 
 impl Budget {

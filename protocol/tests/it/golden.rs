@@ -1,6 +1,6 @@
-//! The wire's bytes are pinned: one file an envelope, JSON and MessagePack (in hex) together.
+//! Golden files for the wire format: one for each envelope, with JSON and MessagePack (in hex).
 //!
-//! A change here breaks clients in the field. `UPDATE_GOLDEN=1` writes the files anew.
+//! A change here breaks deployed clients. `UPDATE_GOLDEN=1` regenerates the files.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -44,7 +44,7 @@ fn requests_keep_their_bytes_and_are_read_back() {
 }
 
 #[test]
-fn what_a_node_says_keeps_its_bytes_and_is_read_back() {
+fn server_frames_keep_their_bytes_and_round_trip() {
     for (name, kind, frame) in frames() {
         let json = Encoding::Json.server_bytes(&frame);
         let msgpack = Encoding::MessagePack.server_bytes(&frame);

@@ -1,4 +1,4 @@
-//! One of each envelope that came after the first release: answers, reactions, names, rights and relations.
+//! Sample envelopes added after the first release: replies, reactions, names, permissions and relations.
 
 use roost_protocol::reply::{
     Connected, ConversationShown, Described, Noted, Reacting, ReactionsPage, RelationsPage,
@@ -18,7 +18,7 @@ use crate::samples;
 
 const FILE: &str = "0123456789abcdef0123456789abcdef";
 
-/// What a sender may say besides the content.
+/// A message's optional fields.
 fn extras() -> Extras {
     Extras {
         reply_to: Some(6),

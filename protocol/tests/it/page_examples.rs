@@ -297,14 +297,14 @@ fn a_reply_is_read_with_its_id_first_or_last() {
 }
 
 #[test]
-fn the_page_has_the_limits_in_force() {
+fn the_page_has_the_current_limits() {
     let page = include_str!("../../../docs/protocol.md");
     let (_, table) = page.split_once("## Limits").unwrap();
     let rows = table
         .lines()
         .skip_while(|line| !line.starts_with("| `"))
         .take_while(|line| line.starts_with('|'));
-    let said: Vec<(String, u64)> = rows
+    let examples: Vec<(String, u64)> = rows
         .map(|row| {
             let mut cells = row.split('|').map(|cell| cell.trim().trim_matches('`'));
             let name = cells.nth(1).unwrap().to_owned();
@@ -314,8 +314,8 @@ fn the_page_has_the_limits_in_force() {
     let serde_json::Value::Object(limits) = serde_json::to_value(Limits::default()).unwrap() else {
         panic!("an object")
     };
-    assert_eq!(said.len(), limits.len());
-    for (name, value) in said {
+    assert_eq!(examples.len(), limits.len());
+    for (name, value) in examples {
         assert_eq!(limits[&name], value, "{name}");
     }
 }

@@ -216,7 +216,7 @@ fn a_page_cut_by_bounds_fits_into_a_frame() {
 }
 
 #[test]
-fn a_frame_over_the_limit_is_refused_before_room_is_made() {
+fn a_frame_over_the_limit_is_refused_before_allocation() {
     let len = MAX_FRAME_BYTES + 1;
     let mut buffer = BytesMut::from(&u32::try_from(len).unwrap().to_be_bytes()[..]);
     let capacity = buffer.capacity();

@@ -21,7 +21,7 @@ use roost_protocol::{
 
 use crate::newer;
 
-/// What a node gives to keep with a position.
+/// A sample resume token.
 const MARK: &str = "mR0n9Qy3b1cAAAAAAAADhA";
 
 fn phone() -> Device {

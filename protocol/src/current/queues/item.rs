@@ -1,7 +1,7 @@
-//! The elements of a queue, as they are pushed and pulled.
+//! Queue items, as they are pushed and pulled.
 //!
-//! An item's `kind` says which fields stand beside it. A kind that a later version adds reads as
-//! [`ItemContent::Other`]: its position in the queue counts all the same.
+//! An item's `kind` determines its other fields. An unknown kind decodes as [`ItemContent::Other`], and still occupies
+//! its sequence.
 
 use std::fmt;
 
