@@ -21,7 +21,7 @@ use serde_json::{Map, Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, stdin};
 use tokio::sync::{Mutex, mpsc};
 
-/// A request's number, what is asked, and the fields.
+/// A request's ID, operation and fields.
 type Request = (u64, String, Value);
 
 // One thread, so that tasks begin in the order of the lines.
@@ -65,7 +65,7 @@ fn options(
     let fetch = move || -> FetchedToken {
         let tokens = tokens.clone();
         Box::pin(async move {
-            tell(&json!({"token": true}));
+            emit(&json!({"token": true}));
             tokens.lock().await.recv().await.ok_or_else(|| "the runner has ended".to_owned())
         })
     };
@@ -77,10 +77,10 @@ fn options(
     Ok(ClientOptions { transport, ..options })
 }
 
-/// Tells what the client gives to its application.
+/// Reports the client's deliveries to the runner.
 async fn follow(client: Client, mut items: Items) {
     if client.link().wait_for(|link| matches!(link, Link::Up(_))).await.is_ok() {
-        tell(&json!({"online": true}));
+        emit(&json!({"online": true}));
     }
     while let Some(delivery) = items.next().await {
         let Delivery::Item(item) = delivery else { continue };
@@ -99,15 +99,14 @@ async fn follow(client: Client, mut items: Items) {
             }),
             _ => continue,
         };
-        tell(&json!({"seen": seen}));
+        emit(&json!({"seen": seen}));
     }
 }
 
-/// Answers what is asked about one conversation: each request once the one before has its answer, as the
-/// client wants it from those to whom the order matters.
+/// Executes one conversation's requests sequentially, as the client requires when order matters.
 async fn answer(client: Client, mut requests: mpsc::UnboundedReceiver<Request>) {
     while let Some((id, operation, fields)) = requests.recv().await {
-        tell(&match ask(&client, &operation, &fields).await {
+        emit(&match ask(&client, &operation, &fields).await {
             Ok(ok) => json!({"id": id, "ok": ok}),
             Err(error) => json!({"id": id, "error": error.to_string()}),
         });
@@ -134,8 +133,8 @@ async fn ask(client: &Client, operation: &str, fields: &Value) -> Result<Value, 
             let members = members.filter_map(Value::as_str).map(CompactString::from).collect();
             let kind = ConversationKind::Group;
             let (name, retention) = (None, None);
-            let wish = CreateConversation { kind, members, name, retention, client_id };
-            let created = client.create_conversation(wish).await?;
+            let request = CreateConversation { kind, members, name, retention, client_id };
+            let created = client.create_conversation(request).await?;
             return Ok(json!({"conversation": created.conversation}));
         }
         "edit" => {
@@ -163,6 +162,6 @@ fn conversation(fields: &Value) -> CompactString {
 }
 
 /// Writes a line for the runner.
-fn tell(line: &Value) {
+fn emit(line: &Value) {
     println!("{line}");
 }

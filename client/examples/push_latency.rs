@@ -21,7 +21,7 @@ use roost_client::{Calls as _, ConnectOptions, Connection, Pushes, Trust};
 
 const USAGE: &str = "push_latency CA_FILE FROM_ADDRESS FROM_TOKEN TO_ADDRESS TO_TOKEN";
 const ROUNDS: usize = 500;
-/// Between two messages, so that each finds the cluster idle.
+/// The pause between messages, so that the cluster is idle for each.
 const PAUSE: Duration = Duration::from_millis(20);
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -46,7 +46,7 @@ async fn main() -> Result<()> {
     let run = std::process::id();
     for round in 0..ROUNDS {
         tokio::time::sleep(PAUSE).await;
-        let began = Instant::now();
+        let started = Instant::now();
         let send = from.send(SendMessage {
             target: Target::User(user.clone()),
             client_id: format!("{run}-{round}").into(),
@@ -54,8 +54,8 @@ async fn main() -> Result<()> {
             content_type: None,
             ttl_ms: None,
         });
-        let (ack, push) = tokio::join!(async { send.await.map(|_| began.elapsed()) }, async {
-            next_items(&mut pushes).await.map(|last| (last, began.elapsed()))
+        let (ack, push) = tokio::join!(async { send.await.map(|_| started.elapsed()) }, async {
+            next_items(&mut pushes).await.map(|last| (last, started.elapsed()))
         },);
         let (last, push) = push?;
         acknowledged.push(ack?);
@@ -67,7 +67,7 @@ async fn main() -> Result<()> {
     Ok(())
 }
 
-/// Takes what the queue held before.
+/// Drains items that were already in the queue.
 async fn drain(to: &Connection, pushes: &mut Pushes) -> Result<()> {
     let tail = to.connected().tail;
     let mut cursor = to.connected().cursor;

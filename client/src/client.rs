@@ -31,7 +31,7 @@ use crate::wss::Wss;
 /// A pending token fetch.
 pub type FetchedToken = Pin<Box<dyn Future<Output = Result<Token, String>> + Send>>;
 
-/// Where a client gets its token from.
+/// The source of a client's token.
 #[derive(Clone)]
 pub enum TokenSource {
     /// A fixed token.

@@ -33,7 +33,7 @@ const WRITE_BATCH: usize = 64;
 /// Buffer capacity for pushes other than items. Beyond it, typing notices are dropped.
 const SOFT_PUSHES: usize = 64;
 /// Timeout for receiving the node's close reason after a failed write, and for a graceful close.
-const LAST_WORDS: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A connection to one node; cheap to clone. It closes when all clones are gone.
 #[derive(Clone, Debug)]
@@ -216,7 +216,7 @@ impl Connection {
 
     /// How long the node has been silent.
     pub fn silent_for(&self) -> Duration {
-        self.shared.traffic.last_heard().elapsed()
+        self.shared.traffic.last_received().elapsed()
     }
 
     /// The size of the longest request without a response, in bytes.
@@ -415,7 +415,7 @@ impl Driver {
                     Ok(()) => CloseReason::local(),
                     // Prefer the node's close reason, if one arrives.
                     Err(failed) => {
-                        tokio::time::timeout(LAST_WORDS, read).await.unwrap_or(failed)
+                        tokio::time::timeout(CLOSE_TIMEOUT, read).await.unwrap_or(failed)
                     }
                 },
                 () = self.shared.close.notified() => CloseReason::local(),
@@ -425,7 +425,7 @@ impl Driver {
         // The pushes end after the reason is known.
         drop(pushes);
         drop(queue);
-        let _ = tokio::time::timeout(LAST_WORDS, sink.close()).await;
+        let _ = tokio::time::timeout(CLOSE_TIMEOUT, sink.close()).await;
     }
 
     async fn read(&self, source: &mut Source, pushes: &mpsc::Sender<Push>) -> CloseReason {
@@ -445,7 +445,7 @@ impl Driver {
                 Ok(Some(Frame::Outcome(id, outcome))) => self.shared.answer(id, outcome),
                 Ok(Some(Frame::Push(push))) => match AnyPush::from_current(push) {
                     Some(AnyPush::Released(push)) => self.push(push, pushes).await,
-                    Some(AnyPush::Added(push)) => self.shared.listeners.tell(push),
+                    Some(AnyPush::Added(push)) => self.shared.listeners.notify(push),
                     None => {}
                 },
                 Ok(_) => {}

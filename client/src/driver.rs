@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::client::{ClientOptions, Command, Link, TokenSource};
 use crate::connection::{Connection, Pushes};
 use crate::error::{ClientError, CloseReason};
-use crate::items::{Feed, Offered};
+use crate::items::{Feed, OfferResult};
 use crate::notices::{Notice, Presence, Watched};
 use crate::pending::{PendingCalls, Settled};
 use crate::probe::{ProbeTimeout, probe};
@@ -26,9 +26,9 @@ use crate::traffic::Traffic;
 use crate::transport::connect_error;
 
 /// Consecutive retryable errors before switching to another node.
-const TROUBLE_LIMIT: u32 = 4;
+const MAX_RETRYABLE_ERRORS: u32 = 4;
 /// Connect timeout while untried nodes remain: QUIC does not report a dead node, and the next may be up.
-const FIRST_LOOK: Duration = Duration::from_secs(1);
+const FIRST_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Consecutive token rejections before the client gives up. The second attempt uses a fresh token.
 const UNAUTHORIZED_LIMIT: u32 = 2;
 /// Delay before retrying a failed presence request.
@@ -63,7 +63,7 @@ pub(crate) struct Driver {
 /// Automatic acknowledgement.
 #[derive(Default)]
 struct AckState {
-    /// The newest sequence that was acknowledged, as far as known; at most where this consumer is.
+    /// The newest sequence known to be acknowledged. Never past this consumer's position.
     acknowledged: u64,
     /// The deadline for acknowledging consumed items.
     due: Option<Instant>,
@@ -88,7 +88,7 @@ struct Live {
     probe: Option<BoxFuture<'static, Option<Duration>>>,
     /// The pending request for the watched users' presence.
     online: Option<BoxFuture<'static, Presence>>,
-    trouble: u32,
+    retryable_errors: u32,
 }
 
 impl Driver {
@@ -161,16 +161,16 @@ impl Driver {
     }
 
     async fn attempt(&mut self) -> Result<(Connection, Pushes), ClientError> {
-        let place = self.next_endpoint % self.options.endpoints.len();
-        self.next_endpoint = place + 1;
+        let index = self.next_endpoint % self.options.endpoints.len();
+        self.next_endpoint = index + 1;
         let token = token(self.options.tokens.clone()).await?;
-        let mut options = self.options.connection(self.options.endpoints[place].clone(), token);
+        let mut options = self.options.connection(self.options.endpoints[index].clone(), token);
         let asked = self.feed.resume_after().or(self.options.after);
         options.after = asked;
         options.applied = (self.applied > 0).then_some(self.applied);
         options.mark.clone_from(&self.mark);
         if self.failures.saturating_add(1) < self.nodes() {
-            options.connect_timeout = options.connect_timeout.min(FIRST_LOOK);
+            options.connect_timeout = options.connect_timeout.min(FIRST_CONNECT_TIMEOUT);
         }
         let (listeners, traffic) = (self.listeners.clone(), self.traffic.clone());
         let opening = Connection::open_untimed(&options, self.wss.as_ref(), listeners, traffic);
@@ -229,10 +229,10 @@ impl Driver {
     async fn pause(&mut self, wait: Duration) -> Result<(), ClientError> {
         let until = Instant::now() + wait;
         loop {
-            let room = self.calls.len() < limits::MAX_IN_FLIGHT;
+            let has_capacity = self.calls.len() < limits::MAX_IN_FLIGHT;
             tokio::select! {
                 () = tokio::time::sleep_until(until) => return Ok(()),
-                command = self.commands.recv(), if room => self.take(command)?,
+                command = self.commands.recv(), if has_capacity => self.take(command)?,
                 () = self.feed.deliver(), if self.feed.has_backlog() => {}
             }
         }
@@ -253,13 +253,13 @@ impl Driver {
     async fn serve(&mut self, connection: Connection, pushes: Pushes) -> End {
         let users = self.watched.requests();
         let online = (!users.is_empty()).then(|| watch_again(connection.clone(), users).boxed());
-        let mut live = Live { connection, pushes, probe: None, online, trouble: 0 };
+        let mut live = Live { connection, pushes, probe: None, online, retryable_errors: 0 };
         // Any acknowledgement in flight was lost.
         self.ack.pending = None;
         self.consumed();
         let end = loop {
             if live.probe.is_none() && !self.calls.any_sent() {
-                self.probe_timeout.relax(self.traffic.last_heard());
+                self.probe_timeout.relax(self.traffic.last_received());
             }
             self.calls.send_due(&live.connection);
             self.start_ack(&live.connection);
@@ -273,7 +273,7 @@ impl Driver {
 
     /// Waits for the next event and deals with it.
     async fn step(&mut self, live: &mut Live) -> Option<End> {
-        let room = self.calls.len() < limits::MAX_IN_FLIGHT;
+        let has_capacity = self.calls.len() < limits::MAX_IN_FLIGHT;
         let wake = self.next_wake(live);
         let progress = self.feed.progress().clone();
         let auto_ack = self.options.auto_ack.is_some();
@@ -287,7 +287,7 @@ impl Driver {
                     self.watched.answered(&online); } let settled = self.calls.settle(attempt, self.options.backoff());
                 self.settled(live, settled)
             }
-            command = self.commands.recv(), if room => {
+            command = self.commands.recv(), if has_capacity => {
                 let stop = self.take(command).err()?;
                 self.last_ack(&live.connection).await;
                 Some(End::Stop(stop))
@@ -356,7 +356,7 @@ impl Driver {
             Push::Closing(_) => return None,
         };
         for item in push.items {
-            if self.feed.offer(item, push.mark.as_ref()) == Offered::Gap {
+            if self.feed.offer(item, push.mark.as_ref()) == OfferResult::Gap {
                 return Some(End::Reconnect(CloseReason::lost("the node skipped an item")));
             }
         }
@@ -371,12 +371,13 @@ impl Driver {
             Settled::Answered(applied) => {
                 self.applied = self.applied.max(applied);
                 self.failures = 0;
-                live.trouble = 0;
+                live.retryable_errors = 0;
                 None
             }
             Settled::PutOff => {
-                live.trouble += 1;
-                let elsewhere = live.trouble >= TROUBLE_LIMIT && self.options.endpoints.len() > 1;
+                live.retryable_errors += 1;
+                let elsewhere = live.retryable_errors >= MAX_RETRYABLE_ERRORS
+                    && self.options.endpoints.len() > 1;
                 let reason = || CloseReason::lost("the node is not available");
                 (elsewhere && live.connection.close_reason().is_none())
                     .then(|| End::Reconnect(reason()))
@@ -421,7 +422,7 @@ impl Driver {
             self.ack.asked = seq;
             self.ack.pending = Some(ack.wait().boxed());
         } else {
-            self.put_off_ack();
+            self.defer_ack();
         }
     }
 
@@ -433,11 +434,11 @@ impl Driver {
                 self.failures = 0;
                 self.consumed();
             }
-            _ => self.put_off_ack(),
+            _ => self.defer_ack(),
         }
     }
 
-    fn put_off_ack(&mut self) {
+    fn defer_ack(&mut self) {
         let delay = self.options.auto_ack.unwrap_or_default().delay;
         self.ack.due = Some(Instant::now() + delay.max(self.options.min_backoff));
     }

@@ -129,7 +129,7 @@ impl ClientError {
         }
     }
 
-    /// How long the node wants the client to wait before it tries again.
+    /// The retry delay that the node requested.
     pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Refused(error) => error.retry_after_ms.map(Duration::from_millis),

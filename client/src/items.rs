@@ -3,7 +3,7 @@
 //! [`Feed`] deduplicates pushed items; [`Items`] is the consumer's end. An item counts as consumed when the consumer
 //! requests the next one.
 //!
-//! Sequences can go backwards after a restore from a backup. Both ends therefore count in monotonic positions (`place`):
+//! Sequences can go backwards after a restore from a backup. Both ends therefore count in monotonic positions (`position`):
 //! the sequence plus an offset, [`Feed::shift`].
 
 use std::collections::VecDeque;
@@ -35,10 +35,10 @@ pub enum Delivery {
 
 /// A buffered delivery.
 #[derive(Debug)]
-struct Given {
+struct Buffered {
     delivery: Delivery,
     /// The consumer's position after this delivery.
-    place: u64,
+    position: u64,
     mark: Option<CompactString>,
 }
 
@@ -64,7 +64,7 @@ impl Progress {
 /// The items of a user's queue, as long as the [`Client`](crate::Client) lasts.
 #[derive(Debug)]
 pub struct Items {
-    deliveries: mpsc::Receiver<Given>,
+    deliveries: mpsc::Receiver<Buffered>,
     progress: Arc<Progress>,
     given: u64,
     mark: Option<CompactString>,
@@ -80,8 +80,8 @@ impl Items {
             self.progress.consumed.store(self.given, Ordering::Release);
             self.progress.moved.notify_one();
         }
-        let Given { delivery, place, mark } = self.deliveries.recv().await?;
-        self.given = place;
+        let Buffered { delivery, position, mark } = self.deliveries.recv().await?;
+        self.given = position;
         self.mark = mark;
         Some(delivery)
     }
@@ -95,7 +95,7 @@ impl Items {
 
 /// The result of offering a pushed item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Offered {
+pub(crate) enum OfferResult {
     /// New, or known already.
     Taken,
     /// Items before it are missing: the connection is broken.
@@ -105,8 +105,8 @@ pub(crate) enum Offered {
 /// The client's end of [`Items`].
 #[derive(Debug)]
 pub(crate) struct Feed {
-    deliveries: mpsc::Sender<Given>,
-    backlog: VecDeque<Given>,
+    deliveries: mpsc::Sender<Buffered>,
+    backlog: VecDeque<Buffered>,
     progress: Arc<Progress>,
     /// The position at which this consumer started or restarted; `None` before the first connection.
     base: Option<u64>,
@@ -167,7 +167,7 @@ impl Feed {
         }
         let before_head = connected.head.saturating_sub(1);
         let after = self.delivered - self.shift;
-        let place = if connected.restored {
+        let position = if connected.restored {
             // Exceed all earlier positions, to detect when the consumer reaches this point.
             (self.delivered + 1).max(before_head)
         } else if !connected.resumed && before_head > after {
@@ -176,25 +176,25 @@ impl Feed {
             return;
         };
         let delivery = Delivery::Skipped { after, head: connected.head };
-        self.backlog.push_back(Given { delivery, place, mark: connected.mark.clone() });
-        self.base = Some(place);
-        self.delivered = place;
-        self.shift = place - before_head;
+        self.backlog.push_back(Buffered { delivery, position, mark: connected.mark.clone() });
+        self.base = Some(position);
+        self.delivered = position;
+        self.shift = position - before_head;
     }
 
     /// Accepts a pushed item and its `mark`, if it is next in sequence.
-    pub(crate) fn offer(&mut self, item: Item, mark: Option<&CompactString>) -> Offered {
-        let place = item.seq.saturating_add(self.shift);
+    pub(crate) fn offer(&mut self, item: Item, mark: Option<&CompactString>) -> OfferResult {
+        let position = item.seq.saturating_add(self.shift);
         let next = self.delivered + 1;
-        if place > next {
-            return Offered::Gap;
+        if position > next {
+            return OfferResult::Gap;
         }
-        if place == next {
+        if position == next {
             self.delivered = next;
             let delivery = Delivery::Item(item);
-            self.backlog.push_back(Given { delivery, place, mark: mark.cloned() });
+            self.backlog.push_back(Buffered { delivery, position, mark: mark.cloned() });
         }
-        Offered::Taken
+        OfferResult::Taken
     }
 
     /// Whether something waits for the consumer.
@@ -259,20 +259,20 @@ mod tests {
     fn an_item_is_taken_once_and_only_as_the_next_one() {
         let (mut feed, _items) = feed();
         feed.connected(None, &connected(1, 7, true));
-        assert_eq!(feed.offer(item(8), None), Offered::Taken);
-        assert_eq!(feed.offer(item(8), None), Offered::Taken);
-        assert_eq!(feed.offer(item(10), None), Offered::Gap);
+        assert_eq!(feed.offer(item(8), None), OfferResult::Taken);
+        assert_eq!(feed.offer(item(8), None), OfferResult::Taken);
+        assert_eq!(feed.offer(item(10), None), OfferResult::Gap);
         assert_eq!(feed.backlog.len(), 1);
     }
 
     #[tokio::test]
-    async fn a_new_connection_goes_on_after_what_was_consumed() {
+    async fn a_new_connection_continues_after_what_was_consumed() {
         let (mut feed, mut items) = feed();
         assert_eq!(feed.resume_after(), None);
         feed.connected(None, &connected(1, 7, true));
         assert_eq!(feed.resume_after(), Some(7));
         for seq in 8..=10 {
-            assert_eq!(feed.offer(item(seq), None), Offered::Taken);
+            assert_eq!(feed.offer(item(seq), None), OfferResult::Taken);
         }
         feed.deliver().await;
         items.next().await;
@@ -281,7 +281,7 @@ mod tests {
         assert_eq!(feed.resume_after(), Some(8));
         feed.connected(Some(8), &connected(1, 7, true));
         for seq in 9..=11 {
-            assert_eq!(feed.offer(item(seq), None), Offered::Taken);
+            assert_eq!(feed.offer(item(seq), None), OfferResult::Taken);
         }
         feed.deliver().await;
         assert_eq!(items.next().await, Some(Delivery::Item(item(10))));
@@ -289,10 +289,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_trimmed_queue_is_told_and_goes_on_from_its_head() {
+    async fn a_trimmed_queue_is_reported_and_resumes_from_its_head() {
         let (mut feed, mut items) = feed();
         feed.connected(Some(3), &connected(50, 0, false));
-        assert_eq!(feed.offer(item(50), None), Offered::Taken);
+        assert_eq!(feed.offer(item(50), None), OfferResult::Taken);
         feed.deliver().await;
         assert_eq!(items.next().await, Some(Delivery::Skipped { after: 3, head: 50 }));
         assert_eq!(items.next().await, Some(Delivery::Item(item(50))));
@@ -318,7 +318,7 @@ mod tests {
             // Also while the consumer has not got there yet.
             assert_eq!((feed.resume_after(), feed.consumed()), (Some(0), 0));
             for seq in 1..=9 {
-                assert_eq!(feed.offer(item(seq), Some(&mark)), Offered::Taken);
+                assert_eq!(feed.offer(item(seq), Some(&mark)), OfferResult::Taken);
             }
             let (consumer, ()) = tokio::join!(
                 async {

@@ -41,7 +41,7 @@ impl Notices {
     }
 }
 
-/// Where handles of a client get [`Notices`] from.
+/// The source of [`Notices`] for a client's handles.
 #[derive(Debug, Clone)]
 pub(crate) struct Source(Arc<broadcast::Receiver<Notice>>);
 
@@ -103,7 +103,7 @@ impl Watched {
             let come = devices.iter().filter(|device| missing(&known, device)).map(|it| (it, true));
             for (OnlineDevice { device, kind, .. }, online) in gone.chain(come) {
                 let (user, device, kind) = (user.clone(), device.clone(), *kind);
-                self.tell(Notice::Presence(PresencePush { user, device, kind, online }));
+                self.notify(Notice::Presence(PresencePush { user, device, kind, online }));
             }
         }
         for push in self.held.take().into_iter().flatten() {
@@ -129,10 +129,10 @@ impl Watched {
         if let Notice::Presence(push) = &notice {
             note(&mut self.online, push);
         }
-        self.tell(notice);
+        self.notify(notice);
     }
 
-    fn tell(&self, notice: Notice) {
+    fn notify(&self, notice: Notice) {
         // There may be no subscribers.
         let _ = self.notices.send(notice);
     }
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn after_a_change_of_connection_only_what_changed_is_told() {
+    async fn after_a_reconnect_only_changes_are_reported() {
         let (mut watched, source) = Watched::new();
         let mut notices = source.notices();
         watched.answered(&online("bob", &["phone", "web"]));
@@ -179,9 +179,9 @@ mod tests {
         watched.pushed(news("bob", "desk", false));
         watched.answered_again(online("bob", &["phone", "desk"]));
         drop(watched);
-        let told =
+        let notice =
             [("web", false), ("till", true), ("till", false), ("desk", true), ("desk", false)];
-        for (device, online) in told {
+        for (device, online) in notice {
             assert_eq!(notices.next().await, Some(news("bob", device, online)));
         }
         assert_eq!(notices.next().await, None);
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_about_nobody_ends_the_watch_and_a_slow_reader_is_told() {
+    async fn an_empty_response_ends_the_watch_and_a_slow_reader_is_notified() {
         let (mut watched, source) = Watched::new();
         let mut notices = source.notices();
         watched.answered(&online("bob", &[]));

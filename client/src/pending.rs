@@ -121,7 +121,7 @@ impl PendingCalls {
             .collect();
         for ticket in due {
             let Some(call) = self.waiting.get(&ticket) else { continue };
-            // Nobody waits any more: its deadline passed, or its caller went away.
+            // The call timed out or was cancelled.
             if call.reply.is_closed() {
                 self.waiting.remove(&ticket);
                 continue;
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_user_at_its_limit_waits_and_says_nothing_against_the_node() {
+    async fn a_rate_limited_user_waits_without_blaming_the_node() {
         let backoff = Backoff { min: Duration::ZERO, max: Duration::from_secs(1) };
         for (code, expected) in [
             (ErrorCode::RateLimited, Settled::Answered(0)),

@@ -41,9 +41,9 @@ impl ProbeTimeout {
         timeout: Duration,
         opening: impl Future<Output = T>,
     ) -> Option<T> {
-        let (mut opening, before) = (pin!(opening), traffic.last_heard());
+        let (mut opening, before) = (pin!(opening), traffic.last_received());
         let mut opened = traffic.unless_silent(timeout, &mut opening).await;
-        if opened.is_none() && traffic.last_heard() > before {
+        if opened.is_none() && traffic.last_received() > before {
             let extra = self.get().saturating_sub(self.configured);
             opened = traffic.unless_silent(extra, opening).await;
             if opened.is_none() {
@@ -63,9 +63,9 @@ impl ProbeTimeout {
         }
     }
 
-    /// Called when no response is pending. `heard` is the time of the last traffic.
-    pub(crate) fn relax(&mut self, heard: Instant) {
-        if heard >= self.held_until {
+    /// Called when no response is pending. `received` is the time of the last traffic.
+    pub(crate) fn relax(&mut self, received: Instant) {
+        if received >= self.held_until {
             self.factor = 1;
         }
     }
@@ -74,7 +74,7 @@ impl ProbeTimeout {
 /// The time taken to confirm that the node is alive; `None` on timeout. On a full connection, pending calls act as the
 /// probe.
 pub(crate) async fn probe(connection: Connection, timeout: Duration) -> Option<Duration> {
-    let began = Instant::now();
+    let started = Instant::now();
     // The ping waits behind earlier requests, and the node responds to none before it has all of it.
     let upload = connection.longest_request() as f64 / MIN_BYTES_PER_SECOND;
     let timeout = timeout.saturating_add(Duration::from_secs_f64(upload));
@@ -88,5 +88,5 @@ pub(crate) async fn probe(connection: Connection, timeout: Duration) -> Option<D
     };
     // Any traffic proves liveness, even part of another response.
     let is_answered = tokio::time::timeout(timeout, answered).await.is_ok();
-    (is_answered || connection.silent_for() < timeout).then(|| began.elapsed())
+    (is_answered || connection.silent_for() < timeout).then(|| started.elapsed())
 }

@@ -16,7 +16,7 @@ pub(crate) struct Traffic(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
-    heard: Instant,
+    received_at: Instant,
     /// Whether bytes have arrived since the end of the last frame.
     is_in_frame: bool,
     /// Whether `connect` was answered. The round trips of a handshake are no transfer.
@@ -29,8 +29,8 @@ struct State {
 
 impl Traffic {
     pub(crate) fn new() -> Self {
-        let (heard, pace, receiving) = (Instant::now(), Duration::ZERO, Duration::ZERO);
-        let state = State { heard, is_in_frame: false, is_connected: false, pace, receiving };
+        let (received_at, pace, receiving) = (Instant::now(), Duration::ZERO, Duration::ZERO);
+        let state = State { received_at, is_in_frame: false, is_connected: false, pace, receiving };
         Self(Arc::new(Mutex::new(state)))
     }
 
@@ -40,13 +40,13 @@ impl Traffic {
     }
 
     /// Bytes have arrived.
-    pub(crate) fn heard(&self) {
+    pub(crate) fn record_received(&self) {
         let (state, now) = (&mut *self.0.lock(), Instant::now());
-        let gap = if state.is_connected { now - state.heard } else { Duration::ZERO };
+        let gap = if state.is_connected { now - state.received_at } else { Duration::ZERO };
         // The wait for a frame's first bytes is transfer only as far as the previous frame was slow.
         state.receiving += if state.is_in_frame { gap } else { gap.min(state.pace) };
         state.pace = if state.is_in_frame { gap } else { Duration::ZERO };
-        (state.heard, state.is_in_frame) = (now, true);
+        (state.received_at, state.is_in_frame) = (now, true);
     }
 
     /// A frame is complete.
@@ -54,8 +54,8 @@ impl Traffic {
         self.0.lock().is_in_frame = false;
     }
 
-    pub(crate) fn last_heard(&self) -> Instant {
-        self.0.lock().heard
+    pub(crate) fn last_received(&self) -> Instant {
+        self.0.lock().received_at
     }
 
     /// The result of `work`; `None` once nothing has arrived for `timeout`.
@@ -69,7 +69,7 @@ impl Traffic {
             if let Ok(result) = tokio::time::timeout(left, &mut work).await {
                 return Some(result);
             }
-            left = timeout.saturating_sub(self.last_heard().elapsed());
+            left = timeout.saturating_sub(self.last_received().elapsed());
             if left.is_zero() {
                 return None;
             }
@@ -124,7 +124,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Metered<S> {
         let before = buffer.filled().len();
         let result = Pin::new(&mut self.0).poll_read(cx, buffer);
         if buffer.filled().len() > before {
-            self.1.heard();
+            self.1.record_received();
         }
         result
     }

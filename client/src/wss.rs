@@ -1,4 +1,4 @@
-//! WebSockets in TLS.
+//! WebSocket over TLS.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -172,7 +172,7 @@ impl Listeners {
         AddedPushes(self.0.get_or_init(|| broadcast::Sender::new(MAX_WAITING)).subscribe())
     }
 
-    pub(crate) fn tell(&self, push: AddedPush) {
+    pub(crate) fn notify(&self, push: AddedPush) {
         if let Some(listeners) = self.0.get() {
             // There may be no subscribers left.
             let _ = listeners.send(push);

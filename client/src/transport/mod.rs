@@ -92,7 +92,7 @@ async fn open_either(
     let mut fallback = pin!(open_wss(options, traffic, wss).fuse());
     let (mut refused, mut has_waited) = (None, false);
     // A blocked UDP port never fails. The caller's timeout would hide why `wss` did.
-    let mut patience =
+    let mut time_limit =
         pin!(sleep(options.connect_timeout.saturating_sub(wss.fallback_after) * 9 / 10));
     while refused.is_none() || failed.is_none() && !has_waited {
         tokio::select! {
@@ -104,7 +104,7 @@ async fn open_either(
                 Err(error @ ClientError::Connect { .. }) => refused = Some(error),
                 opened => return opened,
             },
-            () = &mut patience, if !has_waited => has_waited = true,
+            () = &mut time_limit, if !has_waited => has_waited = true,
         }
     }
     let [quic, wss] = [failed, refused].map(|error| match error {

@@ -90,7 +90,7 @@ pub(super) async fn open(
         .map_err(|error| connect_error(options, &error))?
         .await
         .map_err(|error| connect_error(options, &error))?;
-    traffic.heard();
+    traffic.record_received();
     let (send, recv) =
         connection.open_bi().await.map_err(|error| connect_error(options, &error))?;
     let sink = QuicSink { connection: connection.clone(), stream: send };
@@ -125,7 +125,7 @@ impl QuicSink {
         }
     }
 
-    /// Waits until the node has what was written: a connection that is closed sends no more of it.
+    /// Waits until the node has received all written data, since closing discards the rest.
     pub(super) async fn close(&mut self) {
         if self.stream.finish().is_ok() {
             // However it ends, the connection closes now.

@@ -1,4 +1,4 @@
-//! A lasting client, through the faults of its nodes.
+//! Tests of the reconnecting client under node faults.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -119,7 +119,7 @@ async fn a_node_that_cannot_serve_now_is_asked_again_and_then_left() {
 }
 
 #[tokio::test]
-async fn a_refusal_for_good_is_not_repeated() {
+async fn a_permanent_error_is_not_retried() {
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
     cluster.fault(1, Fault::Refuse(1, ErrorCode::NotAMember));
@@ -145,7 +145,7 @@ async fn a_silent_node_is_left_for_the_next() {
 }
 
 #[tokio::test]
-async fn a_node_that_says_nothing_is_not_waited_for_while_there_are_others() {
+async fn a_silent_node_is_skipped_while_there_are_others() {
     let dead = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
@@ -232,7 +232,7 @@ async fn without_automatic_acknowledgement_the_window_is_all_there_is() {
 }
 
 #[tokio::test]
-async fn a_trimmed_queue_is_told_before_its_items() {
+async fn a_trim_is_reported_before_the_remaining_items() {
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
     for n in 1..=10 {
@@ -248,7 +248,7 @@ async fn a_trimmed_queue_is_told_before_its_items() {
 }
 
 #[tokio::test]
-async fn after_a_restore_all_that_the_queue_holds_comes_anew_and_then_what_is_new() {
+async fn after_a_restore_the_whole_queue_is_redelivered_before_new_items() {
     for transport in TRANSPORTS {
         let cluster = Cluster::new();
         let mut nodes = nodes(2, &cluster).await;
@@ -262,8 +262,8 @@ async fn after_a_restore_all_that_the_queue_holds_comes_anew_and_then_what_is_ne
         cluster.restore(6);
         cluster.append("c-11", "after".into());
         drop(nodes.remove(0));
-        let told = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
-        assert_eq!(told, Some(Delivery::Skipped { after: 10, head: 1 }), "{transport:?}");
+        let notice = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
+        assert_eq!(notice, Some(Delivery::Skipped { after: 10, head: 1 }), "{transport:?}");
         assert!(matches!(&*client.link().borrow(), Link::Up(up) if up.restored));
         for seq in 1..=7 {
             assert_eq!(next_seq(&mut items).await, seq, "{transport:?}");
@@ -291,8 +291,8 @@ async fn a_position_of_an_earlier_run_goes_with_its_mark() {
     client.close().await;
     cluster.restore(4);
     let (_client, mut items) = Client::connect(later).await.unwrap();
-    let told = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
-    assert_eq!(told, Some(Delivery::Skipped { after: 4, head: 1 }));
+    let notice = tokio::time::timeout(DEADLINE, items.next()).await.unwrap();
+    assert_eq!(notice, Some(Delivery::Skipped { after: 4, head: 1 }));
     assert_eq!(next_seq(&mut items).await, 1);
 }
 
@@ -348,7 +348,7 @@ async fn a_send_without_an_answer_is_unknown_also_when_the_client_ends() {
 }
 
 #[tokio::test]
-async fn an_expired_token_is_fetched_anew_once() {
+async fn an_expired_token_is_fetched_again_once() {
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
     let fetched = Arc::new(AtomicU64::new(0));
@@ -381,7 +381,7 @@ async fn calls_wait_for_the_first_connection_and_end_by_their_deadline() {
 }
 
 #[tokio::test]
-async fn a_client_goes_on_while_only_its_items_are_wanted() {
+async fn a_client_keeps_running_while_only_its_items_are_held() {
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
     let (client, mut items) = Client::connect(options(&nodes, Transport::Quic)).await.unwrap();
@@ -391,7 +391,7 @@ async fn a_client_goes_on_while_only_its_items_are_wanted() {
 }
 
 #[tokio::test]
-async fn who_left_while_the_client_changed_nodes_is_told_by_the_next_one() {
+async fn a_disconnect_during_failover_is_reported_by_the_next_node() {
     for transport in TRANSPORTS {
         let cluster = Cluster::new();
         let mut nodes = nodes(2, &cluster).await;

@@ -26,7 +26,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{self, http::HeaderValue};
 
-/// What a node does wrong, or says instead of serving.
+/// A fault or error that a mock node injects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// Carries out this many sends, then one more, and cuts the connection instead of answering.
@@ -37,7 +37,7 @@ pub(crate) enum Fault {
     Refuse(u64, ErrorCode),
     /// Cuts the connection, once, instead of taking an acknowledgement.
     CutAtAck,
-    /// Says nothing after `connect`.
+    /// Stops responding after `connect`.
     Silent,
     /// Closes with this code after `connect`.
     Close(CloseCode),
@@ -45,7 +45,7 @@ pub(crate) enum Fault {
     Reverse(usize),
 }
 
-/// What the nodes share: the queue and its cursor.
+/// State shared by the mock nodes: the queue and its cursor.
 pub(crate) struct Cluster {
     state: Mutex<State>,
     tail: watch::Sender<u64>,
@@ -60,9 +60,9 @@ pub(crate) struct State {
     pub(crate) applied_asked: Vec<Option<u64>>,
     pub(crate) faults: HashMap<u64, Fault>,
     pub(crate) good_token: String,
-    /// How often the cluster was restored: its mark.
+    /// The number of restores, which serves as the resume token.
     pub(crate) restores: u64,
-    /// The only user who is ever asked about, and the devices of his that are online.
+    /// The online devices of the only user that tests query.
     pub(crate) online: Presence,
 }
 
@@ -72,8 +72,8 @@ impl Cluster {
         Arc::new(Self { state: Mutex::new(state), tail: watch::Sender::new(0) })
     }
 
-    pub(crate) fn with<T>(&self, look: impl FnOnce(&mut State) -> T) -> T {
-        look(&mut self.state.lock())
+    pub(crate) fn with<T>(&self, read: impl FnOnce(&mut State) -> T) -> T {
+        read(&mut self.state.lock())
     }
 
     pub(crate) fn fault(&self, node: u64, fault: Fault) {
@@ -137,7 +137,7 @@ impl Cluster {
     }
 }
 
-/// What a session tells its transport.
+/// A session's output to its transport.
 enum Out {
     Frame(ServerFrame),
     Close(CloseCode),
@@ -226,7 +226,7 @@ async fn serve_quic(id: u64, cluster: Arc<Cluster>, endpoint: quinn::Endpoint) {
                         let _ = requests.send(request).await;
                     }
                 }
-                // What was read is still carried out.
+                // Requests already read are still executed.
                 drop(requests);
                 session.join_next().await;
             };
@@ -400,9 +400,10 @@ async fn serve(
     }
     loop {
         let silent = fault == Some(Fault::Silent);
-        let room =
+        let capacity =
             (cluster.with(|state| state.cursor) + window).saturating_sub(pushed).min(items_left);
-        let items = if silent { Vec::new() } else { cluster.items(pushed, room.min(20) as usize) };
+        let items =
+            if silent { Vec::new() } else { cluster.items(pushed, capacity.min(20) as usize) };
         if let Some(last) = items.last() {
             pushed = last.seq;
             items_left -= items.len() as u64;
