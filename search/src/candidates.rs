@@ -58,14 +58,14 @@ impl<'a> Candidates<'a> {
     pub(crate) fn next(&mut self, scope: &mut Scope<'_>) -> Result<Option<Candidate>, FindError> {
         if self.tied.is_empty() {
             // Documents of the same millisecond are in no order, so all are gathered.
-            while let Some((at_ms, place)) = self.next.peek().copied()
+            while let Some((at_ms, index)) = self.next.peek().copied()
                 && self.tied.first().is_none_or(|(first, _)| first.at_ms == at_ms)
             {
                 self.next.pop();
-                let source = &mut self.sources[place];
+                let source = &mut self.sources[index];
                 self.tied.extend(source.current.take());
                 source.current = source.advance(&self.conditions, scope)?;
-                self.next.extend(source.current.as_ref().map(|(next, _)| (next.at_ms, place)));
+                self.next.extend(source.current.as_ref().map(|(next, _)| (next.at_ms, index)));
             }
             self.tied.sort_unstable();
             self.tied.dedup_by(|one, other| one.0 == other.0);

@@ -1,4 +1,4 @@
-//! Which text of a message is searched.
+//! Extracts a message's searchable text.
 
 use roost_storage::model::Message;
 use xxhash_rust::xxh3::xxh3_64_with_seed;

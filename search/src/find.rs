@@ -123,7 +123,7 @@ impl Index {
     ) -> Result<Option<Position>, FindError> {
         let found = self.find_page(store, request, accept);
         if let Err(FindError::Failed(why @ Error::Index(_))) = &found {
-            self.note_problem(why);
+            self.record_problem(why);
             self.rebuild();
         }
         found
@@ -145,18 +145,19 @@ impl Index {
             times: *request.times.start()..=until_ms.min(*request.times.end()),
         };
         let mut known: HashMap<ConversationId, Option<u64>> = HashMap::new();
-        let (mut listed_later, mut most) = (None, MAX_LISTED);
+        let (mut listed_later, mut max) = (None, MAX_LISTED);
         let mut scope = |id: &ConversationId| {
-            if listed.is_none() && listed_later.is_none() && known.len() > most {
-                most *= 4;
-                listed_later = listed_conversations(store, request, most)?;
+            if listed.is_none() && listed_later.is_none() && known.len() > max {
+                max *= 4;
+                listed_later = listed_conversations(store, request, max)?;
             }
             let listed = listed.as_ref().or(listed_later.as_ref());
             if listed.is_some_and(|listed| listed.binary_search(id).is_err()) {
                 return Ok(None);
             }
             if !known.contains_key(id) {
-                known.insert(id.clone(), look(store, |view| first_visible(view, request, id))?);
+                known
+                    .insert(id.clone(), with_view(store, |view| first_visible(view, request, id))?);
             }
             Ok(known[id])
         };
@@ -171,7 +172,7 @@ impl Index {
             }
             let (began, is_full) = (Instant::now(), hits == request.limit);
             let is_spent = examined == MAX_CANDIDATES || spent >= MAX_PAGE_TIME;
-            let visible = look(store, |view| {
+            let visible = with_view(store, |view| {
                 let message = readable(view, request, &candidate)?;
                 let message = message.filter(|it| {
                     is_fingerprint_of(it, fingerprint) || request.query.find(&texts(it)).is_some()
@@ -198,20 +199,25 @@ impl Index {
 }
 
 /// Runs `ask` in a short-lived store view, so that a snapshot installation is not blocked for long.
-fn look<T>(store: &Store, ask: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> Result<T, FindError> {
+fn with_view<T>(
+    store: &Store,
+    ask: impl FnOnce(&View<'_>) -> Result<T, Fault>,
+) -> Result<T, FindError> {
     Ok(store.try_view(ask).ok_or(FindError::Installing)?.map_err(Error::from)?)
 }
 
-/// The only conversations that can have hits, in ascending order, if they are not more than `most`.
+/// The only conversations that can have hits, in ascending order, if they are not more than `max`.
 fn listed_conversations(
     store: &Store,
     request: &Request,
-    most: usize,
+    max: usize,
 ) -> Result<Option<Vec<ConversationId>>, FindError> {
     Ok(match (&request.conversation, &request.reader) {
         (Some(conversation), _) => Some(vec![conversation.clone()]),
-        (None, Some(reader)) => Some(look(store, |view| view.conversation_ids(reader, most + 1))?)
-            .filter(|all| all.len() <= most),
+        (None, Some(reader)) => {
+            Some(with_view(store, |view| view.conversation_ids(reader, max + 1))?)
+                .filter(|all| all.len() <= max)
+        }
         (None, None) => None,
     })
 }

@@ -20,7 +20,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::Error;
 use crate::manifest::Manifest;
-use crate::segment::{self, Part, Place, Segment};
+use crate::segment::{self, Location, Part, Segment};
 
 /// The index's folder, within a data directory.
 pub const FOLDER: &str = "shards/0/search";
@@ -52,8 +52,8 @@ pub fn stored_terms(folder: &Path) -> Result<BTreeSet<String>, Error> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
         if path.is_dir() {
-            let place = Place::Disk { number: 0, bytes: 0, checksum: 0 };
-            let segment = Segment::open(map(&path)?, place)?;
+            let location = Location::Disk { number: 0, bytes: 0, checksum: 0 };
+            let segment = Segment::open(map(&path)?, location)?;
             for field in [&segment.text, &segment.senders] {
                 let mut stream = field.terms().stream()?;
                 while stream.advance() {
@@ -146,7 +146,7 @@ impl Folder {
     /// Verifies a saved segment, and opens it.
     pub(crate) fn open(&self, number: u64, checksum: u64) -> Result<Segment, Error> {
         let bytes = self.verify(number, checksum)?;
-        Segment::open(map(&self.path(number))?, Place::Disk { number, bytes, checksum })
+        Segment::open(map(&self.path(number))?, Location::Disk { number, bytes, checksum })
     }
 
     /// Copies a segment from memory.
@@ -174,7 +174,7 @@ impl Folder {
         fill(map(&path)?)?;
         File::open(&path)?.sync_all()?;
         let (bytes, checksum) = self.measure(number)?;
-        Segment::open(map(&path)?, Place::Disk { number, bytes, checksum })
+        Segment::open(map(&path)?, Location::Disk { number, bytes, checksum })
     }
 }
 

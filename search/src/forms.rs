@@ -29,7 +29,7 @@ const HEBREW: Affixes =
 
 /// The words that are forms of one word.
 pub(crate) struct Forms {
-    /// Each begins with one of these, which leads to it in a dictionary.
+    /// Prefixes for finding the forms in a term dictionary.
     pub(crate) heads: Vec<String>,
     rule: Rule,
 }

@@ -218,7 +218,7 @@ impl Index {
     }
 
     /// Notes why all or a part of the index is discarded.
-    pub(crate) fn note_problem(&self, why: &dyn std::fmt::Display) {
+    pub(crate) fn record_problem(&self, why: &dyn std::fmt::Display) {
         tracing::warn!("rebuilding the search index: {why}");
         let mut control = self.control.lock();
         (control.repairs, control.problem) = (control.repairs + 1, Some(why.to_string()));

@@ -16,7 +16,7 @@ use crate::limits::{PURGE_AFTER, PURGE_DEADLINE};
 use crate::manifest::{self, Entry, Manifest};
 use crate::merging::{self, Merge};
 use crate::reconcile::{Batch, Walk};
-use crate::segment::{self, Part, Place};
+use crate::segment::{self, Location, Part};
 use crate::{Error, Index, Space, State};
 
 /// Changes are saved after this long even without a checkpoint.
@@ -108,7 +108,7 @@ impl Indexer {
             Ok(true) => indexer.publish(),
             Ok(false) => indexer.discard()?,
             Err(why) => {
-                indexer.index.note_problem(&why);
+                indexer.index.record_problem(&why);
                 indexer.discard()?;
             }
         }
@@ -135,7 +135,7 @@ impl Indexer {
                     self.parts.push(part);
                 }
                 Err(why) => {
-                    self.index.note_problem(&why);
+                    self.index.record_problem(&why);
                     covered = None;
                 }
             }
@@ -185,7 +185,7 @@ impl Indexer {
             self.discard()?;
             self.index.control.lock().rebuilds = false;
         } else if stale_since.is_some_and(|since| since.elapsed() >= self.options.purge_deadline) {
-            self.index.note_problem(&"deleted text could not be purged in time");
+            self.index.record_problem(&"deleted text could not be purged in time");
             self.discard()?;
         }
         if !self.has_store_caught_up()? {
@@ -225,7 +225,7 @@ impl Indexer {
         }
         self.awaited = None;
         if mark.is_some_and(|mark| !self.store.lineage().gave(mark)) {
-            self.index.note_problem(&"it is of another cluster, or from before a restore");
+            self.index.record_problem(&"it is of another cluster, or from before a restore");
             self.discard()?;
         }
         Ok(true)
@@ -279,16 +279,16 @@ impl Indexer {
         // Mapped files stay readable after they are deleted.
         let mut numbers = self.parts.iter().filter_map(|part| part.segment.number());
         let missing = numbers.find(|number| !self.folder.has(*number));
-        let Some(wanted) = missing.or_else(|| self.unverified.pop()) else { return };
-        let place = self.parts.iter().position(|part| part.segment.number() == Some(wanted));
-        if let Some(place) = place
-            && let Place::Disk { number, checksum, .. } = self.parts[place].segment.place
+        let Some(requested) = missing.or_else(|| self.unverified.pop()) else { return };
+        let index = self.parts.iter().position(|part| part.segment.number() == Some(requested));
+        if let Some(index) = index
+            && let Location::Disk { number, checksum, .. } = self.parts[index].segment.location
             && let Err(why) = self.folder.verify(number, checksum)
         {
-            self.index.note_problem(&why);
+            self.index.record_problem(&why);
             let stale_since = self.stale_since().unwrap_or_else(Instant::now);
             self.cancel_merge();
-            self.parts.remove(place);
+            self.parts.remove(index);
             self.compare_all(stale_since);
             self.is_dirty = true;
         }
@@ -310,15 +310,15 @@ impl Indexer {
     }
 
     /// Removes the parts at these indices, and returns the non-empty ones.
-    fn take_parts(&mut self, mut places: Vec<usize>) -> Vec<Part> {
-        places.sort_unstable();
-        let taken = places.into_iter().rev().map(|place| self.parts.remove(place));
+    fn take_parts(&mut self, mut indexes: Vec<usize>) -> Vec<Part> {
+        indexes.sort_unstable();
+        let taken = indexes.into_iter().rev().map(|index| self.parts.remove(index));
         taken.filter(|part| part.live() > 0).collect()
     }
 
     fn merge_in_memory(&mut self) -> Result<(), Error> {
-        while let Some(places) = merging::similar(self.parts_on(false)) {
-            let sources = self.take_parts(places);
+        while let Some(indexes) = merging::similar(self.parts_on(false)) {
+            let sources = self.take_parts(indexes);
             if !sources.is_empty() {
                 self.parts.push(Part::new(segment::merge_in_memory(&sources)?));
             }
@@ -338,19 +338,19 @@ impl Indexer {
 
     /// Writes the segments in memory as one, and the manifest. Segments that were replaced leave the disk.
     fn save(&mut self) -> Result<(), Error> {
-        let mut sources = self.take_parts(self.parts_on(false).map(|(place, _)| place).collect());
+        let mut sources = self.take_parts(self.parts_on(false).map(|(index, _)| index).collect());
         if sources.len() > 1 || sources.iter().any(|part| part.deletions > 0) {
             sources = vec![Part::new(segment::merge_in_memory(&sources)?)];
         }
-        if let Some(Place::Memory(files)) = sources.first().map(|part| &part.segment.place) {
+        if let Some(Location::Memory(files)) = sources.first().map(|part| &part.segment.location) {
             self.parts.push(Part::new(self.folder.write(self.next_number, files)?));
             self.next_number += 1;
         }
-        let entry = |part: &Part| match part.segment.place {
-            Place::Disk { number, checksum, .. } => {
+        let entry = |part: &Part| match part.segment.location {
+            Location::Disk { number, checksum, .. } => {
                 Some(Entry { number, checksum, deleted: part.deleted.runs() })
             }
-            Place::Memory(_) => None,
+            Location::Memory(_) => None,
         };
         let lineage = self.store.lineage();
         let manifest = Manifest {
@@ -370,22 +370,23 @@ impl Indexer {
         let purge_after = self.options.purge_after.min(requested.unwrap_or(Duration::MAX));
         while self.merge.is_none() {
             let purged = merging::to_purge(self.parts_on(true), purge_after, space);
-            let places =
+            let indexes =
                 purged.map(|it| vec![it]).or_else(|| merging::similar(self.parts_on(true)));
-            let Some(places) = places else { break };
-            if places.iter().all(|place| self.parts[*place].live() == 0) {
-                self.take_parts(places);
+            let Some(indexes) = indexes else { break };
+            if indexes.iter().all(|index| self.parts[*index].live() == 0) {
+                self.take_parts(indexes);
                 self.save()?;
                 continue;
             }
             // A merge would give corrupt data a valid checksum.
-            for place in &places {
-                if let Place::Disk { number, checksum, .. } = self.parts[*place].segment.place {
+            for index in &indexes {
+                if let Location::Disk { number, checksum, .. } = self.parts[*index].segment.location
+                {
                     self.folder.verify(number, checksum)?;
                 }
             }
             let (shared, number) = ((&self.index, &self.folder), self.next_number);
-            self.merge = Some(Merge::start(shared, number, &mut self.parts, &places)?);
+            self.merge = Some(Merge::start(shared, number, &mut self.parts, &indexes)?);
             self.next_number += 1;
         }
         Ok(())

@@ -9,7 +9,7 @@ use crate::tokens::{Kind, Tokens};
 /// A number of this many digits may be grouped in any way, and a shorter one only in thousands: `15` is not `1.5`.
 const FREELY_GROUPED: usize = 6;
 
-/// Whether a token of the text may begin at some place in the term.
+/// Whether a token of the text may begin at an offset in the term.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cut {
     Never,
@@ -22,7 +22,7 @@ enum Cut {
 
 pub(crate) struct Joined {
     tokens: Tokens,
-    /// For each byte of the folded term, the place before it.
+    /// For each byte of the folded term, the boundary before it.
     cuts: Vec<Cut>,
     chars: usize,
     has_digit: bool,
@@ -85,12 +85,12 @@ impl Joined {
         tokens: &Tokens,
         first: usize,
     ) -> Option<Range<usize>> {
-        let (token, wanted) = (&tokens.all[first], self.tokens.folded.as_bytes());
+        let (token, expected) = (&tokens.all[first], self.tokens.folded.as_bytes());
         let from = |offset| {
             let start = token.folded.start + offset;
             let rest: &[u8] = &tokens.folded.as_bytes()[start..];
-            let is_there = rest.first() == wanted.first() && rest.starts_with(wanted);
-            is_there.then(|| self.place(text, tokens, first, start)).flatten()
+            let exists = rest.first() == expected.first() && rest.starts_with(expected);
+            exists.then(|| self.original_range(text, tokens, first, start)).flatten()
         };
         match token.has_digit && self.may_divide(tokens.text(first)) {
             true => parts(tokens.text(first)).find_map(|part| from(part.start)),
@@ -102,8 +102,9 @@ impl Joined {
         self.chars > 1 && is_code(word)
     }
 
-    /// The folded text has the term at `start`. This is its place in the original, if the tokens begin and end where they may.
-    fn place(
+    /// The folded text has the term at `start`. This is its range in the original, if the tokens begin and end where
+    /// they may.
+    fn original_range(
         &self,
         text: &str,
         tokens: &Tokens,
@@ -150,7 +151,7 @@ fn is_in_number(folded: &str, at: usize) -> bool {
     at > 0 && folded.as_bytes()[at - 1..=at].iter().all(u8::is_ascii_digit)
 }
 
-/// Whether a separator at this place leaves the meaning as it is.
+/// Whether a separator at this offset leaves the meaning as it is.
 fn may_group(folded: &str, at: usize) -> bool {
     let before = folded[..at].bytes().rev().take_while(u8::is_ascii_digit).count();
     let after = folded[at..].bytes().take_while(u8::is_ascii_digit).count();

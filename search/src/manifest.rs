@@ -1,4 +1,4 @@
-//! The file that says which segments make the index, and which state of the store they reflect.
+//! The index manifest: its segments, and the store state that they reflect.
 //!
 //! It has two lines: the XXH3-64 of the second one in hexadecimal, and JSON.
 

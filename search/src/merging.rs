@@ -22,9 +22,9 @@ const SMALL: u64 = 4_096;
 /// Selects parts of similar weight to merge, by index, once there are enough of them.
 pub(crate) fn similar<'a>(parts: impl Iterator<Item = (usize, &'a Part)>) -> Option<Vec<usize>> {
     let mut tiers: BTreeMap<Option<u32>, Vec<(u64, usize)>> = BTreeMap::new();
-    for (place, part) in parts.filter(|(_, part)| part.weight() <= MAX_SEGMENT_DOCUMENTS / 2) {
+    for (index, part) in parts.filter(|(_, part)| part.weight() <= MAX_SEGMENT_DOCUMENTS / 2) {
         let tier = (part.weight() / SMALL).checked_ilog(FAN_IN as u64);
-        tiers.entry(tier).or_default().push((part.weight(), place));
+        tiers.entry(tier).or_default().push((part.weight(), index));
     }
     tiers.into_values().find_map(|mut tier| {
         tier.sort_unstable();
@@ -33,7 +33,7 @@ pub(crate) fn similar<'a>(parts: impl Iterator<Item = (usize, &'a Part)>) -> Opt
             total += weight;
             total <= MAX_SEGMENT_DOCUMENTS
         };
-        let chosen: Vec<usize> = tier.iter().take_while(fits).map(|(_, place)| *place).collect();
+        let chosen: Vec<usize> = tier.iter().take_while(fits).map(|(_, index)| *index).collect();
         (chosen.len() >= FAN_IN || chosen.len() < tier.len()).then_some(chosen)
     })
 }
@@ -52,7 +52,7 @@ pub(crate) fn to_purge<'a>(
             || part.deletions > (part.segment.documents / share).max(SMALL as u32)
     };
     let due = parts.filter(|(_, part)| is_due(part));
-    due.min_by_key(|(_, part)| part.stale_since).map(|(place, _)| place)
+    due.min_by_key(|(_, part)| part.stale_since).map(|(index, _)| index)
 }
 
 /// A merge on a thread of its own. Dropping it cancels the merge, and waits for the thread.
@@ -67,20 +67,20 @@ pub(crate) struct Merge {
 }
 
 impl Merge {
-    /// Starts merging the parts at these places. From now on, their `stale_since` is that of later deletions.
+    /// Starts merging the parts at these indexes. From now on, their `stale_since` is that of later deletions.
     pub(crate) fn start(
         (index, folder): (&Arc<Index>, &Folder),
         number: u64,
         parts: &mut [Part],
-        places: &[usize],
+        indexes: &[usize],
     ) -> Result<Self, Error> {
-        let sources: Vec<Part> = places.iter().map(|place| parts[*place].clone()).collect();
+        let sources: Vec<Part> = indexes.iter().map(|position| parts[*position].clone()).collect();
         let (cancelled, (done, result)) = (Arc::<AtomicBool>::default(), mpsc::channel());
         let work = {
             let (index, folder) = (Arc::clone(index), folder.clone());
             let (sources, cancelled) = (sources.clone(), Arc::clone(&cancelled));
             move || {
-                // Nobody listens if it was cancelled.
+                // The receiver is gone if the merge was cancelled.
                 let _ = done.send(Error::catch(|| {
                     let _step = index.merging.begin();
                     folder.merge(number, &sources, cancelled)
@@ -89,7 +89,7 @@ impl Merge {
             }
         };
         let thread = background::Worker::start("roost-merge", work)?;
-        places.iter().for_each(|place| parts[*place].stale_since = None);
+        indexes.iter().for_each(|position| parts[*position].stale_since = None);
         Ok(Self { number, sources, result, cancelled, _thread: thread })
     }
 

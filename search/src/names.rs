@@ -1,4 +1,4 @@
-//! Finding names by their beginning, folded like messages.
+//! Name prefix search, with the same character folding as messages.
 //!
 //! The store sorts names almost as they are written, since `apply` must not depend on Unicode's tables. So a list goes
 //! through them in that order, and jumps from each name that does not match to the next one that could.
@@ -17,7 +17,7 @@ const OPTIONAL: &str = " -‐–_.,'’ʼ・·";
 /// Unicode has no letters from here on.
 const AFTER_LETTERS: char = '\u{40000}';
 
-/// Where a jump may lead.
+/// The possible targets of a seek.
 #[derive(Default)]
 struct Targets {
     /// The letters that folding changes, each after the first character that it becomes.
@@ -57,7 +57,7 @@ fn is_separator(character: char) -> bool {
     character != '\0' && (!is_letter(character) || is_ignored(character))
 }
 
-/// A character as messages are folded. What they leave out between words is kept.
+/// Folds a character as in messages, but keeps word separators.
 fn fold(character: char) -> String {
     let folded = Tokens::of(character.encode_utf8(&mut [0; 4])).folded;
     if !folded.is_empty() {
@@ -68,7 +68,7 @@ fn fold(character: char) -> String {
     character.nfkc().filter(is_kept).filter_map(unified).collect()
 }
 
-/// The beginning of a name, as somebody typed it.
+/// A name prefix from user input.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct NamePrefix {
@@ -121,9 +121,9 @@ impl NamePrefix {
 
 /// The first character from this one on with which a name could continue.
 fn first_possible(rests: &BTreeSet<&str>, from: char) -> char {
-    let letters = rests.iter().filter_map(|rest| rest.chars().next()).flat_map(|wanted| {
-        let other = TARGETS.letters.range((wanted, from)..=(wanted, char::MAX)).next();
-        other.map(|(_, letter)| *letter).into_iter().chain((wanted >= from).then_some(wanted))
+    let letters = rests.iter().filter_map(|rest| rest.chars().next()).flat_map(|requested| {
+        let other = TARGETS.letters.range((requested, from)..=(requested, char::MAX)).next();
+        other.map(|(_, letter)| *letter).into_iter().chain((requested >= from).then_some(requested))
     });
     letters.chain(TARGETS.separators.range(from..).next().copied()).min().unwrap_or(from)
 }

@@ -165,9 +165,9 @@ impl Phrase {
     fn find_at(&self, text: &Tokens, start: usize) -> Option<Range<usize>> {
         let found = text.all.get(start..start + self.tokens.all.len())?;
         let matches = |index: usize| {
-            let (wanted, there) = (self.tokens.text(index), text.text(start + index));
+            let (expected, there) = (self.tokens.text(index), text.text(start + index));
             let is_same =
-                if self.is_prefix[index] { there.starts_with(wanted) } else { there == wanted };
+                if self.is_prefix[index] { there.starts_with(expected) } else { there == expected };
             is_same && (index == 0 || found[index].continues == self.tokens.all[index].continues)
         };
         let last = found.last().filter(|_| (0..found.len()).all(matches))?;

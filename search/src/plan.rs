@@ -1,4 +1,4 @@
-//! Which terms a document needs to be a candidate, and the documents of a segment that have them.
+//! Query plans: the terms that a candidate document needs, and their evaluation on a segment.
 //!
 //! That depends on each document alone, never on what else the segment has.
 
@@ -21,8 +21,8 @@ pub(crate) enum Plan<'a> {
     Term(String),
     Prefix(String),
     Forms(&'a Forms),
-    /// Terms that together make the text from the first of these places to the last, each from one place to a later one.
-    /// Each place says whether a single letter needs a [`seam`] there.
+    /// Terms that together cover the text from the first of these offsets to the last, each spanning two of them. Each
+    /// offset says whether a single letter needs a [`seam`] there.
     Pieces(&'a str, Vec<(usize, bool)>),
     All(Vec<Self>),
     Any(Vec<Self>),
@@ -127,14 +127,14 @@ impl<'a> Union<'a> {
         }
     }
 
-    /// Adds those terms with a prefix whose rest is at least `least`, and which are wanted.
+    /// Adds those terms with a prefix whose rest is at least `min`, and which are wanted.
     fn add_from(
         &mut self,
         prefix: &str,
-        least: &str,
+        min: &str,
         is_wanted: impl Fn(&[u8]) -> bool,
     ) -> Result<(), Error> {
-        let mut terms = self.field.terms().range().ge([prefix, least].concat()).into_stream()?;
+        let mut terms = self.field.terms().range().ge([prefix, min].concat()).into_stream()?;
         while terms.advance() && terms.key().starts_with(prefix.as_bytes()) {
             if is_wanted(terms.key()) {
                 self.add(terms.value().clone())?;
@@ -173,7 +173,7 @@ impl<'a> Union<'a> {
 
 /// Some documents of a segment, which are read in ascending order.
 pub(crate) struct Documents {
-    /// At most how many they are.
+    /// An upper bound of their count.
     pub(crate) count: u32,
     /// The last result of [`Documents::bound`].
     bound: u32,

@@ -40,7 +40,7 @@ pub struct Query {
     readings: Vec<Reading>,
 }
 
-/// How a text can have a term, or adjacent terms that it writes as one.
+/// One way for a text to match a term, or adjacent terms joined into one word.
 struct Reading {
     terms: Range<usize>,
     is_quoted: bool,
@@ -130,7 +130,7 @@ impl Query {
 }
 
 /// How a text may write adjacent words as one: any two, all of them, or the groups of a number. Each word comes with its
-/// place among the terms.
+/// index among the terms.
 fn together(words: &[(usize, &str)]) -> Vec<Reading> {
     let has_digit = |(_, word): &(usize, &str)| word.contains(char::is_numeric);
     let numbers = words.chunk_by(|one, next| has_digit(one) && has_digit(next));

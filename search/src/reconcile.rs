@@ -1,4 +1,4 @@
-//! Making the index equal to the store for some messages: those that have changed, or all.
+//! Reconciles the index with the store, for changed messages or for all.
 //!
 //! Both read the store's current state and compare fingerprints, so doing either twice does no harm. A message's
 //! conversation, sequence and time never change, and its document is found by these.
@@ -67,7 +67,7 @@ impl<'a> Batch<'a> {
 
     /// Deletes the documents of a conversation up to this sequence.
     fn delete_up_to(&mut self, id: &ConversationId, seq: u64) -> Result<(), Error> {
-        for part in self.parts.iter_mut().filter(|part| part.segment.least_seq() <= seq) {
+        for part in self.parts.iter_mut().filter(|part| part.segment.min_seq() <= seq) {
             for document in part.segment.documents_of(id, 0..part.segment.documents)? {
                 if !part.deleted.contains(document) && part.segment.seq(document) <= seq {
                     part.delete(document, self.stale_since);
@@ -102,13 +102,14 @@ impl<'a> Batch<'a> {
             .collect();
         for part in self.parts.iter_mut() {
             for document in part.segment.documents_of(id, part.segment.sent_in(&times))? {
-                let place = part.segment.seq(document).checked_sub(first.seq);
-                let wanted = place.and_then(|place| missing.get_mut(usize::try_from(place).ok()?));
-                let Some(wanted) = wanted.filter(|_| !part.deleted.contains(document)) else {
+                let index = part.segment.seq(document).checked_sub(first.seq);
+                let requested =
+                    index.and_then(|index| missing.get_mut(usize::try_from(index).ok()?));
+                let Some(requested) = requested.filter(|_| !part.deleted.contains(document)) else {
                     continue;
                 };
-                if *wanted == Some(part.segment.fingerprint(document)) {
-                    *wanted = None;
+                if *requested == Some(part.segment.fingerprint(document)) {
+                    *requested = None;
                 } else {
                     part.delete(document, self.stale_since);
                     self.has_deleted = true;

@@ -63,7 +63,7 @@ fn schema() -> Schema {
 #[derive(Clone, Default)]
 struct Terms {
     tokens: Tokens,
-    places: Vec<Range<usize>>,
+    ranges: Vec<Range<usize>>,
     next: usize,
     current: Token,
 }
@@ -73,8 +73,8 @@ impl Tokenizer for Terms {
 
     fn token_stream<'a>(&'a mut self, text: &'a str) -> &'a mut Self {
         self.tokens.read(text);
-        self.places.clear();
-        add_terms(text, &mut self.tokens, &mut self.places);
+        self.ranges.clear();
+        add_terms(text, &mut self.tokens, &mut self.ranges);
         (self.next, self.current.position) = (0, 0);
         self
     }
@@ -82,11 +82,11 @@ impl Tokenizer for Terms {
 
 impl TokenStream for &mut Terms {
     fn advance(&mut self) -> bool {
-        let Terms { tokens, places, next, current } = &mut **self;
-        let Some(place) = places.get(*next) else { return false };
+        let Terms { tokens, ranges, next, current } = &mut **self;
+        let Some(index) = ranges.get(*next) else { return false };
         *next += 1;
         current.text.clear();
-        current.text.push_str(&tokens.folded[place.clone()]);
+        current.text.push_str(&tokens.folded[index.clone()]);
         true
     }
 
@@ -145,12 +145,12 @@ impl Builder {
     /// Ends the segment, which must have a document.
     pub(crate) fn finish(self) -> Result<Segment, Error> {
         self.writer.finalize()?;
-        Segment::open(self.directory.clone(), Place::Memory(self.directory))
+        Segment::open(self.directory.clone(), Location::Memory(self.directory))
     }
 }
 
 /// Where a segment's files are.
-pub(crate) enum Place {
+pub(crate) enum Location {
     Memory(RamDirectory),
     /// In the subfolder with this number.
     Disk {
@@ -162,7 +162,7 @@ pub(crate) enum Place {
 
 /// An open segment.
 pub(crate) struct Segment {
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     pub(crate) documents: u32,
     pub(crate) bytes: u64,
     pub(crate) text: Arc<InvertedIndexReader>,
@@ -176,7 +176,7 @@ pub(crate) struct Segment {
 }
 
 impl Segment {
-    pub(crate) fn open(directory: impl Directory, place: Place) -> Result<Self, Error> {
+    pub(crate) fn open(directory: impl Directory, location: Location) -> Result<Self, Error> {
         let inner = tantivy::Index::open(directory)?.searchable_segments()?.pop();
         let inner = inner.filter(|it| it.meta().max_doc() > 0);
         let inner = inner.ok_or_else(|| Error::index("a segment is empty"))?;
@@ -185,11 +185,11 @@ impl Segment {
         let column = |name| columns.u64(name).map(|column| column.first_or_default_col(0));
         let conversation = columns.str("conversation")?;
         Ok(Self {
-            bytes: match &place {
-                Place::Memory(directory) => directory.total_mem_usage() as u64,
-                Place::Disk { bytes, .. } => *bytes,
+            bytes: match &location {
+                Location::Memory(directory) => directory.total_mem_usage() as u64,
+                Location::Disk { bytes, .. } => *bytes,
             },
-            place,
+            location,
             documents: reader.max_doc(),
             text: reader.inverted_index(TEXT)?,
             conversations: reader.inverted_index(CONVERSATION)?,
@@ -204,7 +204,7 @@ impl Segment {
 
     /// Its subfolder's number; `None` in memory.
     pub(crate) fn number(&self) -> Option<u64> {
-        if let Place::Disk { number, .. } = self.place { Some(number) } else { None }
+        if let Location::Disk { number, .. } = self.location { Some(number) } else { None }
     }
 
     pub(crate) fn at_ms(&self, document: u32) -> u64 {
@@ -216,7 +216,7 @@ impl Segment {
     }
 
     /// A lower bound of its sequences.
-    pub(crate) fn least_seq(&self) -> u64 {
+    pub(crate) fn min_seq(&self) -> u64 {
         self.seq.min_value()
     }
 
@@ -345,5 +345,5 @@ fn live_documents(part: &Part) -> Result<AliveBitSet, Error> {
 pub(crate) fn merge_in_memory(parts: &[Part]) -> Result<Segment, Error> {
     let directory = RamDirectory::create();
     merge(parts, directory.clone())?;
-    Segment::open(directory.clone(), Place::Memory(directory))
+    Segment::open(directory.clone(), Location::Memory(directory))
 }

@@ -14,7 +14,7 @@ const KANA: [(&str, &str); 5] =
 /// The Japanese verbs that most often begin a compound, in which their kana may be left out.
 const VERB_STEMS: &str = "申し 打ち 問い 引き 引っ 受け 取り 振り 払い 売り 買い 貸し 借り 切り 組み 立ち 立て 待ち 乗り 締め 差し 割り 繰り 持ち 呼び 積み";
 /// Maximum positions in a term at which a long vowel is added or omitted.
-const MAX_VOWEL_PLACES: usize = 8;
+const MAX_VOWEL_POSITIONS: usize = 8;
 /// Fewest characters of another spelling.
 const MIN_CHARS: usize = 3;
 /// Fewest digits of a phone number with a country code or a leading zero.
@@ -55,8 +55,8 @@ fn is_hiragana(character: char) -> bool {
 
 /// A folded term with one `ー` more or less within it. Near its start, that would make another word: `ビル`, `ビール`.
 fn long_vowels(folded: &str) -> Vec<String> {
-    let places = folded.char_indices().skip(MIN_CHARS).take(MAX_VOWEL_PLACES);
-    let spellings = places.filter_map(|(at, _)| {
+    let positions = folded.char_indices().skip(MIN_CHARS).take(MAX_VOWEL_POSITIONS);
+    let spellings = positions.filter_map(|(at, _)| {
         let (start, rest) = folded.split_at(at);
         match rest.strip_prefix('ー') {
             Some(rest) => (!rest.is_empty()).then(|| format!("{start}{rest}")),

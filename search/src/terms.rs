@@ -18,12 +18,12 @@ pub(crate) const DIGITS: usize = 4;
 /// The terms under which a text is indexed, in order: its words and emoji, the parts of its codes and long numbers, the
 /// seams of single letters, and each character and adjacent pair of the scripts without spaces.
 pub fn terms(text: &str) -> Vec<String> {
-    let (mut tokens, mut places) = (Tokens::of(text), Vec::new());
-    add_terms(text, &mut tokens, &mut places);
-    places.into_iter().map(|place| tokens.folded[place].to_owned()).collect()
+    let (mut tokens, mut ranges) = (Tokens::of(text), Vec::new());
+    add_terms(text, &mut tokens, &mut ranges);
+    ranges.into_iter().map(|index| tokens.folded[index].to_owned()).collect()
 }
 
-/// Adds the place of each term in [`Tokens::folded`], to which it appends the seams.
+/// Adds the range of each term in [`Tokens::folded`], to which it appends the seams.
 pub(crate) fn add_terms(text: &str, tokens: &mut Tokens, to: &mut Vec<Range<usize>>) {
     for (index, token) in tokens.all.iter().enumerate() {
         let Range { start, end } = token.folded;
@@ -71,7 +71,7 @@ pub(crate) fn has_single_letter(tokens: &Tokens, index: usize) -> bool {
         && tokens.all[index - 1..=index].iter().all(|token| token.kind == Kind::Word)
 }
 
-/// As much of a word as the index has.
+/// The indexed prefix of a word.
 pub(crate) fn indexed(word: &str) -> &str {
     match word.len() {
         ..=INDEXED_WORD_BYTES => word,

@@ -23,7 +23,7 @@ const ZERO_WIDTH_JOINER: char = '\u{200d}';
 const SIGNS: [(&str, &str); 5] =
     [("#", "#"), ("＃", "#"), ("♯", "#"), ("++", "++"), ("＋＋", "++")];
 
-/// What a token is.
+/// The kind of a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Word,
@@ -35,9 +35,9 @@ pub(crate) enum Kind {
 #[derive(Debug, Clone)]
 pub(crate) struct Token {
     pub(crate) kind: Kind,
-    /// Its place in [`Tokens::folded`].
+    /// Its range in [`Tokens::folded`].
     pub(crate) folded: Range<usize>,
-    /// Its place in the original text.
+    /// Its range in the original text.
     pub(crate) source: Range<usize>,
     /// Whether it and the token before it are characters with nothing between them.
     pub(crate) continues: bool,
@@ -107,7 +107,7 @@ impl Tokens {
         }
     }
 
-    /// Takes ASCII a word at a time. Returns where it stopped: at a sign, or where a mark may follow.
+    /// Fast path for ASCII words. Returns the offset at which it stopped: a symbol, or a possible combining mark.
     fn read_ascii(&mut self, text: &str, mut at: usize) -> usize {
         let bytes = text.as_bytes();
         loop {
@@ -247,7 +247,7 @@ impl Tokens {
             )
     }
 
-    /// The place in the original text of a part of these tokens. Only a token in ASCII is divided.
+    /// The range in the original text of a part of these tokens. Only a token in ASCII is divided.
     pub(crate) fn source(
         &self,
         text: &str,
@@ -255,13 +255,13 @@ impl Tokens {
         folded: Range<usize>,
     ) -> Range<usize> {
         let (first, last) = (&self.all[*tokens.start()], &self.all[*tokens.end()]);
-        let place = |token: &Token, at: usize| {
+        let index = |token: &Token, at: usize| {
             text[token.source.clone()]
                 .is_ascii()
                 .then(|| token.source.start + at - token.folded.start)
         };
-        place(first, folded.start).unwrap_or(first.source.start)
-            ..place(last, folded.end).unwrap_or(last.source.end)
+        index(first, folded.start).unwrap_or(first.source.start)
+            ..index(last, folded.end).unwrap_or(last.source.end)
     }
 }
 
@@ -317,7 +317,7 @@ fn is_unspaced(character: char, script: Script) -> bool {
         || LineBreak::for_char(character) == LineBreak::ComplexContext
 }
 
-/// What people type for a letter that has no decomposition.
+/// The plain spelling of a letter that has no Unicode decomposition.
 fn plain_letters(letter: char) -> Option<&'static str> {
     Some(match letter {
         'ß' => "ss",

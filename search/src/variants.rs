@@ -1,4 +1,4 @@
-//! Characters that people write for one another. The index has only one of each set.
+//! Interchangeable character variants. The index stores one of each set.
 //!
 //! A change here needs a new [`FORMAT_VERSION`](crate::manifest::FORMAT_VERSION).
 
@@ -51,7 +51,7 @@ pub(crate) fn checksum() -> u64 {
     tables.iter().fold(0, |hash, table| xxh3_64_with_seed(table.as_bytes(), hash))
 }
 
-/// What the index has for a normalized character; `None` for a mark that people often leave out.
+/// The indexed form of a normalized character; `None` for a mark that people often omit.
 #[inline]
 pub(crate) fn unified(character: char) -> Option<char> {
     match COMMON_HAN.contains(&character) {

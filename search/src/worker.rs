@@ -12,11 +12,11 @@ use crate::index::Published;
 use crate::{Error, Index, Indexer, Options, State, folder};
 
 /// Changes gather for this long after a step, unless a search waits for them.
-const GATHER: Duration = Duration::from_millis(250);
+const BATCH_DELAY: Duration = Duration::from_millis(250);
 /// The time between two steps without any changes.
 const IDLE: Duration = Duration::from_secs(1);
 /// All files are verified this often, as the store's are.
-const SCRUB_EVERY: Duration = Duration::from_secs(24 * 60 * 60);
+const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// The pause after a failure. It doubles with each that follows soon.
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(10 * 60);
@@ -58,22 +58,22 @@ impl Drop for Worker {
 fn run(index: &Arc<Index>, store: &Arc<Store>, folder: &Path, options: &Options) {
     let (mut retry, mut stale_since) = (FIRST_RETRY, None);
     while !index.control.lock().stops {
-        let began = Instant::now();
+        let started = Instant::now();
         let open = || {
             let _step = index.indexing.begin();
             Indexer::open(Arc::clone(index), Arc::clone(store), folder.to_owned(), options.clone())
         };
         let why = match Error::catch(|| maintain(index, open()?)) {
-            // A store that has stopped says so itself.
+            // A stopped store reports its own fault.
             Ok(()) | Err(Error::Store(_)) => return,
             Err(why) => why,
         };
-        index.note_problem(&why);
+        index.record_problem(&why);
         // If the files outlast this, they lack the changes that the indexer had taken.
         index.journal.mark_everything();
-        stale_since = folder::remove(folder).err().map(|_| stale_since.unwrap_or(began));
+        stale_since = folder::remove(folder).err().map(|_| stale_since.unwrap_or(started));
         index.publish(Published { state: State::Failed, stale_since, ..Published::default() });
-        retry = if began.elapsed() > 2 * LONGEST_RETRY { FIRST_RETRY } else { retry };
+        retry = if started.elapsed() > 2 * LONGEST_RETRY { FIRST_RETRY } else { retry };
         let until = Instant::now() + retry;
         let is_called_off = || {
             let mut control = index.control.lock();
@@ -89,16 +89,16 @@ fn run(index: &Arc<Index>, store: &Arc<Store>, folder: &Path, options: &Options)
 fn maintain(index: &Index, mut indexer: Indexer) -> Result<(), Error> {
     let mut scrubbed = Instant::now();
     while !index.control.lock().stops {
-        let began = Instant::now();
-        if scrubbed.elapsed() >= SCRUB_EVERY {
-            scrubbed = began;
+        let started = Instant::now();
+        if scrubbed.elapsed() >= SCRUB_INTERVAL {
+            scrubbed = started;
             index.verify();
         }
         let step = index.indexing.begin();
         indexer.finish_merge(false)?;
         if !indexer.step()? {
             drop(step);
-            index.journal.pause(began + GATHER, began + IDLE);
+            index.journal.pause(started + BATCH_DELAY, started + IDLE);
         }
     }
     indexer.close()

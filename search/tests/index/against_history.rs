@@ -9,10 +9,11 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng, seed_from_env};
-use roost_storage::command::{Command, Revision, Wanted};
+use roost_storage::command::{Command, Revision};
 use roost_storage::limits::{EXPIRED_KEPT_MS, MAX_PAGE};
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationId, Message, UserId};
-use roost_storage::store::{ExpirySearch, HistoryRange, NEWEST_RULES, ReleaseSearch, View};
+use roost_storage::store::{ExpirySearch, HistoryRange, NEWEST_VERSION, ReleaseSearch, View};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::node::{DAY_MS, End, Node};
@@ -45,7 +46,8 @@ fn reword(command: &mut Command) {
         Command::Send { body, .. }
         | Command::Revise { revision: Revision::Edit { body }, .. }
         | Command::Post {
-            wanted: Wanted::Message { body, .. } | Wanted::Edit { body, .. }, ..
+            wanted: PostRequest::Message { body, .. } | PostRequest::Edit { body, .. },
+            ..
         } => body,
         Command::Amend(amendment) => match &mut amendment.body {
             Some(body) => body,
@@ -76,14 +78,16 @@ fn matches(query: &str, message: &Message) -> bool {
         None => query.split(' ').collect(),
     };
     terms.into_iter().all(|term| {
-        let wanted = match term.strip_suffix('*') {
+        let expected = match term.strip_suffix('*') {
             Some(prefix) => format!(" {prefix}"),
             None if term.is_ascii() => format!(" {term} "),
             None => term.to_owned(),
         };
         // More than two characters are also found across a space.
         let space = if !term.is_ascii() && term.chars().count() > 2 { "" } else { " " };
-        texts(message).iter().any(|text| format!(" {text} ").replace(' ', space).contains(&wanted))
+        texts(message)
+            .iter()
+            .any(|text| format!(" {text} ").replace(' ', space).contains(&expected))
     })
 }
 
@@ -108,9 +112,9 @@ fn scan(view: &View<'_>, reader: Option<&UserId>, now_ms: u64) -> Vec<(Conversat
     all
 }
 
-/// What the runs came across, so that they cannot pass by finding nothing.
+/// Coverage counters, so that the runs cannot pass vacuously.
 #[derive(Debug, Default)]
-struct Seen {
+struct Coverage {
     hits: usize,
     file_hits: usize,
     missed_by_stale_index: usize,
@@ -127,11 +131,11 @@ struct Run<'a> {
     rng: Rng,
     /// All terms that were ever seen in the files.
     saved: BTreeSet<String>,
-    seen: &'a mut Seen,
+    seen: &'a mut Coverage,
 }
 
 impl<'a> Run<'a> {
-    fn new(seed: u64, seen: &'a mut Seen) -> Self {
+    fn new(seed: u64, seen: &'a mut Coverage) -> Self {
         let mut rng = Rng::new(seed);
         let options = Options { users: rng.pick(&[3, 5]), large: 1, ..Options::default() };
         let mut node = Node::empty();
@@ -145,7 +149,7 @@ impl<'a> Run<'a> {
         let (leader, saved) = (Node::empty(), BTreeSet::new());
         let mut run =
             Self { leader, node, is_cut_off: false, clock_jumps, generator, rng, saved, seen };
-        run.apply(&[Command::Rules { version: NEWEST_RULES }, Command::Life { id: seed }]);
+        run.apply(&[Command::Rules { version: NEWEST_VERSION }, Command::Life { id: seed }]);
         run
     }
 
@@ -192,8 +196,8 @@ impl<'a> Run<'a> {
         let now_ms = self.leader.store.times().settled_ms;
         let found = self.leader.store.view(|view| {
             let expired = view.expired(&mut ExpirySearch::default(), now_ms)?;
-            let needless = view.needless(&mut ReleaseSearch::in_steps_of(100), now_ms)?;
-            Ok([expired, needless, view.erasures()?, view.stream_steps()].concat())
+            let unneeded = view.needless(&mut ReleaseSearch::in_steps_of(100), now_ms)?;
+            Ok([expired, unneeded, view.erasures()?, view.stream_steps()].concat())
         });
         self.apply(&found.unwrap());
     }
@@ -316,7 +320,7 @@ impl<'a> Run<'a> {
 #[test]
 fn search_equals_a_scan_of_history() {
     let runs = 6 * std::env::var("ROOST_TEST_BREADTH").map_or(1, |times| times.parse().unwrap());
-    let (first, mut seen) = (seed_from_env(1), Seen::default());
+    let (first, mut seen) = (seed_from_env(1), Coverage::default());
     for seed in (0..runs).map(|run| first.wrapping_add(run)) {
         eprintln!("replay with ROOST_TEST_SEED={seed}");
         let mut run = Run::new(seed, &mut seen);
@@ -329,7 +333,7 @@ fn search_equals_a_scan_of_history() {
         assert_eq!(run.node.index.status().repairs, 0);
     }
     eprintln!("{seen:?}");
-    let Seen { hits, file_hits, missed_by_stale_index, purged_terms } = seen;
+    let Coverage { hits, file_hits, missed_by_stale_index, purged_terms } = seen;
     let counts = [hits, file_hits, missed_by_stale_index, purged_terms];
     assert!(counts.iter().all(|count| *count > 0), "{counts:?}");
 }

@@ -1,4 +1,4 @@
-//! What people type finds their message, and the index proposes every message that a query matches.
+//! Realistic queries find their messages, and the index yields every match as a candidate.
 
 use roost_generator::{Rng, seed_from_env};
 use roost_search::Query;

@@ -20,7 +20,7 @@ fn saved(change: impl FnOnce(&mut Options)) -> Node {
     node
 }
 
-/// The same, running.
+/// Like [`saved`], but the node is running.
 fn running(change: impl FnOnce(&mut Options)) -> Node {
     let mut node = saved(change);
     node.start();
@@ -82,10 +82,10 @@ fn damage_to_any_file_causes_a_rebuild() {
     let damages: [fn(&Path); 3] =
         [flip, |path| fs::write(path, "?").unwrap(), |path| fs::remove_file(path).unwrap()];
     let mut node = saved(|_| {});
-    for (damage, place) in
-        damages.iter().flat_map(|damage| (0..20).map(move |place| (damage, place)))
+    for (damage, index) in
+        damages.iter().flat_map(|damage| (0..20).map(move |index| (damage, index)))
     {
-        let Some(path) = files(&node.folder()).into_iter().nth(place) else { continue };
+        let Some(path) = files(&node.folder()).into_iter().nth(index) else { continue };
         damage(&path);
         let is_missing = !node.folder().join("manifest").exists();
         assert_eq!(rebuilds(&mut node).is_none(), is_missing, "{}", path.display());

@@ -1,4 +1,4 @@
-//! Which names a prefix matches, and that no jump passes over one.
+//! Name prefix matching, and that seeks skip no match.
 
 use roost_generator::{Rng, seed_from_env};
 use roost_search::NamePrefix;
@@ -38,7 +38,7 @@ fn a_jump_goes_forward_and_passes_over_no_match() {
     );
     let seed = seed_from_env(1);
     let mut rng = Rng::new(seed);
-    let mut text = |most| String::from_iter((0..=rng.below(most)).map(|_| rng.pick(&characters)));
+    let mut text = |max| String::from_iter((0..=rng.below(max)).map(|_| rng.pick(&characters)));
     let mut names: Vec<_> = (0..500).map(|_| text(4)).collect();
     names.sort();
     for _ in 0..80 {

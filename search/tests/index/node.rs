@@ -12,7 +12,7 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::model::{ConversationId, LogPosition, UserId};
-use roost_storage::store::{NEWEST_RULES, Payload, Store, StoreOptions};
+use roost_storage::store::{NEWEST_VERSION, Payload, Store, StoreOptions};
 use tempfile::TempDir;
 
 pub(crate) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -75,7 +75,7 @@ impl Node {
     pub(crate) fn new(change: impl FnOnce(&mut Options)) -> Self {
         let mut node = Self::empty();
         change(&mut node.options);
-        node.apply(vec![Command::Rules { version: NEWEST_RULES }, Command::Life { id: 1 }]);
+        node.apply(vec![Command::Rules { version: NEWEST_VERSION }, Command::Life { id: 1 }]);
         node.enable();
         node.settle();
         node

@@ -74,7 +74,7 @@ fn expired_and_recalled_messages_neither_end_a_page_nor_become_its_cursor() {
     node.say("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
     node.say("ann", "dan", ["daisy"]);
     node.settle();
-    // The index is not told of these yet.
+    // The index is not notified of these yet.
     (1..=MAX_CANDIDATES as u64 + 1).for_each(|seq| node.recall("ann", "dan", seq));
     node.now_ms += 1_000;
     for (reader, text, due) in

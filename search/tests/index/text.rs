@@ -1,4 +1,4 @@
-//! How text is split, and where a query matches it.
+//! Tokenization and match positions.
 
 use proptest::prelude::*;
 use roost_search::limits::{INDEXED_WORD_BYTES, MAX_RANGES, MAX_TERMS};
@@ -94,7 +94,7 @@ const CASES: &[(&str, &str, &[&str])] = &[
     ("\"iphone\"", "iPhone15", &[]),
     ("\"幫助\"", "帮助，幫助", &["幫助"]),
     ("\"주문번호\"", "주문 번호", &[]),
-    // What is syntax elsewhere is text here.
+    // Other engines' query syntax is plain text here.
     ("cat OR dog", "cat", &[]),
     ("cat OR dog", "dog or cat", &["dog", "or", "cat"]),
     ("cat -dog", "cat dog", &["cat", "dog"]),
