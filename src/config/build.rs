@@ -29,7 +29,7 @@ fn main() {
     println!("cargo::rustc-env=BUILD_VERSION={version}");
 }
 
-/// What `git archive` has filled in.
+/// The commit that `git archive` substituted.
 fn archived() -> Option<String> {
     let text = fs::read_to_string(Path::new(ROOT).join(".commit")).ok()?;
     let commit = text.trim().get(..DIGITS)?;

@@ -34,7 +34,7 @@ use roost_storage::limits::MAX_ID_BYTES;
 use roost_storage::model::{DeviceId, UserId};
 use zeroize::Zeroizing;
 
-use self::checked::{Checked, Fingerprint, Proven};
+use self::checked::{Checked, Fingerprint, VerifiedToken};
 use self::claims::{Claims, Seconds};
 use self::others::{Others, Owner};
 use self::providers::ProviderRules;
@@ -348,7 +348,7 @@ impl Verifier {
     }
 
     /// What a token says that an accepted key has signed.
-    fn check(&self, token: &str) -> Result<Proven, AuthError> {
+    fn check(&self, token: &str) -> Result<VerifiedToken, AuthError> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| AuthError::Malformed)?;
         // Whoever does not understand what it names must refuse the token (RFC 7515, section 4.1.11).
         if header.crit.is_some() {
@@ -377,18 +377,18 @@ impl Verifier {
     }
 
     /// What a token may do that this key has signed, if it is for this cluster.
-    fn prove(&self, claims: Claims, key: &VerifyingKey) -> Result<Proven, AuthError> {
+    fn prove(&self, claims: Claims, key: &VerifyingKey) -> Result<VerifiedToken, AuthError> {
         let most = if key.own {
             Rights::Admin
         } else if key.from_provider {
-            self.providers.most_rights(&claims)?
+            self.providers.max_rights(&claims)?
         } else {
             self.applications
         };
         if claims.aud.as_ref().is_some_and(|audience| !audience.includes(&self.audiences)) {
             return Err(AuthError::Claim("aud"));
         }
-        Ok(Proven { rights: claims.rights().min(most), claims })
+        Ok(VerifiedToken { rights: claims.rights().min(most), claims })
     }
 }
 
@@ -417,7 +417,10 @@ fn refusal(error: &JwtError) -> AuthError {
     }
 }
 
-fn identity(Proven { claims, rights }: &Proven, now_ms: u64) -> Result<Identity, AuthError> {
+fn identity(
+    VerifiedToken { claims, rights }: &VerifiedToken,
+    now_ms: u64,
+) -> Result<Identity, AuthError> {
     for (name, time) in [("exp", claims.exp), ("nbf", claims.nbf)] {
         if time.is_some_and(|time| !time.is_date()) {
             return Err(AuthError::NotInSeconds(name));

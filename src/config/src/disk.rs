@@ -13,11 +13,11 @@ use rustix::io::Errno;
 
 use crate::NodeConfig;
 
-/// What `st_blocks` counts in.
+/// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
 /// Default free space reserve; on a small disk, a twentieth of it.
 const MIN_FREE: u64 = 512 << 20;
-/// Beside a large store, this share of it stays free: what a step of compaction may write.
+/// The share of a large store's size that stays free for one compaction step.
 const RESERVE_SHARE: u64 = 32;
 /// With less free space, a node that a full disk stopped does not try to start.
 const START_BYTES: u64 = 8 << 20;
@@ -52,8 +52,8 @@ impl DiskLimits {
             .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >= START_BYTES)
     }
 
-    /// What takes the space on the disk, with the log in this subfolder. Files that the engine has replaced or is
-    /// still writing are not the store's.
+    /// A breakdown of disk usage, with the log in this subfolder. Files that the engine has replaced or is still writing
+    /// are not the store's.
     pub fn usage(&self, store: &Store, log: &Path) -> DiskUsage {
         let all = self.measure();
         let log = allocated_bytes(&self.data.join(log)).min(all.other);
@@ -61,11 +61,12 @@ impl DiskLimits {
         DiskUsage { store, log, other: all.other - log - store, ..all }
     }
 
-    /// Measures the folder as a whole, but for the parts of files, which are many and are counted as they come and go. A tenth of what it may take is left for what frees space.
+    /// Measures the folder, except for file parts, which are counted incrementally. A tenth of the limit is reserved for
+    /// work that frees space.
     #[doc(hidden)]
     pub fn measure(&self) -> DiskUsage {
         let other = allocated_without(&self.data, &self.data.join(parts::FOLDER));
-        let limit = self.max_disk.map_or(u64::MAX, |most| most - most / 10);
+        let limit = self.max_disk.map_or(u64::MAX, |max| max - max / 10);
         // If `statvfs` fails, writes will report the problem.
         let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
@@ -81,10 +82,10 @@ impl DiskLimits {
 
 /// Whether a node failed since nothing more could be written: others' files may fill its disk too.
 pub fn is_full_disk(failure: &anyhow::Error) -> bool {
-    let said = format!("{failure:#}");
+    let text = format!("{failure:#}");
     let full = [Errno::NOSPC, Errno::DQUOT].map(|errno| io::Error::from(errno).to_string());
     // Engines keep the system's error text, but differ in how they pass on its code.
-    full.iter().filter_map(|full| full.split(" (").next()).any(|full| said.contains(full))
+    full.iter().filter_map(|full| full.split(" (").next()).any(|full| text.contains(full))
 }
 
 /// Removes a directory recursively, if it exists.
@@ -95,7 +96,7 @@ pub fn remove_folder(folder: &Path) -> io::Result<()> {
     }
 }
 
-/// The space that a folder takes. What vanishes meanwhile counts as nothing.
+/// A folder's allocated size. Files deleted during the walk are ignored.
 pub fn allocated_bytes(folder: &Path) -> u64 {
     allocated_without(folder, Path::new(""))
 }
@@ -125,10 +126,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_known_by_what_the_system_says() {
+    fn a_full_disk_is_recognized_by_the_os_error() {
         let full = io::Error::from(Errno::NOSPC);
-        for said in [format!("write a segment: {full}"), format!("FjallError: Io({full:?})")] {
-            assert!(is_full_disk(&anyhow::anyhow!("the node stopped: {said}")), "{said}");
+        for text in [format!("write a segment: {full}"), format!("FjallError: Io({full:?})")] {
+            assert!(is_full_disk(&anyhow::anyhow!("the node stopped: {text}")), "{text}");
         }
         assert!(!is_full_disk(&anyhow::anyhow!("the node stopped: its clock is wrong")));
     }

@@ -12,14 +12,14 @@ use serde::{Deserialize, Serialize};
 /// The file's name.
 pub const FILE_NAME: &str = "joined.toml";
 
-/// What the file holds.
+/// The file's contents.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Joined {
     /// The node's ID.
     pub node_id: u64,
     /// Where clients connect.
     pub listen: SocketAddr,
-    /// Where peers connect.
+    /// The peer listen address.
     pub peer_listen: SocketAddr,
     /// The pending join request; `None` once the node is a member.
     pub pending: Option<Pending>,
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_listens_elsewhere_is_found_there() {
+    fn a_changed_listen_address_is_used() {
         let addresses = ("10.0.0.4:7070".parse().unwrap(), "0.0.0.0:7071".parse().unwrap());
         let peers = BTreeMap::from([(1, "a:1".to_owned()), (4, "d:1".to_owned())]);
         let pending =

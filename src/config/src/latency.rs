@@ -25,9 +25,9 @@ impl FromStr for PeerLatency {
     fn from_str(text: &str) -> Result<Self, String> {
         let text = plain(text);
         duration::parse(text).ok().and_then(Timing::new).map(Self).ok_or_else(|| {
-            let (least, most) = Timing::LATENCIES.into_inner();
+            let (min, max) = Timing::LATENCIES.into_inner();
             format!(
-                "{text:?} is not in the allowed range, {least:?} to {most:?}; write the round trip between nodes \
+                "{text:?} is not in the allowed range, {min:?} to {max:?}; write the round trip between nodes \
                  plus the sync time with its unit, such as 200ms"
             )
         })

@@ -10,9 +10,9 @@ use roost_storage::log::LogOptions;
 pub(crate) const MIN_BUDGET: usize = 192 << 20;
 /// The smallest bound on dirty state: it must hold a few log entries of the largest size.
 pub(crate) const MIN_DIRTY_BYTES: usize = 4 * limits::MAX_ENTRY_BYTES;
-/// What an idle WebSocket takes, rounded up.
+/// Memory per idle WebSocket, rounded up.
 const WEBSOCKET_BYTES: usize = 4 * 1024;
-/// What an idle QUIC connection takes, rounded up.
+/// Memory per idle QUIC connection, rounded up.
 const QUIC_SESSION_BYTES: usize = 32 * 1024;
 
 /// The memory that a node may use, in bytes; without a budget, every part has its default.
@@ -66,7 +66,7 @@ impl MemoryBudget {
         self.share(Self::for_websockets(1), default)
     }
 
-    /// The budget that allows so many.
+    /// The budget that allows `count` connections.
     pub(crate) fn for_websockets(count: usize) -> usize {
         count.saturating_mul(16 * WEBSOCKET_BYTES)
     }
@@ -81,7 +81,7 @@ impl MemoryBudget {
 mod tests {
     use super::*;
 
-    /// What all parts take when each is full.
+    /// The sum of all parts' limits.
     fn total(memory: MemoryBudget) -> usize {
         2 * memory.dirty_bytes()
             + memory.dirty_bytes() / 4

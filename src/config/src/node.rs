@@ -13,10 +13,10 @@ use super::memory::{MIN_BUDGET, MIN_DIRTY_BYTES};
 use super::{ConfigError, LogFormat, MemoryBudget, Otlp, PlainHttp, TlsFiles, host_of};
 use crate::auth::Rights;
 
-/// A smaller limit of the disk would leave no room for messages: the log alone keeps a quarter of this.
-const LEAST_DISK: u64 = 512 << 20;
+/// A smaller disk limit would leave no space for messages: the log alone keeps a quarter of this.
+const MIN_DISK: u64 = 512 << 20;
 /// The highest `max_connections`, far above what one machine holds.
-const MOST_CONNECTIONS: usize = 10_000_000;
+const MAX_CONNECTIONS: usize = 10_000_000;
 
 /// Everything that `roost serve` needs, with all sources merged.
 #[derive(Debug, Clone)]
@@ -101,7 +101,7 @@ pub struct NodeConfig {
     pub log: String,
     /// How they are written.
     pub log_format: LogFormat,
-    /// Where traces go, if anywhere.
+    /// The trace collector, if any.
     pub otlp: Option<Otlp>,
 }
 
@@ -198,8 +198,8 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
         return invalid(format!("memory: at least {}MiB are needed", MIN_BUDGET >> 20));
     }
     match config.max_connections {
-        Some(count) if !(1..=MOST_CONNECTIONS).contains(&count) => {
-            return invalid(format!("max-connections: must be from 1 to {MOST_CONNECTIONS}"));
+        Some(count) if !(1..=MAX_CONNECTIONS).contains(&count) => {
+            return invalid(format!("max-connections: must be from 1 to {MAX_CONNECTIONS}"));
         }
         Some(count) if config.memory.websockets(count) < count => {
             return invalid(format!(
@@ -220,8 +220,8 @@ pub(crate) fn check(config: &NodeConfig) -> Result<(), ConfigError> {
     if config.max_file_size > crate::limits::MAX_UPLOAD_BYTES {
         return invalid("max-file-size: at most 4GiB".into());
     }
-    if config.max_disk.is_some_and(|most| most < LEAST_DISK) {
-        return invalid(format!("max-disk: at least {LEAST_DISK} are needed"));
+    if config.max_disk.is_some_and(|max| max < MIN_DISK) {
+        return invalid(format!("max-disk: at least {MIN_DISK} are needed"));
     }
     Ok(())
 }

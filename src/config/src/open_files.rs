@@ -23,8 +23,8 @@ pub fn for_clients() -> usize {
 
 /// The current soft limit.
 pub fn limit() -> usize {
-    let most = getrlimit(Resource::Nofile).current;
-    most.map_or(usize::MAX, |most| usize::try_from(most).unwrap_or(usize::MAX))
+    let max = getrlimit(Resource::Nofile).current;
+    max.map_or(usize::MAX, |max| usize::try_from(max).unwrap_or(usize::MAX))
 }
 
 /// Raises the soft limit as far as allowed, and returns it.

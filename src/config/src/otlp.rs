@@ -4,10 +4,10 @@ use url::Url;
 
 /// Default traces per minute and node.
 const DEFAULT_RATE: u32 = 1_200;
-/// Where a collector takes traces, below its address.
+/// The collector's path for traces.
 const TRACES_PATH: &str = "/v1/traces";
 
-/// Where a node sends traces, and how many.
+/// The trace collector and the sampling rate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Otlp {
     /// The OTLP/HTTP endpoint.

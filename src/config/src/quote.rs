@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use crate::limits::{MAX_ERROR_BYTES, MAX_EXCERPT_BYTES, MAX_REMOTE_ERROR_BYTES};
 
-/// Stands for what was left out.
+/// Marks truncated text.
 const ELLIPSIS: &str = "…";
 /// A longer run of characters without white space is a quoted value, not a path or a URL.
 const MAX_WORD_BYTES: usize = 512;
@@ -54,25 +54,25 @@ pub fn escape_json(json: String) -> String {
     shown
 }
 
-/// The longest start of a text that has at most `most` bytes.
-fn start(text: &str, most: usize) -> &str {
-    (0..=most.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+/// The longest start of a text that has at most `max` bytes.
+fn start(text: &str, max: usize) -> &str {
+    (0..=max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
 }
 
-/// A text of at most `most` bytes; a longer one loses its end.
-pub fn truncate(text: &str, most: usize) -> Cow<'_, str> {
-    if text.len() <= most {
+/// A text of at most `max` bytes; a longer one loses its end.
+pub fn truncate(text: &str, max: usize) -> Cow<'_, str> {
+    if text.len() <= max {
         return text.into();
     }
-    format!("{}{ELLIPSIS}", start(text, most.saturating_sub(ELLIPSIS.len()))).into()
+    format!("{}{ELLIPSIS}", start(text, max.saturating_sub(ELLIPSIS.len()))).into()
 }
 
-/// A text of at most `most` bytes; a longer one loses its middle, because errors end with their cause.
-pub fn shorten(text: &str, most: usize) -> Cow<'_, str> {
-    if text.len() <= most {
+/// A text of at most `max` bytes; a longer one loses its middle, because errors end with their cause.
+pub fn shorten(text: &str, max: usize) -> Cow<'_, str> {
+    if text.len() <= max {
         return text.into();
     }
-    let half = most.saturating_sub(ELLIPSIS.len()) / 2;
+    let half = max.saturating_sub(ELLIPSIS.len()) / 2;
     let end = (text.len() - half..=text.len()).find_map(|from| text.get(from..));
     format!("{}{ELLIPSIS}{}", start(text, half), end.unwrap_or_default()).into()
 }
@@ -106,9 +106,9 @@ mod tests {
     #[test]
     fn a_text_is_cut_between_characters_and_within_its_limit() {
         let text = "a€😀é".repeat(20);
-        for most in ELLIPSIS.len()..text.len() {
-            for cut in [truncate(&text, most), shorten(&text, most)] {
-                assert!(cut.len() <= most && cut.contains(ELLIPSIS), "{most}: {cut}");
+        for max in ELLIPSIS.len()..text.len() {
+            for cut in [truncate(&text, max), shorten(&text, max)] {
+                assert!(cut.len() <= max && cut.contains(ELLIPSIS), "{max}: {cut}");
             }
         }
         assert_eq!(truncate(&text, text.len()), text);

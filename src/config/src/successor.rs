@@ -13,7 +13,7 @@ use crate::NodeConfig;
 const FILE_NAME: &str = "successor.toml";
 const VERSION: u32 = 1;
 
-/// What the file holds.
+/// The file's contents.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Successor {
     version: u32,
@@ -24,12 +24,13 @@ pub struct Successor {
     /// Of the key beside the file, in PEM. The key folder may be shared, or read-only.
     pub certificate: String,
     /// The others' peer addresses at that time.
-    neighbours: BTreeMap<u64, String>,
+    #[serde(rename = "neighbours")]
+    peers: BTreeMap<u64, String>,
     /// Set if it rejoined with an empty data folder.
     pub emptied: Option<Emptied>,
 }
 
-/// How a node began that took a lost member's place with an empty data folder.
+/// The origin of a node that replaced a lost member with an empty data folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Emptied {
     /// The ID in its settings, which need not be the lost member's.
@@ -43,15 +44,14 @@ impl Successor {
     pub fn appoint(
         old: &NodeConfig,
         (node_id, certificate): (u64, String),
-        mut neighbours: BTreeMap<u64, String>,
+        mut peers: BTreeMap<u64, String>,
         emptied: Option<Emptied>,
     ) -> anyhow::Result<()> {
         let last = Self::read(&old.data)?.map(|last| (last.formerly, last.emptied));
         let (mut formerly, emptied) = last.unwrap_or((Vec::new(), emptied));
         formerly.push(old.node_id);
-        neighbours.retain(|node, _| !formerly.contains(node));
-        let successor =
-            Self { version: VERSION, node_id, formerly, certificate, neighbours, emptied };
+        peers.retain(|node, _| !formerly.contains(node));
+        let successor = Self { version: VERSION, node_id, formerly, certificate, peers, emptied };
         let text = toml::to_string(&successor)?;
         Ok(crate::keys::replace(&old.data.join(FILE_NAME), text.as_bytes())?)
     }
@@ -85,7 +85,7 @@ impl Successor {
         config.node_id = self.node_id;
         config.peers.retain(|node, _| !self.formerly.contains(node));
         // An empty node that knows no older one would form a cluster of its own.
-        for (node, address) in self.neighbours {
+        for (node, address) in self.peers {
             config.peers.entry(node).or_insert(address);
         }
         config.peers.insert(self.node_id, address);
@@ -108,8 +108,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (data, peers) = (folder.path(), Some("1=a:1,2=b:1"));
         for node in [4, 5] {
-            let neighbours = BTreeMap::from([(2, "old:1".to_owned()), (3, "c:1".to_owned())]);
-            Successor::appoint(&load(data, 1, peers), (node, "pem".to_owned()), neighbours, None)
+            let known_peers = BTreeMap::from([(2, "old:1".to_owned()), (3, "c:1".to_owned())]);
+            Successor::appoint(&load(data, 1, peers), (node, "pem".to_owned()), known_peers, None)
                 .unwrap();
         }
         let golden = "version = 1\nnode_id = 5\nformerly = [1, 4]\ncertificate = \"pem\"\n\n\
@@ -126,10 +126,10 @@ mod tests {
     #[test]
     fn the_number_in_the_settings_of_a_node_that_rejoined_may_be_a_live_members() {
         let folder = tempfile::tempdir().unwrap();
-        let (data, neighbours) = (folder.path(), BTreeMap::from([(1, "a:1".to_owned())]));
+        let (data, peers) = (folder.path(), BTreeMap::from([(1, "a:1".to_owned())]));
         let emptied = Emptied { node_id: 1, store_id: "0a".to_owned() };
         let named = (4, "pem".to_owned());
-        Successor::appoint(&load(data, 2, None), named, neighbours, Some(emptied)).unwrap();
+        Successor::appoint(&load(data, 2, None), named, peers, Some(emptied)).unwrap();
         let golden = "version = 1\nnode_id = 4\nformerly = [2]\ncertificate = \"pem\"\n\n\
                       [neighbours]\n1 = \"a:1\"\n\n[emptied]\nnode_id = 1\nstore_id = \"0a\"\n";
         assert_eq!(std::fs::read_to_string(data.join(FILE_NAME)).unwrap(), golden);

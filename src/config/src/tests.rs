@@ -121,9 +121,9 @@ fn providers_get_user_rights_once_an_issuer_is_set_and_a_warning_until_then() {
     ] {
         let config = file(&format!("token_jwks = ['/keys']\n{more}")).unwrap().resolve().unwrap();
         assert_eq!(config.token_provider_rights, rights, "{more}");
-        let said = config.unchecked_issuer();
-        assert_eq!(said.is_some(), warning.is_some(), "{more}");
-        assert!(said.unwrap_or_default().contains(warning.unwrap_or_default()), "{more}");
+        let text = config.unchecked_issuer();
+        assert_eq!(text.is_some(), warning.is_some(), "{more}");
+        assert!(text.unwrap_or_default().contains(warning.unwrap_or_default()), "{more}");
     }
     assert_eq!(Settings::default().resolve().unwrap().unchecked_issuer(), None);
 }

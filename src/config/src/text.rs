@@ -12,10 +12,10 @@ use crate::quote::{excerpt, shorten};
 
 /// A file's bytes, up to one more than the limit. Devices and pipes do not tell their length.
 fn read_limited(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
-    let (file, most) = (File::open(path)?, MAX_FILE_BYTES as u64 + 1);
+    let (file, max) = (File::open(path)?, MAX_FILE_BYTES as u64 + 1);
     // A buffer that grows leaves copies of a secret behind.
-    let mut bytes = Zeroizing::new(Vec::with_capacity(file.metadata()?.len().min(most) as usize));
-    file.take(most).read_to_end(&mut bytes)?;
+    let mut bytes = Zeroizing::new(Vec::with_capacity(file.metadata()?.len().min(max) as usize));
+    file.take(max).read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_says_nothing_of_its_encoding_is_not_guessed() {
+    fn an_undeclared_encoding_is_not_guessed() {
         let unmarked: Vec<u8> = "a = 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
         for wrong in [&unmarked[..], b"a = '\xe9'", b"\xff\xfea", b"\0"] {
             assert_eq!(decode(wrong), None, "{wrong:?}");

@@ -1,5 +1,5 @@
-//! How settings are written: sizes, peers, engines, addresses. The same text works as a flag, as a
-//! variable and in the file.
+//! Parsers for setting values: sizes, peers, engines, addresses. The same text works as a flag, as a variable and in the
+//! file.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -153,7 +153,7 @@ impl<'de> Deserialize<'de> for PlainHttp {
 /// How log lines are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// For programs: one object a line.
     Json,

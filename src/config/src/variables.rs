@@ -5,7 +5,7 @@ use std::env;
 
 use clap::{Arg, Command};
 
-/// What Roost's variables begin with.
+/// The prefix of Roost's environment variables.
 const PREFIX: &str = "ROOST_";
 
 /// Makes the command treat empty variables as unset.

@@ -25,15 +25,15 @@ impl Fingerprint {
 
 /// A token with a verified signature.
 #[derive(Debug)]
-pub(super) struct Proven {
+pub(super) struct VerifiedToken {
     pub(super) claims: Claims,
     /// Its rights, capped by its key's.
     pub(super) rights: Rights,
 }
 
-/// Checked tokens. What depends on the time is checked anew each time.
+/// A cache of verified tokens. Time-dependent claims are rechecked on every use.
 #[derive(Debug)]
-pub(super) struct Checked(Cache<Fingerprint, Arc<Proven>>);
+pub(super) struct Checked(Cache<Fingerprint, Arc<VerifiedToken>>);
 
 impl Default for Checked {
     fn default() -> Self {
@@ -42,7 +42,7 @@ impl Default for Checked {
 }
 
 impl Checked {
-    pub(super) fn get(&self, token: &Fingerprint) -> Option<Arc<Proven>> {
+    pub(super) fn get(&self, token: &Fingerprint) -> Option<Arc<VerifiedToken>> {
         self.0.get(token)
     }
 
@@ -50,7 +50,7 @@ impl Checked {
         self.0.clear();
     }
 
-    pub(super) fn keep(&self, token: Fingerprint, proven: Proven) {
+    pub(super) fn keep(&self, token: Fingerprint, proven: VerifiedToken) {
         self.0.insert(token, Arc::new(proven));
     }
 }

@@ -52,7 +52,7 @@ impl Claims {
         self.roost_iat_ms.or_else(|| issued?.to_ms())
     }
 
-    /// What the token claims to be allowed.
+    /// The rights that the token claims.
     pub(super) fn rights(&self) -> Rights {
         match (self.admin, self.backend) {
             (true, _) => Rights::Admin,
@@ -62,7 +62,7 @@ impl Claims {
     }
 }
 
-/// Whom a token is for (RFC 7519, section 4.1.3).
+/// A token's audience (RFC 7519, section 4.1.3).
 #[derive(Debug, Deserialize)]
 #[serde(untagged)]
 pub(super) enum Audience {

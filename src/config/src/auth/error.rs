@@ -1,10 +1,10 @@
-//! Why a key or a token is refused.
+//! Key and token errors.
 
 use roost_storage::limits::MAX_ID_BYTES;
 
 use super::{MAX_KEYS, MIN_SECRET_BYTES};
 
-/// Why a key can't be used. Names the file, never what it holds.
+/// A key error. It names the file, never its contents.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyError {
     /// The key file can't be read.

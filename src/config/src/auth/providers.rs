@@ -1,40 +1,40 @@
-//! What applies only to tokens of identity providers: their issuer, their rights, and keys that are not known yet.
+//! Checks specific to identity providers' tokens: issuer, rights and unknown keys.
 
 use jsonwebtoken::Algorithm;
 use jsonwebtoken::dangerous::insecure_decode;
 use roost_cluster::host::unix_ms;
 
-use super::checked::Proven;
+use super::checked::VerifiedToken;
 use super::claims::Claims;
 use super::{AuthError, Rights, Verifier, VerifyingKey, identity};
 
-/// What the operator accepts from identity providers.
+/// The operator's restrictions on identity providers' tokens.
 pub(super) struct ProviderRules {
     /// The accepted values of `iss`; empty if it is not checked.
     issuers: Vec<String>,
-    most: Rights,
+    max_rights: Rights,
 }
 
 impl Default for ProviderRules {
     fn default() -> Self {
-        Self { issuers: Vec::new(), most: Rights::User }
+        Self { issuers: Vec::new(), max_rights: Rights::User }
     }
 }
 
 impl ProviderRules {
     /// The most that a token with these claims may do, if its issuer matches exactly (OpenID Connect Core, 3.1.3.7).
-    pub(super) fn most_rights(&self, claims: &Claims) -> Result<Rights, AuthError> {
+    pub(super) fn max_rights(&self, claims: &Claims) -> Result<Rights, AuthError> {
         let issuer = claims.iss.as_ref().and_then(serde_json::Value::as_str);
         let is_accepted =
             self.issuers.is_empty() || self.issuers.iter().any(|ours| Some(&**ours) == issuer);
-        if is_accepted { Ok(self.most) } else { Err(AuthError::Issuer) }
+        if is_accepted { Ok(self.max_rights) } else { Err(AuthError::Issuer) }
     }
 }
 
 impl Verifier {
-    /// Accepts providers' tokens only from these issuers, if any are given, and lets them do no more than `most`.
-    pub fn limit_providers(&mut self, issuers: &[String], most: Rights) {
-        self.providers = ProviderRules { issuers: issuers.to_vec(), most };
+    /// Accepts providers' tokens only from these issuers, if any are given, and lets them do no more than `max_rights`.
+    pub fn limit_providers(&mut self, issuers: &[String], max_rights: Rights) {
+        self.providers = ProviderRules { issuers: issuers.to_vec(), max_rights };
     }
 
     /// Whether a token that was refused for `why` could be valid under a provider's key that this node lacks.
@@ -70,8 +70,8 @@ impl Verifier {
             }
         }
         let claims = data.claims;
-        self.providers.most_rights(&claims).is_ok()
+        self.providers.max_rights(&claims).is_ok()
             && claims.aud.as_ref().is_none_or(|audience| audience.includes(&self.audiences))
-            && identity(&Proven { claims, rights: Rights::User }, now_ms).is_ok()
+            && identity(&VerifiedToken { claims, rights: Rights::User }, now_ms).is_ok()
     }
 }

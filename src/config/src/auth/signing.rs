@@ -10,14 +10,14 @@ use super::claims::{Claims, Seconds};
 use super::{KeyError, Rights};
 use crate::keys::{TokenKeys, key_id};
 
-/// What [`SigningKey::mint`] writes into a token.
+/// The claims that [`SigningKey::mint`] writes into a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant {
     /// The user.
     pub user: UserId,
     /// The only device that may use it.
     pub device: Option<DeviceId>,
-    /// What it may do besides.
+    /// Additional rights.
     pub rights: Rights,
     /// How long it is valid, in seconds.
     pub ttl_s: u64,

@@ -1,4 +1,4 @@
-//! The certificate authority in a key folder: which ones are trusted, where their keys are, and replacing them.
+//! The certificate authorities in a key folder: trust, key lookup and rotation.
 //!
 //! `ca.crt` lists the trusted authorities, and the first one signs. Its key is `ca.key`; that of another one is
 //! `ca-<fingerprint>.key`. A key is found by its public half and not by its file's name, so a crash between two writes
@@ -22,7 +22,7 @@ use super::{
     remove_if_there, replace,
 };
 
-/// In the data folder: what the node would write to a key folder that is read-only.
+/// A folder in the data directory that takes the writes to a read-only key folder.
 const OVERLAY: &str = "authority";
 
 /// The SHA-256 of a certificate, in hexadecimal.
@@ -90,7 +90,7 @@ fn read_key(path: &Path) -> Result<KeyPair, KeyError> {
 }
 
 impl ClusterKeys {
-    /// The keys as the node on this data folder has them: with what it could not write to a read-only key folder.
+    /// The keys of the node on this data folder, including its overlay for a read-only key folder.
     ///
     /// # Errors
     /// As [`ClusterKeys::open`].
@@ -166,8 +166,8 @@ impl ClusterKeys {
     }
 
     /// Trusts these authorities and no others, and signs with the first. The keys of the others are deleted.
-    pub fn trust(self, wanted: &[CertificateDer<'static>]) -> Result<Self, KeyError> {
-        let Some(signer) = wanted.first().filter(|_| wanted != self.trusted) else {
+    pub fn trust(self, expected: &[CertificateDer<'static>]) -> Result<Self, KeyError> {
+        let Some(signer) = expected.first().filter(|_| expected != self.trusted) else {
             return Ok(self);
         };
         let _lock = lock(&self.writable)?;
@@ -179,8 +179,8 @@ impl ClusterKeys {
                 remove_if_there(&self.spare_key_path(signer))?;
             }
         }
-        replace(&self.writable.join("ca.crt"), to_pem(wanted).as_bytes())?;
-        for dropped in self.trusted.iter().filter(|ca| !wanted.contains(ca)) {
+        replace(&self.writable.join("ca.crt"), to_pem(expected).as_bytes())?;
+        for dropped in self.trusted.iter().filter(|ca| !expected.contains(ca)) {
             remove_if_there(&self.spare_key_path(dropped))?;
         }
         Self::read(&self.folder, &self.writable)

@@ -1,4 +1,4 @@
-//! Why a key folder cannot be used, and what to do.
+//! Key folder errors, with remedies.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ pub enum KeyError {
     /// A file or folder cannot be read or written.
     #[error("cannot {action} {path}: {source}")]
     Io {
-        /// What was tried.
+        /// The failed action.
         action: &'static str,
         /// With which file or folder.
         path: PathBuf,
@@ -64,15 +64,15 @@ pub enum KeyError {
         /// The key folder.
         folder: PathBuf,
     },
-    /// A file does not hold what its name says.
+    /// A file has invalid contents.
     #[error("{path} does not contain {expected}")]
     Malformed {
         /// The file.
         path: PathBuf,
-        /// What it should hold.
+        /// The expected contents.
         expected: &'static str,
     },
-    /// A peer gave a key that is not the one that it was asked for.
+    /// A peer returned a different key than was requested.
     #[error("the key does not belong to the certificate authority")]
     WrongKey,
     /// A host that no certificate can name.

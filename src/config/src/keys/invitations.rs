@@ -23,9 +23,9 @@ use super::{ClusterKeys, KeyError, lock, malformed, node_host_names, read_text, 
 pub const FILE: &str = "invitations.toml";
 /// How long a node that claimed its invitation keeps others waiting, and may repeat its claim after the invitation
 /// has expired.
-const CLAIM_LASTS: Duration = Duration::from_secs(10 * 60);
+const CLAIM_TTL: Duration = Duration::from_secs(10 * 60);
 /// How long a node has from its claim until it votes: it may have a large store to copy.
-const JOIN_LASTS: Duration = Duration::from_secs(24 * 60 * 60);
+const JOIN_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_INVITATIONS: usize = 100;
 
 /// Why an invitation is refused.
@@ -61,7 +61,7 @@ struct Invitation {
     /// The secret's SHA-256.
     secret: String,
     expires_ms: u64,
-    /// The node whose place the new one takes.
+    /// The node that the new one replaces.
     #[serde(default)]
     replaces: Option<u64>,
     /// Whether that node's token keys are retired when it leaves.
@@ -81,7 +81,7 @@ struct Claim {
 impl Invitation {
     /// Its final expiry, in milliseconds since the Unix epoch.
     fn ends_ms(&self) -> u64 {
-        self.claim.as_ref().map_or(self.expires_ms, |claim| after(claim.at_ms, JOIN_LASTS))
+        self.claim.as_ref().map_or(self.expires_ms, |claim| after(claim.at_ms, JOIN_TTL))
     }
 }
 
@@ -89,7 +89,7 @@ fn after(at_ms: u64, time: Duration) -> u64 {
     at_ms.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// What a new node gets.
+/// The result of claiming an invitation.
 #[derive(Debug)]
 pub struct Claimed {
     /// Its node ID.
@@ -112,7 +112,7 @@ fn digest(text: &str) -> String {
 }
 
 impl ClusterKeys {
-    /// Makes an invitation, also in place of a node, and returns its secret.
+    /// Makes an invitation, optionally to replace a node, and returns its secret.
     ///
     /// # Errors
     /// [`KeyError::NoInvitations`] without `ca.key`.
@@ -184,12 +184,12 @@ impl ClusterKeys {
         let (secret, key, now_ms) = (digest(secret), digest(public_pem), unix_ms());
         let node = self.change_invitations(|all| {
             let others = all.iter().filter(|one| one.secret != secret);
-            let under_way = others
+            let in_progress = others
                 .filter_map(|one| one.claim.as_ref())
-                .find(|claim| claim.node >= next && after(claim.at_ms, CLAIM_LASTS) > now_ms)
+                .find(|claim| claim.node >= next && after(claim.at_ms, CLAIM_TTL) > now_ms)
                 .map(|claim| claim.node);
             let mine = all.iter_mut().find(|one| one.secret == secret);
-            let mine = mine.filter(|mine| after(mine.expires_ms, CLAIM_LASTS) > now_ms);
+            let mine = mine.filter(|mine| after(mine.expires_ms, CLAIM_TTL) > now_ms);
             let mine = mine.ok_or(InvitationError::Unknown)?;
             match &mine.claim {
                 Some(claim) if claim.key != key => return Err(InvitationError::Used),
@@ -199,7 +199,7 @@ impl ClusterKeys {
                 None if mine.expires_ms <= now_ms => return Err(InvitationError::Unknown),
                 _ => {}
             }
-            if let Some(node) = under_way {
+            if let Some(node) = in_progress {
                 return Err(InvitationError::Busy(node));
             }
             mine.claim = Some(Claim { key, node: next, at_ms: now_ms });
@@ -314,12 +314,12 @@ mod tests {
         claim(2).unwrap();
         pass(HOUR);
         assert_eq!(claim(2).unwrap().node, 2, "a claim at the last moment may be repeated");
-        pass(CLAIM_LASTS);
+        pass(CLAIM_TTL);
         for next in [2, 5] {
             assert!(matches!(claim(next), Err(InvitationError::Unknown)), "no more certificates");
         }
         assert_eq!(keys.claimed(&secret, &key).unwrap().node, 2, "it may still be catching up");
-        pass(JOIN_LASTS);
+        pass(JOIN_TTL);
         assert!(matches!(keys.claimed(&secret, &key), Err(InvitationError::Unknown)));
     }
 

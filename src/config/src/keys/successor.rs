@@ -54,9 +54,9 @@ impl Authority for KeyFolder {
         self.open().is_ok_and(|keys| keys.can_sign())
     }
 
-    fn key(&self, wanted: &str) -> Option<String> {
+    fn key(&self, expected: &str) -> Option<String> {
         let keys = self.open().ok()?;
-        let ca = keys.trusted().iter().find(|ca| fingerprint(ca) == wanted)?;
+        let ca = keys.trusted().iter().find(|ca| fingerprint(ca) == expected)?;
         Some(keys.key_of(ca).ok()??.serialize_pem())
     }
 
@@ -80,12 +80,12 @@ mod tests {
 
     #[test]
     fn a_successor_is_certified_for_its_hosts_and_as_no_other_node() {
-        let [office, data] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let keys = ClusterKeys::open_or_create(office.path()).unwrap();
+        let [inviter, data] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let keys = ClusterKeys::open_or_create(inviter.path()).unwrap();
         let public_key = successor_public_pem(data.path()).unwrap();
         let hosts = vec!["10.0.0.3".to_owned(), "node-1.roost".to_owned()];
         let request = CertificateRequest { public_key, hosts: hosts.clone() };
-        let folder = KeyFolder { folder: office.path().to_owned(), data: data.path().to_owned() };
+        let folder = KeyFolder { folder: inviter.path().to_owned(), data: data.path().to_owned() };
         let certificate = folder.certify(4, &request).unwrap();
         let chain = keys.of_successor(data.path(), 4, &certificate).unwrap().chain;
         assert!(covers(&chain, &node_host_names(4, &hosts[..1]).unwrap()));

@@ -1,4 +1,4 @@
-//! The key folder: made once, shared, kept, and refused where it is not whole.
+//! Tests of the key folder: creation, sharing, reuse, and rejection of incomplete ones.
 
 use super::*;
 use base64::Engine as _;
@@ -89,8 +89,8 @@ fn a_nodes_certificate_names_it_and_its_hosts() {
     let node = keys
         .issue_node(3, &["chat.example.org".into(), "10.1.2.3".into(), "0.0.0.0".into()])
         .unwrap();
-    let wanted = node_host_names(3, &["chat.example.org".into(), "10.1.2.3".into()]).unwrap();
-    assert!(covers(&node.chain, &wanted));
+    let expected = node_host_names(3, &["chat.example.org".into(), "10.1.2.3".into()]).unwrap();
+    assert!(covers(&node.chain, &expected));
     assert!(!covers(&node.chain, &node_host_names(4, &[]).unwrap()));
     let (_, parsed) = x509_parser::parse_x509_certificate(&node.chain[0]).unwrap();
     let (_, authority) = x509_parser::parse_x509_certificate(keys.ca()).unwrap();

@@ -1,4 +1,4 @@
-//! The pairs that sign tokens: one in the key folder, for whoever has that, and one of each node in its data folder.
+//! Token signing key pairs: a shared one in the key folder, and one in each node's data folder.
 
 use std::path::Path;
 
@@ -75,7 +75,7 @@ pub fn is_retired(data: &Path, kid: &str) -> bool {
 /// Makes a new pair that signs tokens.
 pub(super) fn make(folder: &Path) -> Result<(), KeyError> {
     let pair = KeyPair::generate_for(&PKCS_ED25519)?;
-    // The public half first: without the private one, both are made anew.
+    // Write the public key first: if the private key is missing, both are regenerated.
     replace(&folder.join(PUBLIC), pair.public_key_pem().as_bytes())?;
     replace(&folder.join(PRIVATE), ed25519_pem(&pair).as_bytes())
 }
@@ -99,7 +99,7 @@ pub(super) fn read(folder: &Path) -> Result<TokenKeys, KeyError> {
 /// An Ed25519 private key in the form of RFC 8410, section 7, that every library reads. `rcgen` adds the public key,
 /// which OpenSSL 3.0 and what is built on it refuse.
 fn ed25519_pem(pair: &KeyPair) -> Zeroizing<String> {
-    /// What stands before the 32 bytes of the key, with the length and the version of what `rcgen` writes.
+    /// The DER prefix before the 32 bytes of the key, with the length and the version of what `rcgen` writes.
     const HEAD: [u8; 16] = *b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
     let longer = Zeroizing::new(pair.serialize_der());
     let key = Zeroizing::new([&HEAD, &longer[HEAD.len()..HEAD.len() + 32]].concat());
