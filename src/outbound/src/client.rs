@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::reach::{Reach, Resolver, host, is_public};
 use crate::retry::retry_after;
 
-/// A host's connections are replaced after so many requests in a row without a response.
+/// A host's connections are replaced after this many requests in a row without a response.
 const STALLS: u32 = 3;
 /// An upload reports progress after each piece of this size.
 const PIECE_BYTES: usize = 16 * 1024;
@@ -33,7 +33,7 @@ const PIECE_BYTES: usize = 16 * 1024;
 const SLOWEST: u64 = 8 * 1024;
 /// How long the choice between the proxy and a direct connection holds for a host.
 const ROUTE: Duration = Duration::from_secs(10);
-/// Most hosts that a client remembers.
+/// Maximum hosts that a client remembers.
 const MAX_HOSTS: usize = 1_024;
 
 /// The container image has no root certificates, so it needs the bundled ones.
@@ -350,15 +350,15 @@ impl Response {
     /// Reads its body.
     ///
     /// # Errors
-    /// If that stalls, breaks off, or has more than `most` bytes.
-    pub async fn read(&mut self, most: usize) -> Result<Bytes, Error> {
-        let declared = self.head.content_length().unwrap_or(0).min(most as u64) as usize;
+    /// If that stalls, breaks off, or has more than `max` bytes.
+    pub async fn read(&mut self, max: usize) -> Result<Bytes, Error> {
+        let declared = self.head.content_length().unwrap_or(0).min(max as u64) as usize;
         let (mut body, stall) = (Vec::with_capacity(declared), self.stall);
         while let Some(piece) =
             timeout(stall, self.head.chunk()).await.or(Err(Error::Stall(stall)))??
         {
-            if body.len() + piece.len() > most {
-                return Err(Error::TooLong(most));
+            if body.len() + piece.len() > max {
+                return Err(Error::TooLong(max));
             }
             body.extend_from_slice(&piece);
         }

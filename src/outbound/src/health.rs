@@ -12,12 +12,12 @@ use tokio::time::Instant;
 use crate::Error;
 
 /// How long a destination fails before it is reported.
-const LASTING: Duration = Duration::from_secs(15);
+const REPORT_AFTER: Duration = Duration::from_secs(15);
 /// How long a failure counts once other requests succeed: a device's, which spans its longest backoff, and any other.
 const WINDOWS: (Duration, Duration) = (Duration::from_secs(180), Duration::from_secs(45));
 /// How long it counts while none does.
 const KEPT: Duration = Duration::from_secs(65 * 60);
-/// Most outcomes of a destination.
+/// Maximum outcomes of a destination.
 const MAX_OUTCOMES: usize = 2_048;
 
 /// An error's likely cause. The value is the number of consecutive failures needed to report it.
@@ -39,9 +39,9 @@ pub enum Scope {
 #[error("{why}")]
 #[non_exhaustive]
 pub struct Problem {
-    /// Whose fault it is.
+    /// The scope of the failure.
     pub scope: Scope,
-    /// What happened, without secrets or the text of a message.
+    /// The error, without secrets or message text.
     pub why: String,
     /// The likely cause, and what to do.
     pub remedy: &'static str,
@@ -131,12 +131,12 @@ impl Destination {
         // Ignore a brief failure that successes have followed.
         let until = newest.filter(|_| !is_total && self.requests > 0).unwrap_or(now);
         if scope != Some(Scope::Settings)
-            && self.failing_since.is_none_or(|at| until - at < LASTING)
+            && self.failing_since.is_none_or(|at| until - at < REPORT_AFTER)
         {
             return Vec::new();
         }
-        let least = kinds.values().fold(1, |most, count| most.max(*count)).min(3);
-        kinds.retain(|problem, count| *count >= least || problem.scope == Scope::Settings);
+        let min = kinds.values().fold(1, |max, count| max.max(*count)).min(3);
+        kinds.retain(|problem, count| *count >= min || problem.scope == Scope::Settings);
         let finding = |(problem, count): (&Problem, usize)| Finding {
             destination: name.to_owned(),
             problem: problem.clone(),
@@ -251,7 +251,7 @@ impl Health {
 mod tests {
     use super::*;
 
-    /// Whether there is a finding after each of so many seconds, in each of which `act` runs.
+    /// Runs `act` once a second, and returns whether there is a finding after each.
     async fn watch(monitor: &Monitor, seconds: u32, act: impl Fn(u32)) -> Vec<bool> {
         let mut found = Vec::new();
         for second in 0..seconds {

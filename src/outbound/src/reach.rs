@@ -1,4 +1,4 @@
-//! Which addresses a caller may connect to.
+//! Restrictions on outbound addresses.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, LazyLock};
@@ -47,11 +47,11 @@ pub(crate) fn is_public(ip: IpAddr) -> bool {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Reach {
-    /// All, for what the node's own settings name.
+    /// Any address, for destinations in the node's own settings.
     Any,
     /// Those in these networks, or in any if there are none. Never link-local ones, where clouds keep credentials.
     Within(Arc<[IpNet]>),
-    /// Those of the internet.
+    /// Public addresses only.
     Public,
     /// Both of these.
     PublicOr(Arc<[IpNet]>),

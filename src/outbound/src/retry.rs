@@ -1,4 +1,4 @@
-//! When a failed request is tried again.
+//! Retry delays for failed requests.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -20,12 +20,12 @@ impl Backoff {
         Self(first, longest)
     }
 
-    /// The pause after a failure that follows so many others. `least` is what the service asks for.
-    pub fn pause(self, earlier: u32, least: Duration) -> Duration {
+    /// The delay after a failure, given the count of earlier ones. `min` is the service's requested delay.
+    pub fn pause(self, earlier: u32, min: Duration) -> Duration {
         // Simulations must be deterministic.
         let jitter = if host::is_simulated() { 1.0 } else { rand::random_range(1.0..1.25) };
         let own = self.0.saturating_mul(1 << earlier.min(24)).min(self.1.div_f64(1.25));
-        own.max(least.min(MAX_RETRY_AFTER)) + own.mul_f64(jitter - 1.0)
+        own.max(min.min(MAX_RETRY_AFTER)) + own.mul_f64(jitter - 1.0)
     }
 }
 
@@ -62,10 +62,10 @@ mod tests {
     #[test]
     fn pauses_double_vary_and_follow_the_service_within_a_cap() {
         let backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
-        let pause = |earlier, least| backoff.pause(earlier, Duration::from_secs(least));
+        let pause = |earlier, min| backoff.pause(earlier, Duration::from_secs(min));
         assert_eq!([0, 1, 2].map(|earlier| pause(earlier, 0).as_secs()), [1, 2, 4]);
         assert!((48..=60).contains(&pause(u32::MAX, 0).as_secs()));
-        assert_eq!([90, u64::MAX].map(|least| pause(0, least).as_secs()), [90, 3_600]);
+        assert_eq!([90, u64::MAX].map(|min| pause(0, min).as_secs()), [90, 3_600]);
         assert!((0..9).any(|_| pause(20, 0) != pause(20, 0)));
     }
 }
