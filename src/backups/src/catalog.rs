@@ -15,7 +15,7 @@ use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of
 /// How far ahead another cluster's newest file may be dated for a new file to be dated after it.
 const AHEAD_MS: u64 = 10_000;
 
-/// What a destination holds.
+/// The backups at a destination.
 #[derive(Debug)]
 pub struct Catalog {
     /// Full backups and log parts, the oldest first.
@@ -154,11 +154,11 @@ impl Catalog {
 
     /// A full backup with all of its cluster's later parts, also those past the next full backup.
     pub fn chain<'a>(&'a self, full: &'a Name) -> Chain<'a> {
-        let life = |file: &Name| file.origin.as_ref().map(|origin| origin.mark.life);
+        let epoch = |file: &Name| file.origin.as_ref().map(|origin| origin.mark.life);
         let continues = |part: &&Name| match part.order() > full.order() {
             true => part.end() >= full.end(),
             // Saved while the full backup was being written.
-            false => part.end() > full.end() && life(part) == life(full),
+            false => part.end() > full.end() && epoch(part) == epoch(full),
         };
         let parts = self.files.iter().filter(|it| it.is_part && it.cluster() == full.cluster());
         Chain { full, parts: parts.filter(continues).collect() }
@@ -213,12 +213,12 @@ impl Catalog {
         if cluster.is_none() {
             self.refuse_mixed()?;
         }
-        let wanted = |full: &&Name| cluster.is_none_or(|cluster| full.cluster() == cluster);
-        let oldest = self.fulls().find(wanted).with_context(|| match cluster {
+        let matches = |full: &&Name| cluster.is_none_or(|cluster| full.cluster() == cluster);
+        let oldest = self.fulls().find(matches).with_context(|| match cluster {
             Some(cluster) => format!("it has no full backup of cluster {cluster}"),
             None => "it has no full backup".to_owned(),
         })?;
-        let full = self.fulls().filter(wanted).rfind(|full| full.time_ms <= until_ms);
+        let full = self.fulls().filter(matches).rfind(|full| full.time_ms <= until_ms);
         let full = full.with_context(|| {
             format!("it has no backup from before that time; the oldest is {}", oldest.text)
         })?;

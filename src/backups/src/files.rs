@@ -17,15 +17,15 @@ use roost_storage::limits::MAX_PART_BYTES;
 use roost_storage::model::{FileId, Part};
 use roost_storage::parts::PartName;
 
-use crate::list::{COMPLETE, List, Named, PENDING, folder_name};
+use crate::list::{COMPLETE, List, PENDING, PartVersion, folder_name};
 use crate::sealed::sealed_len;
-use crate::{Key, Name, Place, SHARD, Scratch, Source, Writer};
+use crate::{Key, Location, Name, SHARD, Scratch, Source, Writer};
 
 /// A list without its backup may be that of one that is still being saved, for this long.
 const UNFINISHED_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Parts that are copied at a time.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 
 /// Gives a part's bytes: none if the backup does not need it, and `None` if it does and no node has them.
 pub type ReadPart<'a> =
@@ -64,7 +64,7 @@ pub struct Unsaved<'a> {
     pub file: Source,
     /// Its name.
     pub name: &'a Name,
-    /// What it is encrypted with.
+    /// The encryption key.
     pub key: Option<&'a Key>,
     /// A folder for temporary files.
     pub scratch: &'a Scratch,
@@ -72,26 +72,26 @@ pub struct Unsaved<'a> {
 
 /// Copies the parts that a backup needs and its destination lacks. Returns the files of which some could not be had.
 pub async fn save_files(
-    place: &Place,
+    location: &Location,
     unsaved: Unsaved<'_>,
     read: ReadPart<'_>,
     stop: Stop<'_>,
 ) -> anyhow::Result<BTreeSet<FileId>> {
-    copy_files(place, unsaved, read, stop, false).await
+    copy_files(location, unsaved, read, stop, false).await
 }
 
 /// [`save_files`], which also reads the parts that the destination has, and replaces the corrupt ones.
 pub async fn repair_files(
-    place: &Place,
+    location: &Location,
     unsaved: Unsaved<'_>,
     read: ReadPart<'_>,
     stop: Stop<'_>,
 ) -> anyhow::Result<BTreeSet<FileId>> {
-    copy_files(place, unsaved, read, stop, true).await
+    copy_files(location, unsaved, read, stop, true).await
 }
 
 async fn copy_files(
-    place: &Place,
+    location: &Location,
     unsaved: Unsaved<'_>,
     read: ReadPart<'_>,
     stop: Stop<'_>,
@@ -103,9 +103,9 @@ async fn copy_files(
     };
     let copy = async {
         if !list.parts.is_empty() {
-            list.put_complete(place, name, scratch).await?;
+            list.put_complete(location, name, scratch).await?;
         }
-        Completion { place, key, scratch, fetch, rereads }.copy(&list, key).await
+        Completion { place: location, key, scratch, fetch, rereads }.copy(&list, key).await
     };
     tokio::select! {
         gaps = copy => gaps.map(|it| &it.lost | &it.deleted),
@@ -116,7 +116,7 @@ async fn copy_files(
 impl Unsaved<'_> {
     async fn list(&self) -> anyhow::Result<List> {
         let (file, name, key) = (self.file.clone(), self.name.clone(), self.key.cloned());
-        host::apart(move || match name.is_part {
+        host::run_blocking(move || match name.is_part {
             true => List::of_log(&name, key.as_ref(), &file),
             false => Ok(List::of_state(
                 &name,
@@ -129,12 +129,12 @@ impl Unsaved<'_> {
 
     /// Records at the destination which files have to [follow](Completion); returns whether there are any.
     #[doc(hidden)]
-    pub async fn announce_files(&self, place: &Place) -> anyhow::Result<bool> {
-        self.list().await?.put_pending(place, self.name, self.scratch).await
+    pub async fn announce_files(&self, location: &Location) -> anyhow::Result<bool> {
+        self.list().await?.put_pending(location, self.name, self.scratch).await
     }
 }
 
-/// What the cluster says of a part.
+/// The result of fetching a part from the cluster.
 #[doc(hidden)]
 pub enum Fetched {
     /// None if the backup does not need it.
@@ -160,7 +160,7 @@ type Fetch<'a> =
 /// Copies the files of backups that are saved. It skips the parts that are there, so it resumes after any interruption.
 #[doc(hidden)]
 pub struct Completion<'a> {
-    pub place: &'a Place,
+    pub place: &'a Location,
     pub key: Option<&'a Key>,
     pub scratch: &'a Scratch,
     pub fetch: Fetch<'a>,
@@ -169,17 +169,17 @@ pub struct Completion<'a> {
 }
 
 impl Completion<'_> {
-    /// Completes the `wanted` ones under its key, the newest first. One that fails holds up no other.
+    /// Completes the `matches` ones under its key, the newest first. One that fails holds up no other.
     ///
     /// # Errors
     /// What the first of those lacks.
     pub async fn run(
         &self,
-        wanted: &(dyn Fn(&Name) -> bool + Sync),
+        matches: &(dyn Fn(&Name) -> bool + Sync),
     ) -> anyhow::Result<Vec<(Name, Gaps)>> {
         let (catalog, mut done, mut failure) = (self.place.catalog().await?, Vec::new(), None);
         let backups: Vec<_> =
-            catalog.incomplete().into_iter().rev().filter(|it| wanted(it)).collect();
+            catalog.incomplete().into_iter().rev().filter(|it| matches(it)).collect();
         for backup in backups {
             match self.complete(backup).await {
                 Ok(gaps) => done.push((backup.clone(), gaps)),
@@ -234,7 +234,8 @@ impl Completion<'_> {
             .chunk_by(|a, b| (a.name.file, a.name.number) == (b.name.file, b.name.number));
         let copies = stream::iter(parts)
             .map(|versions| self.copy_part((folder, key), listed.as_ref(), versions, list.after));
-        let (mut copies, mut gaps) = (copies.buffer_unordered(AT_ONCE).boxed(), Gaps::default());
+        let (mut copies, mut gaps) =
+            (copies.buffer_unordered(CONCURRENCY).boxed(), Gaps::default());
         while let Some(gap) = copies.try_next().await? {
             match gap {
                 Some((file, Fetched::Lost)) => gaps.lost.insert(file),
@@ -247,12 +248,12 @@ impl Completion<'_> {
 
     async fn copy_part(
         &self,
-        (folder, key): (&Place, Option<&Key>),
+        (folder, key): (&Location, Option<&Key>),
         listed: Option<&BTreeMap<String, u64>>,
-        versions: &[Named],
+        versions: &[PartVersion],
         after: Option<u64>,
     ) -> anyhow::Result<Option<(FileId, Fetched)>> {
-        for &Named { name, part, is_required } in versions {
+        for &PartVersion { name, part, is_required } in versions {
             let (text, len) = (name.to_string(), u64::from(part.len));
             let there = match listed {
                 Some(all) => all.get(&text).copied(),
@@ -286,7 +287,7 @@ impl Completion<'_> {
 
 /// The bytes of a part that a folder has; `None` if they are corrupt, or not in a directory.
 pub(crate) async fn read_saved(
-    folder: &Place,
+    folder: &Location,
     (name, part): (PartName, Part),
     key: Option<&Key>,
     near: &Path,
@@ -296,13 +297,13 @@ pub(crate) async fn read_saved(
     if !path.try_exists()? {
         return Ok(None);
     }
-    host::apart(move || {
-        let (most, mut bytes) = (u64::from(MAX_PART_BYTES) + 1, Vec::new());
+    host::run_blocking(move || {
+        let (max, mut bytes) = (u64::from(MAX_PART_BYTES) + 1, Vec::new());
         let is_read = match key {
             Some(key) => Source::new(&name, &path, || Ok(key)).is_ok_and(|file| {
-                file.reader().and_then(|it| it.take(most).read_to_end(&mut bytes)).is_ok()
+                file.reader().and_then(|it| it.take(max).read_to_end(&mut bytes)).is_ok()
             }),
-            None => std::fs::File::open(&path)?.take(most).read_to_end(&mut bytes).is_ok(),
+            None => std::fs::File::open(&path)?.take(max).read_to_end(&mut bytes).is_ok(),
         };
         Ok((is_read && part.matches(&bytes)).then_some(bytes))
     })
@@ -311,7 +312,7 @@ pub(crate) async fn read_saved(
 
 pub(crate) async fn write(path: &Path, bytes: Bytes, key: Option<Key>) -> anyhow::Result<()> {
     let path = path.to_owned();
-    host::apart(move || {
+    host::run_blocking(move || {
         let mut file = Writer::create(&path, key.as_ref())?;
         let written = file.write_all(&bytes).and_then(|()| file.finish());
         written.with_context(|| format!("cannot write {}", path.display()))
@@ -321,14 +322,14 @@ pub(crate) async fn write(path: &Path, bytes: Bytes, key: Option<Key>) -> anyhow
 
 /// Removes the lists of a cluster's `expired` backups, and the parts that no other list names.
 pub async fn prune_files(
-    place: &Place,
+    location: &Location,
     (cluster, now_ms): (&str, u64),
     expired: &[&str],
     near: &Path,
 ) -> anyhow::Result<()> {
     // A cluster's lists, each with whether it is needless.
     let lists = async || {
-        let names: BTreeSet<String> = place.names().await?.into_iter().collect();
+        let names: BTreeSet<String> = location.names().await?.into_iter().collect();
         let own = names.iter().filter_map(|list| {
             let backup = Name::parse(list.strip_suffix(COMPLETE).or(list.strip_suffix(PENDING))?)
                 .filter(|it| it.cluster() == cluster)?;
@@ -338,41 +339,42 @@ pub async fn prune_files(
         });
         anyhow::Ok(own.collect::<Vec<_>>())
     };
-    let needless: Vec<String> =
+    let unneeded: Vec<String> =
         lists().await?.into_iter().filter(|it| it.1).map(|it| it.0).collect();
     let mut parts = BTreeSet::new();
-    for list in &needless {
-        let List { folder, parts: named, .. } = List::read_either(place, list, near).await?;
+    for list in &unneeded {
+        let List { folder, parts: named, .. } = List::read_either(location, list, near).await?;
         parts.extend(named.into_iter().map(|it| (folder.clone(), it.name)));
     }
     if parts.is_empty() {
         return Ok(());
     }
     // Listed again, just before anything is removed: a backup may have begun meanwhile.
-    for (list, _) in lists().await?.into_iter().filter(|(list, _)| !needless.contains(list)) {
-        let List { folder, parts: named, .. } = List::read_either(place, &list, near).await?;
-        for Named { name, .. } in named {
+    for (list, _) in lists().await?.into_iter().filter(|(list, _)| !unneeded.contains(list)) {
+        let List { folder, parts: named, .. } = List::read_either(location, &list, near).await?;
+        for PartVersion { name, .. } in named {
             parts.remove(&(folder.clone(), name));
         }
     }
     let mut folders = BTreeMap::<_, Vec<_>>::new();
     parts.into_iter().for_each(|(folder, name)| folders.entry(folder).or_default().push(name));
     for (folder, names) in folders {
-        let folder = &place.folder_in(&folder)?;
+        let folder = &location.folder_in(&folder)?;
         let remove = |name: PartName| async move { folder.remove(&name.to_string()).await };
-        stream::iter(names).map(Ok).try_for_each_concurrent(AT_ONCE, remove).await?;
+        stream::iter(names).map(Ok).try_for_each_concurrent(CONCURRENCY, remove).await?;
     }
-    for list in &needless {
-        place.remove(list).await?;
+    for list in &unneeded {
+        location.remove(list).await?;
     }
     Ok(())
 }
 
 /// Names some files in a sentence.
 pub fn name_files(files: &BTreeSet<FileId>) -> String {
-    const SHOWN: usize = 10;
-    let shown = files.iter().take(SHOWN).map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    match files.len().checked_sub(SHOWN) {
+    const MAX_SHOWN: usize = 10;
+    let shown =
+        files.iter().take(MAX_SHOWN).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    match files.len().checked_sub(MAX_SHOWN) {
         Some(more @ 1..) => format!("{shown} and {more} more"),
         _ => shown,
     }

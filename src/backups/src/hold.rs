@@ -1,4 +1,4 @@
-//! Holding files in the cluster for as long as a backup runs.
+//! Protects uploaded files from deletion while a backup runs.
 
 use std::time::Duration;
 

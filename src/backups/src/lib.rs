@@ -26,8 +26,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use roost_storage::model::{LogPosition, SettingId};
-use roost_storage::note::About;
-use roost_storage::store::Lineage;
+use roost_storage::store::{Lineage, MetadataKey};
 use serde::{Deserialize, Serialize};
 
 use limits::MAX_SAVED_KEYS_BYTES;
@@ -43,13 +42,18 @@ pub use files::{
 };
 pub use hold::while_holding;
 pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
-pub use place::{Content, DRAFT, Place};
+pub use place::{Content, DRAFT, Location};
 pub use roost_api::backups::BackupSchedule as Schedule;
 pub use saved::{FileReader, FileSource, SavedFiles};
 pub use scratch::Scratch;
 pub use sealed::{KEY_FILE, Key, Writer};
 pub use source::Source;
 pub use state::{ChannelWriter, NewBackup, SavedState};
+
+/// The released name of [`schedule_key`].
+pub use self::schedule_key as about_schedule;
+/// The released name of [`Location`].
+pub use place::Location as Place;
 
 /// The replicated result of the last backup attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,23 +74,23 @@ pub struct Outcome {
 }
 
 /// The metadata key of the [`Schedule`].
-pub fn about_schedule() -> About {
-    About::Setting(SettingId::new("backups").expect("a short name"))
+pub fn schedule_key() -> MetadataKey {
+    MetadataKey::Setting(SettingId::new("backups").expect("a short name"))
 }
 
 impl Outcome {
     /// The metadata key of the last full backup's outcome.
-    pub fn about() -> About {
-        About::Setting(SettingId::new("last-backup").expect("a short name"))
+    pub fn about() -> MetadataKey {
+        MetadataKey::Setting(SettingId::new("last-backup").expect("a short name"))
     }
 
     /// The metadata key of the last log part's outcome.
-    pub fn about_part() -> About {
-        About::Setting(SettingId::new("last-backup-log").expect("a short name"))
+    pub fn about_part() -> MetadataKey {
+        MetadataKey::Setting(SettingId::new("last-backup-log").expect("a short name"))
     }
 }
 
-/// What the cluster remembers of its backups across leaders.
+/// The replicated backup state, which survives leader changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Record {
@@ -113,8 +117,8 @@ pub struct Tip {
 
 impl Record {
     /// The record's metadata key.
-    pub fn about() -> About {
-        About::Setting(SettingId::new("backup-record").expect("a short name"))
+    pub fn about() -> MetadataKey {
+        MetadataKey::Setting(SettingId::new("backup-record").expect("a short name"))
     }
 
     /// The cluster's id; `None` under the initial state machine version.

@@ -21,7 +21,7 @@ use roost_storage::parts::PartName;
 use roost_storage::store::Payload;
 
 use crate::files::write;
-use crate::{Key, Name, Place, Scratch, Source};
+use crate::{Key, Location, Name, Scratch, Source};
 
 pub(crate) const COMPLETE: &str = ".files";
 pub(crate) const PENDING: &str = ".pending";
@@ -42,7 +42,7 @@ pub(crate) fn is_sealed(folder: &str) -> bool {
 
 /// A version of a part. There are several if attempts overlapped, and at most one is saved.
 #[derive(Clone, Copy)]
-pub(crate) struct Named {
+pub(crate) struct PartVersion {
     pub(crate) name: PartName,
     /// A complete list has no checksums.
     pub(crate) part: Part,
@@ -56,13 +56,13 @@ pub(crate) struct List {
     /// For a log part: the entry that it follows.
     pub(crate) after: Option<u64>,
     /// The versions of a part are adjacent.
-    pub(crate) parts: Vec<Named>,
+    pub(crate) parts: Vec<PartVersion>,
 }
 
 impl List {
     pub(crate) fn of_state(backup: &Name, key: Option<&Key>, files: Vec<SnapshotFile>) -> Self {
         let parts = files.into_iter().flat_map(|file| {
-            file.parts.into_iter().map(move |(name, part)| Named {
+            file.parts.into_iter().map(move |(name, part)| PartVersion {
                 name,
                 part,
                 is_required: file.is_complete,
@@ -79,7 +79,7 @@ impl List {
             for command in codec::decode_batch(bytes)?.commands {
                 let Command::AddParts { id, first, parts, .. } = command else { continue };
                 for (number, part) in (first..).zip(parts) {
-                    found.entry((id, number)).or_default().push(Named {
+                    found.entry((id, number)).or_default().push(PartVersion {
                         name: PartName::new(id, number, &part),
                         part,
                         is_required: false,
@@ -88,7 +88,7 @@ impl List {
             }
             Ok(true)
         })?;
-        let longest = |mut versions: Vec<Named>| {
+        let longest = |mut versions: Vec<PartVersion>| {
             // Only the version that fills a part or ends its file is needed, and no command has a longer one.
             versions.sort_by_key(|it| Reverse(it.name.len));
             versions.truncate(versions.partition_point(|it| it.name.len == versions[0].name.len));
@@ -104,12 +104,13 @@ impl List {
     /// Writes the pending list, unless it is empty; returns whether it has.
     pub(crate) async fn put_pending(
         &self,
-        place: &Place,
+        location: &Location,
         backup: &Name,
         scratch: &Scratch,
     ) -> anyhow::Result<bool> {
         if !self.parts.is_empty() {
-            put(place, &format!("{}{PENDING}", backup.text), self.pending_text(), scratch).await?;
+            put(location, &format!("{}{PENDING}", backup.text), self.pending_text(), scratch)
+                .await?;
         }
         Ok(!self.parts.is_empty())
     }
@@ -133,32 +134,32 @@ impl List {
 
     pub(crate) async fn put_complete(
         &self,
-        place: &Place,
+        location: &Location,
         backup: &Name,
         scratch: &Scratch,
     ) -> anyhow::Result<()> {
         let mut text = format!("{}\n", self.folder);
         text.extend(self.parts.iter().map(|it| format!("{}\n", it.name)));
-        put(place, &format!("{}{COMPLETE}", backup.text), text, scratch).await
+        put(location, &format!("{}{COMPLETE}", backup.text), text, scratch).await
     }
 
     /// Reads either kind. A pending list may be replaced at any time.
-    pub(crate) async fn read(place: &Place, list: &str, near: &Path) -> anyhow::Result<Self> {
+    pub(crate) async fn read(location: &Location, list: &str, near: &Path) -> anyhow::Result<Self> {
         let mut download = None;
-        let path = place.fetch(list, &mut download, near).await?;
-        let read = host::apart(move || Self::parse(std::fs::File::open(path)?)).await?;
-        read.with_context(|| format!("cannot read {}", place.address(list)))
+        let path = location.fetch(list, &mut download, near).await?;
+        let read = host::run_blocking(move || Self::parse(std::fs::File::open(path)?)).await?;
+        read.with_context(|| format!("cannot read {}", location.address(list)))
     }
 
     /// [`Self::read`] for callers that need no checksums, and so accept the list that has replaced a pending one.
     pub(crate) async fn read_either(
-        place: &Place,
+        location: &Location,
         list: &str,
         near: &Path,
     ) -> anyhow::Result<Self> {
-        match (Self::read(place, list, near).await, list.strip_suffix(PENDING)) {
+        match (Self::read(location, list, near).await, list.strip_suffix(PENDING)) {
             (Err(why), Some(backup)) => {
-                Self::read(place, &format!("{backup}{COMPLETE}"), near).await.or(Err(why))
+                Self::read(location, &format!("{backup}{COMPLETE}"), near).await.or(Err(why))
             }
             (read, _) => read,
         }
@@ -189,7 +190,11 @@ impl List {
                         len: name.len,
                         checksum: u128::from_str_radix(checksum, 16)?,
                     };
-                    list.parts.push(Named { name, part, is_required: words.next().is_some() });
+                    list.parts.push(PartVersion {
+                        name,
+                        part,
+                        is_required: words.next().is_some(),
+                    });
                 }
             }
         }
@@ -197,10 +202,15 @@ impl List {
     }
 }
 
-async fn put(place: &Place, name: &str, text: String, scratch: &Scratch) -> anyhow::Result<()> {
+async fn put(
+    location: &Location,
+    name: &str,
+    text: String,
+    scratch: &Scratch,
+) -> anyhow::Result<()> {
     let draft = scratch.file("list");
     write(&draft, text.into(), None).await?;
-    place.put(&draft, name, std::future::pending()).await
+    location.put(&draft, name, std::future::pending()).await
 }
 
 #[cfg(test)]

@@ -20,17 +20,17 @@ const SEALED: &str = ".sealed";
 const KEYS: &str = ".keys.sealed";
 /// Hexadecimal digits in a cluster's id.
 const CLUSTER_DIGITS: usize = 12;
-/// How many of them a cluster passes on to those that are restored from it.
+/// The number of those digits that a restored cluster inherits.
 const FAMILY_DIGITS: usize = 4;
-/// Stands for the cluster of files that name none.
+/// The placeholder for files without a cluster ID.
 pub const NO_CLUSTER: &str = "none";
 
-/// Where a file comes from.
+/// The source of a backup file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     /// The ID of the cluster that wrote it.
     pub cluster: String,
-    /// Where it ends.
+    /// Its end position in the log.
     pub mark: Mark,
     /// For a log part: where the file before it ends.
     pub start: Option<u64>,
@@ -82,9 +82,9 @@ impl Name {
         let time_ms = u64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok()?;
         let origin = match (&tag.split('-').collect::<Vec<_>>()[..], is_part) {
             ([""], _) => None,
-            (["", cluster, life, end], false) => Some(origin(cluster, life, None, end)?),
-            (["", cluster, life, start, end], true) => {
-                Some(origin(cluster, life, Some(start.parse().ok()?), end)?)
+            (["", cluster, epoch, end], false) => Some(origin(cluster, epoch, None, end)?),
+            (["", cluster, epoch, start, end], true) => {
+                Some(origin(cluster, epoch, Some(start.parse().ok()?), end)?)
             }
             _ => return None,
         };
@@ -96,7 +96,7 @@ impl Name {
         self.origin.as_ref().map_or(NO_CLUSTER, |origin| &origin.cluster)
     }
 
-    /// Where it ends; 0 if the name does not say.
+    /// Its end index; 0 if the name has none.
     pub fn end(&self) -> u64 {
         self.origin.as_ref().map_or(0, |origin| origin.mark.at)
     }
@@ -108,8 +108,8 @@ impl Name {
     }
 }
 
-fn origin(cluster: &str, life: &str, start: Option<u64>, end: &str) -> Option<Origin> {
-    let mark = Mark { life: u64::from_str_radix(life, 16).ok()?, at: end.parse().ok()? };
+fn origin(cluster: &str, epoch: &str, start: Option<u64>, end: &str) -> Option<Origin> {
+    let mark = Mark { life: u64::from_str_radix(epoch, 16).ok()?, at: end.parse().ok()? };
     is_cluster_id(cluster).then(|| Origin { cluster: cluster.to_owned(), mark, start })
 }
 

@@ -1,4 +1,4 @@
-//! Where backups are kept: a folder, or a bucket of an S3-like store.
+//! Backup locations: a folder or an S3-compatible bucket.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read as _};
@@ -21,7 +21,7 @@ pub const DRAFT: &str = ".part";
 
 /// A folder or a bucket.
 #[derive(Debug, Clone)]
-pub struct Place {
+pub struct Location {
     address: String,
     bucket: Option<Arc<Bucket>>,
     reserve: Reserve,
@@ -30,7 +30,7 @@ pub struct Place {
 /// A file's bytes.
 pub type Content<'a> = BoxStream<'a, anyhow::Result<Bytes>>;
 
-impl Place {
+impl Location {
     /// Reads a folder's path, or `s3://bucket/prefix`.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
         let text = text.trim();
@@ -55,11 +55,11 @@ impl Place {
         address.trim().to_lowercase().starts_with(BUCKET)
     }
 
-    /// Splits a backup's address into its place and its name.
+    /// Splits a backup's address into its location and its name.
     pub fn of_file(text: &str) -> anyhow::Result<(Self, String)> {
-        let (place, name) = text.rsplit_once('/').unwrap_or((".", text));
-        let place = if place.is_empty() { "/" } else { place };
-        Ok((Self::parse(place)?, name.to_owned()))
+        let (location, name) = text.rsplit_once('/').unwrap_or((".", text));
+        let location = if location.is_empty() { "/" } else { location };
+        Ok((Self::parse(location)?, name.to_owned()))
     }
 
     /// Its path, unless it is a bucket.
@@ -82,7 +82,7 @@ impl Place {
         if self.bucket.is_none() {
             self.check_space(file.metadata()?.len(), false)?;
             let (folder, file, name) = (self.address.clone(), file.to_owned(), name.to_owned());
-            return host::apart(move || move_into(folder.as_ref(), &file, &name)).await?;
+            return host::run_blocking(move || move_into(folder.as_ref(), &file, &name)).await?;
         }
         let content = stream::try_unfold(File::open(file)?, |file| async {
             let mut bytes = Vec::new();
@@ -92,7 +92,7 @@ impl Place {
                     .read_to_end(&mut bytes)
                     .map(|len| (len > 0).then(|| (bytes.into(), file)))
             };
-            Ok(host::apart(read).await??)
+            Ok(host::run_blocking(read).await??)
         });
         self.upload(content.boxed(), name, stop).await
     }
@@ -110,7 +110,7 @@ impl Place {
         }
     }
 
-    /// Refuses so many more bytes if the node needs their space. Uploaded files are refused before state and log are.
+    /// Refuses additional bytes if the node needs their space. Uploaded files are refused before state and log are.
     #[doc(hidden)]
     pub fn check_space(&self, bytes: u64, are_files: bool) -> anyhow::Result<()> {
         self.reserve.check(Path::new(&self.address), bytes, are_files)
@@ -140,7 +140,7 @@ impl Place {
         self.catalog().await?;
         let Some(bucket) = &self.bucket else {
             let folder = PathBuf::from(&self.address);
-            return host::apart(move || Scratch::new(&folder).map(drop)).await?;
+            return host::run_blocking(move || Scratch::new(&folder).map(drop)).await?;
         };
         let name = ".roost-probe";
         let stored = bucket.put_bytes(name, "probe".into()).await;
@@ -171,7 +171,7 @@ impl Place {
             Some(bucket) => bucket.sizes().await,
             None => {
                 let folder = PathBuf::from(&self.address);
-                host::apart(move || sizes_in(&folder)).await?.map_err(Into::into)
+                host::run_blocking(move || sizes_in(&folder)).await?.map_err(Into::into)
             }
         };
         names.with_context(|| format!("{} can't be listed", self.address))
@@ -200,7 +200,7 @@ impl Place {
             Some(bucket) => bucket.remove(name).await,
             None => {
                 let file = Path::new(&self.address).join(name);
-                match host::apart(move || fs::remove_file(file)).await? {
+                match host::run_blocking(move || fs::remove_file(file)).await? {
                     Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
                     _ => Ok(()),
                 }
@@ -248,13 +248,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_that_is_no_place_is_named() {
-        assert_eq!(Place::parse(" /mnt/backups ").unwrap().folder(), Some("/mnt/backups".as_ref()));
+    fn an_invalid_location_is_named_in_the_error() {
+        assert_eq!(
+            Location::parse(" /mnt/backups ").unwrap().folder(),
+            Some("/mnt/backups".as_ref())
+        );
         for wrong in ["", "s3://", "s3:/chat/x", "S3:chat", "ftp://a/b"] {
-            assert!(Place::parse(wrong).is_err(), "{wrong}");
+            assert!(Location::parse(wrong).is_err(), "{wrong}");
         }
-        let (place, name) = Place::of_file("/mnt/a.backup").unwrap();
-        assert_eq!((place.address.as_str(), name.as_str()), ("/mnt", "a.backup"));
-        assert_eq!(Place::of_file("a.backup").unwrap().0.address, ".");
+        let (location, name) = Location::of_file("/mnt/a.backup").unwrap();
+        assert_eq!((location.address.as_str(), name.as_str()), ("/mnt", "a.backup"));
+        assert_eq!(Location::of_file("a.backup").unwrap().0.address, ".");
     }
 }

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use roost_cluster::DiskUsage;
 use rustix::fs::statvfs;
 
-/// What a small node may still grow by, at least.
+/// Minimum space reserved for a small node's growth.
 const MIN_HEADROOM: u64 = 64 << 20;
 
 /// The bytes that stay free on a destination's disk; none if no node shares it.

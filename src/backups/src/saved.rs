@@ -10,22 +10,21 @@ use bytes::Bytes;
 use roost_cluster::{Backups, ObjectStore as _, host};
 use roost_storage::files::bucket::{Destination, ObjectName};
 use roost_storage::model::{Part, SettingId};
-use roost_storage::note::About;
 use roost_storage::parts::PartName;
-use roost_storage::store::Store;
+use roost_storage::store::{MetadataKey, Store};
 use serde::{Deserialize, Serialize};
 
 use crate::bucket::errors::Refusal;
 use crate::files::read_saved;
 use crate::list::{self, COMPLETE, List, PENDING};
 use crate::name::are_related;
-use crate::{Key, Name, Place, S3Objects};
+use crate::{Key, Location, Name, S3Objects};
 
 /// The parts beside some backups, for a restore.
 #[derive(Debug, Default)]
 pub struct SavedFiles {
     /// Each folder, and whether it is encrypted.
-    folders: Vec<(Place, bool)>,
+    folders: Vec<(Location, bool)>,
     /// Whether some of these backups are still waiting for files.
     is_incomplete: bool,
     /// Why a part or the lists could not be read, if the destination said so.
@@ -34,9 +33,13 @@ pub struct SavedFiles {
 
 impl SavedFiles {
     /// Finds the folders that these backups and log parts name.
-    pub async fn beside(place: &Place, backups: &[&str], near: &Path) -> anyhow::Result<Self> {
+    pub async fn beside(
+        location: &Location,
+        backups: &[&str],
+        near: &Path,
+    ) -> anyhow::Result<Self> {
         let (mut found, mut folders) = (Self::default(), BTreeSet::new());
-        let names = match place.names().await {
+        let names = match location.names().await {
             // A single file may be readable where its folder cannot be listed. Any parts are then reported as missing.
             Err(why) if why.is::<Refusal>() || why.is::<std::io::Error>() => {
                 found.note(&why);
@@ -48,7 +51,7 @@ impl SavedFiles {
             let lists = [COMPLETE, PENDING].map(|ending| format!("{backup}{ending}"));
             if let Some(list) = lists.iter().find(|it| names.contains(*it)) {
                 found.is_incomplete |= list.ends_with(PENDING);
-                folders.insert(List::read_either(place, list, near).await?.folder);
+                folders.insert(List::read_either(location, list, near).await?.folder);
             }
         }
         let mut folders = Vec::from_iter(folders);
@@ -69,7 +72,7 @@ impl SavedFiles {
             folders.dedup();
         }
         for name in folders {
-            found.folders.push((place.folder_in(&name)?, list::is_sealed(&name)));
+            found.folders.push((location.folder_in(&name)?, list::is_sealed(&name)));
         }
         Ok(found)
     }
@@ -128,7 +131,7 @@ impl SavedFiles {
 }
 
 /// The key beside a folder of parts, if they are encrypted with that.
-fn directory_key(parts: &Place) -> Option<Key> {
+fn directory_key(parts: &Location) -> Option<Key> {
     let (parent, name) = parts.folder().and_then(|it| it.parent().zip(it.file_name()?.to_str()))?;
     Key::of_directory(parent).filter(|key| name.ends_with(&key.fingerprint()))
 }
@@ -139,7 +142,7 @@ fn directory_key(parts: &Place) -> Option<Key> {
 #[non_exhaustive]
 pub struct FileSource {
     version: u32,
-    /// What the restore was asked for. The same request resumes it.
+    /// The restore's arguments. Repeating them resumes it.
     pub request: Option<String>,
     folders: Vec<(String, bool)>,
     key: Option<[u8; 32]>,
@@ -153,8 +156,8 @@ impl FileSource {
     const VERSION: u32 = 1;
 
     /// Where the cluster records which node has that file.
-    pub fn about_node() -> About {
-        About::Setting(SettingId::new("restoring-node").expect("a short name"))
+    pub fn about_node() -> MetadataKey {
+        MetadataKey::Setting(SettingId::new("restoring-node").expect("a short name"))
     }
 
     pub fn of_restore(
@@ -224,7 +227,7 @@ impl FileSource {
     pub fn open(&self, store: &Arc<Store>, near: &Path) -> anyhow::Result<FileReader> {
         let mut files = SavedFiles::default();
         for (address, is_sealed) in &self.folders {
-            files.folders.push((Place::parse(address)?, *is_sealed));
+            files.folders.push((Location::parse(address)?, *is_sealed));
         }
         Ok(FileReader {
             source: self.clone(),

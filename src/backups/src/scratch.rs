@@ -21,7 +21,7 @@ pub struct Scratch {
 impl Scratch {
     /// Makes one in `parent`, and removes those there that killed processes left.
     pub fn new(parent: &Path) -> anyhow::Result<Self> {
-        in_place(|| Self::create(parent))
+        run_blocking(|| Self::create(parent))
     }
 
     fn create(parent: &Path) -> anyhow::Result<Self> {
@@ -64,7 +64,7 @@ fn remove_abandoned(parent: &Path) {
 }
 
 /// Blocks on the disk, while another thread takes over the runtime's tasks: a node must answer when its disk hangs.
-fn in_place<T>(work: impl FnOnce() -> T) -> T {
+fn run_blocking<T>(work: impl FnOnce() -> T) -> T {
     match Handle::try_current().map(|it| it.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
@@ -76,7 +76,7 @@ impl Drop for Scratch {
         // NFS keeps the folder of an open file.
         self.lock = None;
         // After a signal, another thread may still be adding files.
-        in_place(|| (0..5).any(|_| fs::remove_dir_all(&self.folder).is_ok()));
+        run_blocking(|| (0..5).any(|_| fs::remove_dir_all(&self.folder).is_ok()));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Sealed backups: nobody reads them without the key, and a changed or cut one is refused.
+//! Authenticated encryption of backups. Modified or truncated files are rejected.
 //!
 //! ```text
 //! file    "ROOSTENC" | version u8 (1) | nonce (19 bytes) | part | part | …
@@ -28,7 +28,7 @@ const PART_BYTES: usize = 64 * 1024;
 const TAG_BYTES: usize = 16;
 const HEAD_BYTES: usize = MAGIC.len() + 1 + NONCE_BYTES;
 
-/// The length of a sealed file with so many bytes of content.
+/// The encrypted size of `len` bytes.
 pub(crate) fn sealed_len(len: u64) -> u64 {
     HEAD_BYTES as u64 + len + (len / PART_BYTES as u64 + 1) * TAG_BYTES as u64
 }
@@ -59,8 +59,8 @@ impl Key {
         let mut key = Zeroizing::new([0; 32]);
         let is_whole = digits.len() == 64 && digits.is_ascii();
         let read = is_whole
-            && key.iter_mut().enumerate().all(|(place, byte)| {
-                let pair = &digits[2 * place..2 * place + 2];
+            && key.iter_mut().enumerate().all(|(index, byte)| {
+                let pair = &digits[2 * index..2 * index + 2];
                 u8::from_str_radix(pair, 16).map(|read| *byte = read).is_ok()
             });
         if !read {
@@ -80,14 +80,14 @@ impl Key {
         Self::read(&folder.join(DIRECTORY_KEY)).ok()
     }
 
-    /// What a backup's uploaded files are encrypted with: its own key, or else for encrypted ones the directory's.
+    /// The key for a backup's uploaded files: its own key, or else for encrypted ones the directory's.
     #[doc(hidden)]
     pub fn for_files(
         backup: Option<&Self>,
-        place: &crate::Place,
+        location: &crate::Location,
         are_encrypted: bool,
     ) -> anyhow::Result<Option<Self>> {
-        let Some(folder) = place.folder().filter(|_| are_encrypted && backup.is_none()) else {
+        let Some(folder) = location.folder().filter(|_| are_encrypted && backup.is_none()) else {
             return Ok(backup.cloned());
         };
         if !folder.join(DIRECTORY_KEY).try_exists()? {
@@ -110,7 +110,7 @@ impl Key {
         Self::read(file)
     }
 
-    /// Tells keys apart without revealing them.
+    /// Identifies a key without revealing it.
     pub fn fingerprint(&self) -> String {
         let digest = Sha256::new().chain_update(MAGIC).chain_update(self.0.as_slice()).finalize();
         HEXLOWER.encode(&digest[..8])
@@ -322,7 +322,7 @@ mod tests {
         let file = |name: &str| folder.path().join(name);
         let key = Key::open_or_make(folder.path()).unwrap();
         for len in [0, 1, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 7] {
-            let plain: Vec<u8> = (0..len).map(|place| (place % 251) as u8).collect();
+            let plain: Vec<u8> = (0..len).map(|location| (location % 251) as u8).collect();
             fs::write(file("plain"), &plain).unwrap();
             seal(&key, &plain, &file("sealed"));
             assert!(is_sealed(&file("sealed")).unwrap() && !is_sealed(&file("plain")).unwrap());

@@ -14,7 +14,7 @@ use super::sealed::{Key, Opener, is_sealed};
 /// A file that can be read any number of times; it is open only meanwhile.
 #[derive(Debug, Clone)]
 pub struct Source {
-    /// What messages call it.
+    /// Its name in error messages.
     pub address: String,
     path: PathBuf,
     key: Option<Key>,

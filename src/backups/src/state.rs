@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use crate::list::List;
 use crate::place::{Content, move_into};
 use crate::sealed::{Sealer, create};
-use crate::{Key, Name, Place, SHARD, Scratch, Source, Stop, check_backup};
+use crate::{Key, Location, Name, SHARD, Scratch, Source, Stop, check_backup};
 
 /// A state whose beginning has arrived, which is enough to name it.
 #[doc(hidden)]
@@ -24,7 +24,7 @@ pub struct NewBackup<'a> {
     content: Content<'a>,
 }
 
-/// What was saved.
+/// The result of saving the state.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 #[non_exhaustive]
@@ -58,7 +58,7 @@ impl<'a> NewBackup<'a> {
     /// The backup appears under its name once every checksum is verified, and the list of its files is there.
     pub async fn save(
         self,
-        place: &Place,
+        location: &Location,
         name: &Name,
         [key, files_key]: [Option<&Key>; 2],
         scratch: &Scratch,
@@ -69,7 +69,7 @@ impl<'a> NewBackup<'a> {
         let produce = async {
             let files = verify_and_seal(self.content, key.cloned(), sealed).await?;
             *has_files =
-                List::of_state(name, files_key, files).put_pending(place, name, scratch).await?;
+                List::of_state(name, files_key, files).put_pending(location, name, scratch).await?;
             Ok(Bytes::new())
         };
         let output =
@@ -78,10 +78,10 @@ impl<'a> NewBackup<'a> {
                 Ok(piece)
             });
         let content = stream::select(output, produce.boxed().into_stream()).boxed();
-        match place.folder() {
-            None => place.upload(content, &name.text, stop).await?,
+        match location.folder() {
+            None => location.upload(content, &name.text, stop).await?,
             Some(folder) => tokio::select! {
-                written = write_file((place, folder), content, name, key) => written?,
+                written = write_file((location, folder), content, name, key) => written?,
                 why = stop => return Err(why),
             },
         }
@@ -114,11 +114,11 @@ async fn verify_and_seal(
         tee.to.finish()?;
         anyhow::Ok(files)
     };
-    Ok(try_join(feed, async { host::apart(read).await? }).await?.1)
+    Ok(try_join(feed, async { host::run_blocking(read).await? }).await?.1)
 }
 
 async fn write_file(
-    (place, folder): (&Place, &std::path::Path),
+    (location, folder): (&Location, &std::path::Path),
     mut content: Content<'_>,
     name: &Name,
     key: Option<&Key>,
@@ -128,19 +128,19 @@ async fn write_file(
         (scratch.file("draft"), || format!("{} can't be written", folder.display()));
     let mut file = create(&draft)?;
     while let Some(piece) = content.try_next().await? {
-        place.check_space(piece.len() as u64, false)?;
+        location.check_space(piece.len() as u64, false)?;
         file = host::blocking(move || file.write_all(&piece).map(|()| file))
             .await
             .with_context(failed)?;
     }
     host::blocking(move || file.sync_all()).await.with_context(failed)?;
     let written = Source::new("the new file", &draft, || key.cloned().context("no key"))?;
-    host::apart(move || check_backup(&written)).await??;
+    host::run_blocking(move || check_backup(&written)).await??;
     let (folder, name) = (folder.to_owned(), name.text.clone());
-    host::apart(move || move_into(&folder, &draft, &name)).await?
+    host::run_blocking(move || move_into(&folder, &draft, &name)).await?
 }
 
-/// Passes on what is read from it.
+/// A reader that also forwards the bytes read.
 struct Tee {
     from: mpsc::Receiver<Bytes>,
     piece: Bytes,

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::hmac;
 
-/// What the nonce and the tag add.
+/// The size of the nonce and the tag.
 pub(super) const OVERHEAD_BYTES: u64 = NONCE_LEN as u64 + 16;
 
 fn cipher(key: &[u8; 32], name: &str) -> Option<LessSafeKey> {

@@ -48,12 +48,12 @@ const STALL: Duration = Duration::from_secs(30);
 const STALLS: u32 = 4;
 /// The smallest part that S3 accepts, so that a dropped connection costs little.
 const PART_BYTES: usize = 5 << 20;
-/// S3 accepts 10,000 parts, and the length is not known, so their size doubles after so many.
+/// S3 accepts 10,000 parts, and the length is not known, so their size doubles after this many.
 const PARTS_PER_SIZE: usize = 1_000;
 /// Parts that are uploaded at a time.
 const PARALLEL: usize = 2;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
-/// How long a process that is told to stop waits for the abort of its upload.
+/// How long a stopping process waits to abort its upload.
 pub const ABORT_GRACE: Duration = Duration::from_secs(10);
 
 /// A bucket and a prefix.

@@ -59,7 +59,7 @@ pub fn new_destination(url: String, encrypts: bool) -> Destination {
 pub struct S3Objects {
     /// The folders that were used last, with their connections.
     open: Mutex<Vec<(String, Arc<Bucket>)>>,
-    /// The archived object that was requested last, and what the service said.
+    /// The last requested archived object, and the service's error.
     archived: Mutex<Option<(ObjectName, String)>>,
     monitor: Arc<Monitor>,
 }
@@ -97,7 +97,7 @@ async fn request<T, F: Future<Output = Result<T, Error>>>(
     bucket.retry(send).await.map_err(cause)
 }
 
-/// Tells a missing object from a missing bucket, and from the 404 of a proxy.
+/// Distinguishes a missing object from a missing bucket, and from the 404 of a proxy.
 fn if_present<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
     match answer {
         Err(why @ Error::NotFound { .. }) if why.to_string().contains("NoSuchKey") => Ok(None),
@@ -118,8 +118,9 @@ impl ObjectStore for S3Objects {
         let path = bucket.prefix.child(name.as_str());
         let payload = match to.key {
             Some(key) => {
-                let encrypted =
-                    host::apart(move || encrypt(&key, &name, bytes.into())).await.map_err(cause)?;
+                let encrypted = host::run_blocking(move || encrypt(&key, &name, bytes.into()))
+                    .await
+                    .map_err(cause)?;
                 PutPayload::from_iter(encrypted.ok_or("it is too long to be encrypted")?)
             }
             None => bytes.into(),
@@ -144,7 +145,7 @@ impl ObjectStore for S3Objects {
         });
         let Some(bytes) = found.await? else { return Ok(None) };
         let Some(key) = from.key else { return Ok(Some(bytes)) };
-        host::apart(move || Some(decrypt(&key, &name, bytes.into()).unwrap_or_default()))
+        host::run_blocking(move || Some(decrypt(&key, &name, bytes.into()).unwrap_or_default()))
             .await
             .map_err(cause)
     }

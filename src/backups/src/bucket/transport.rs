@@ -72,7 +72,7 @@ pub(super) fn is_true(value: &str) -> bool {
 pub(super) struct Connector {
     /// The stall timeout.
     pub(super) stall: Duration,
-    /// Whether the backups' monitor is told of each request.
+    /// Whether the backups' monitor is notified of each request.
     pub(super) is_for_backups: bool,
 }
 
