@@ -22,7 +22,7 @@ pub const IMPORT_LOOKUP_PATH: &str = "/v1/import-lookup";
 pub const CONVERSATION_EXPORT_PATH: PathTemplate<1> =
     PathTemplate::new("/v1/conversations/{id}/export");
 
-/// Most users, relations and conversations in one request, together.
+/// Maximum users, relations and conversations in one request, together.
 pub const MAX_IMPORT_ENTRIES: usize = 100;
 
 /// The key under which a group or channel without one is exported. Other clusters have the same IDs, but not at the same times.
