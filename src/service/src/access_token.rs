@@ -8,7 +8,7 @@ use tokio::time::Instant;
 /// A token is renewed this long before it expires, or at half of a shorter lifetime.
 const MARGIN: Duration = Duration::from_secs(4 * 60);
 /// The longest that a token is used.
-const LONGEST: Duration = Duration::from_secs(2 * 60 * 60);
+const MAX_LIFETIME: Duration = Duration::from_secs(2 * 60 * 60);
 /// How long a failure is cached, so that callers do not each wait for their own.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -36,7 +36,9 @@ impl<E: Clone> AccessToken<E> {
             return result.clone();
         }
         let (result, usable) = match fetch.await {
-            Ok((token, life)) => (Ok(token), (life - MARGIN.min(life / 2)).min(LONGEST)),
+            Ok((token, lifetime)) => {
+                (Ok(token), (lifetime - MARGIN.min(lifetime / 2)).min(MAX_LIFETIME))
+            }
             Err(why) => (Err(why), PAUSE),
         };
         *known = Some((result.clone(), Instant::now() + usable));

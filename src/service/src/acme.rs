@@ -22,7 +22,7 @@ use roost_cluster::jobs::{self, Job};
 use roost_outbound::{Backoff, Problem, Scope};
 use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::de::DeserializeOwned;
@@ -68,8 +68,8 @@ const PROOFS: &str = "acme-proofs";
 const ORDER: &str = "acme-order";
 const HOLD: &str = "acme-hold";
 
-fn about(name: &str) -> About {
-    About::Setting(SettingId::new(name).expect("a short name"))
+fn metadata_key(name: &str) -> MetadataKey {
+    MetadataKey::Setting(SettingId::new(name).expect("a short name"))
 }
 
 /// Starts serving the cluster's certificate, and ordering it on the leader.
@@ -97,15 +97,15 @@ async fn renew(service: &Service, shown: &Certificates) {
             let problem = match need(service).await {
                 // The cluster cannot be read now, which says nothing about the certificate.
                 Err(_) => shown.problem(),
-                Ok(Need::Nothing) => {
+                Ok(Action::Nothing) => {
                     // If this fails, the next round tries again.
                     let _ = clean_up(service).await;
                     None
                 }
-                Ok(Need::Wait(Hold { until_ms, reason, .. })) => {
+                Ok(Action::Wait(Hold { until_ms, reason, .. })) => {
                     Some(format!("{reason}; the next attempt is at {}", date(until_ms)))
                 }
-                Ok(Need::Certificate) => {
+                Ok(Action::Certificate) => {
                     let outcome = Box::pin(Attempt::run(service, shown)).await;
                     if outcome.is_ok() {
                         tracing::info!("a certificate for {names} was issued");
@@ -132,21 +132,21 @@ async fn renew(service: &Service, shown: &Certificates) {
     service.health.of(ACME, "").device("", (), None);
 }
 
-/// What the leader has to do.
-enum Need {
+/// The leader's next action.
+enum Action {
     Nothing,
     Wait(Hold),
     Certificate,
 }
 
-async fn need(service: &Service) -> Result<Need, Failure> {
+async fn need(service: &Service) -> Result<Action, Failure> {
     if !is_due(service).await? {
-        return Ok(Need::Nothing);
+        return Ok(Action::Nothing);
     }
     // A new leader may not have applied what the last one stored.
     service.cluster.read_barrier(service.deadline()).await?;
     if !is_due(service).await? {
-        return Ok(Need::Nothing);
+        return Ok(Action::Nothing);
     }
     let now_ms = service.cluster.unix_ms();
     let hold = get::<Hold>(service, HOLD).await?.filter(|hold| {
@@ -154,7 +154,7 @@ async fn need(service: &Service) -> Result<Need, Failure> {
         hold.request == order::request(&service.options)
             && (now_ms..now_ms + 2 * LONGEST_HOLD_MS).contains(&hold.until_ms)
     });
-    Ok(hold.map_or(Need::Certificate, Need::Wait))
+    Ok(hold.map_or(Action::Certificate, Action::Wait))
 }
 
 /// Whether a certificate is to be ordered: there is none, the names or the directory changed, or it is time to renew.
@@ -192,7 +192,7 @@ async fn clean_up(service: &Service) -> Result<(), Failure> {
 
 /// Serves the stored certificate and challenge responses.
 async fn show(service: &Service, shown: &Certificates) {
-    let (mut answered, mut taken, mut told) = (Proofs::default(), None, None);
+    let (mut answered, mut taken, mut reported) = (Proofs::default(), None, None);
     while jobs::tick().await {
         let proofs = get::<Proofs>(service, PROOFS).await.map(Option::unwrap_or_default);
         // Each challenge response needs a new key. Those of a failed order stay until the next order.
@@ -206,13 +206,13 @@ async fn show(service: &Service, shown: &Certificates) {
         let found = stored::load(service).await.ok().flatten();
         if let Some(found) = found.filter(|found| taken.as_ref() != Some(found)) {
             // A rejected certificate is retried: it may become valid.
-            match take_up(shown, &found, &service.options.acme_domains)
+            match install(shown, &found, &service.options.acme_domains)
                 .map_err(|why| why.to_string())
             {
-                Ok(()) => (taken, told) = (Some(found), None),
-                Err(why) if told.as_ref() != Some(&why) => {
+                Ok(()) => (taken, reported) = (Some(found), None),
+                Err(why) if reported.as_ref() != Some(&why) => {
                     tracing::warn!("the certificate that was issued is not used: {why}");
-                    told = Some(why);
+                    reported = Some(why);
                 }
                 Err(_) => {}
             }
@@ -220,7 +220,7 @@ async fn show(service: &Service, shown: &Certificates) {
     }
 }
 
-fn take_up(shown: &Certificates, issued: &Issued, names: &[String]) -> Result<(), Failure> {
+fn install(shown: &Certificates, issued: &Issued, names: &[String]) -> Result<(), Failure> {
     Ok(shown.show(issued.chain()?, issued.key()?, names)?)
 }
 
@@ -238,7 +238,7 @@ fn answer(
 }
 
 async fn get<T: DeserializeOwned>(service: &Service, name: &str) -> Result<Option<T>, Failure> {
-    Ok(read(service, about(name)).await.map_err(|why| why.message)?)
+    Ok(read(service, metadata_key(name)).await.map_err(|why| why.message)?)
 }
 
 async fn set<T: Serialize + DeserializeOwned, R>(
@@ -246,6 +246,6 @@ async fn set<T: Serialize + DeserializeOwned, R>(
     name: &str,
     edit: impl Fn(&mut Option<T>) -> R,
 ) -> Result<R, Failure> {
-    let changed = change(service, about(name), |value| Ok::<_, ErrorBody>(edit(value)));
+    let changed = change(service, metadata_key(name), |value| Ok::<_, ErrorBody>(edit(value)));
     changed.await.map_err(|why| why.message.into())
 }

@@ -23,7 +23,7 @@ use roost_config::keys::{
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Rejection;
 use roost_storage::model::SettingId;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use roost_storage::version;
 use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, Serialize};
@@ -64,7 +64,7 @@ struct Rotation {
 }
 
 impl Setting {
-    /// What nodes are to trust; the first one signs.
+    /// The trusted CA certificates. The first one signs.
     fn trusted(&self) -> Vec<CertificateDer<'static>> {
         from_pem(&match &self.rotation {
             None => self.current.clone(),
@@ -74,7 +74,7 @@ impl Setting {
     }
 
     /// False if the operator has given the nodes altogether different keys since.
-    fn is_about(&self, keys: &ClusterKeys) -> bool {
+    fn applies_to(&self, keys: &ClusterKeys) -> bool {
         self.trusted().iter().any(|ca| keys.trusted().contains(ca))
     }
 
@@ -93,8 +93,8 @@ impl Setting {
 }
 
 /// The setting's metadata key.
-pub fn about() -> About {
-    About::Setting(SettingId::new("authority").expect("a short name"))
+pub fn about() -> MetadataKey {
+    MetadataKey::Setting(SettingId::new("authority").expect("a short name"))
 }
 
 fn members(service: &Service) -> BTreeSet<NodeId> {
@@ -108,7 +108,7 @@ pub async fn with_keys<T: Send + 'static, E: From<KeyError> + Send + 'static>(
 ) -> Result<T, E> {
     let folder = service.options.keys.clone().unwrap_or_default();
     let (data, path) = (service.options.data.clone().unwrap_or_default(), folder.clone());
-    let done = host::apart(move || work(ClusterKeys::open(&folder)?.of_node(&data)?)).await;
+    let done = host::run_blocking(move || work(ClusterKeys::open(&folder)?.of_node(&data)?)).await;
     done.map_err(|source| KeyError::Io { action: "read", path, source })?
 }
 
@@ -166,26 +166,26 @@ pub(crate) fn start_job(service: &Arc<Service>, in_use: InUse) {
 
 /// Keeps this node's keys and certificates in line with the cluster's.
 async fn follow(service: &Arc<Service>, in_use: &mut InUse) {
-    let (mut pause, mut looks) = (POLL_INTERVAL, 0);
+    let (mut pause, mut polls) = (POLL_INTERVAL, 0);
     while jobs::tick_after(pause).await {
-        pause = match jobs::report(look(service, in_use).await) {
+        pause = match jobs::report(poll(service, in_use).await) {
             Some(true) => POLL_INTERVAL,
-            _ if looks < STARTUP_POLLS => STARTUP_POLL_INTERVAL,
+            _ if polls < STARTUP_POLLS => STARTUP_POLL_INTERVAL,
             _ => FAST_POLL_INTERVAL,
         };
-        looks += 1;
+        polls += 1;
     }
 }
 
 /// Does any pending work. Returns whether none is left.
-async fn look(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
+async fn poll(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
     let mut keys = match read_keys(service).await {
         // An application that embeds the node manages its keys.
         Err(KeyError::Missing { .. }) => return Ok(true),
         keys => keys?,
     };
     let read = |keys: &ClusterKeys| {
-        stored::<Setting>(service, &about()).map(|it| it.filter(|it| it.is_about(keys)))
+        stored::<Setting>(service, &about()).map(|it| it.filter(|it| it.applies_to(keys)))
     };
     // There is no state to read while a snapshot is installed.
     let Ok(mut setting) = read(&keys) else { return Ok(false) };
@@ -195,8 +195,8 @@ async fn look(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
             return Ok(false);
         }
         setting = read(&keys).map_err(|why| anyhow!(why.message))?;
-        let wanted = setting.as_ref().map(Setting::trusted).unwrap_or_default();
-        keys = with_keys(service, move |keys| keys.trust(&wanted)).await?;
+        let requested = setting.as_ref().map(Setting::trusted).unwrap_or_default();
+        keys = with_keys(service, move |keys| keys.trust(&requested)).await?;
     }
     let rotation = setting.as_ref().and_then(|it| it.rotation.as_ref());
     // The old authority's key may be kept off all nodes, or lost.
@@ -255,7 +255,7 @@ pub(crate) fn shown_rotation(service: &Service) -> Option<CaRotation> {
 pub async fn shown(service: &Service) -> Result<Ca, ErrorBody> {
     service.cluster.read_barrier(service.deadline()).await.map_err(|why| submit_error(&why))?;
     let keys = read_keys(service).await.map_err(internal)?;
-    let setting = stored::<Setting>(service, &about())?.filter(|it| it.is_about(&keys));
+    let setting = stored::<Setting>(service, &about())?.filter(|it| it.applies_to(&keys));
     let trusted = setting.map_or_else(|| keys.trusted().to_vec(), |it| it.trusted());
     Ok(Ca {
         fingerprint: trusted.first().map(fingerprint).unwrap_or_default(),
@@ -272,7 +272,7 @@ pub async fn start(service: &Service) -> Result<(), ErrorBody> {
         return Err(submit_error(&SubmitError::Rejected(Rejection::NotYet(MIN_VERSION))));
     }
     let keys = read_keys(service).await.map_err(internal)?;
-    let own = |setting: &Option<Setting>| setting.clone().filter(|it| it.is_about(&keys));
+    let own = |setting: &Option<Setting>| setting.clone().filter(|it| it.applies_to(&keys));
     if own(&stored(service, &about())?).is_some_and(|it| it.rotation.is_some()) {
         return Ok(());
     }

@@ -68,8 +68,8 @@ pub(crate) fn mark_out(mark: Mark) -> CompactString {
 /// Decodes a resume token; `None` if it is not in the format of [`mark_out`].
 pub(crate) fn mark_in(text: &str) -> Option<Mark> {
     let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
-    let (life, at) = bytes.split_first_chunk()?;
-    Some(Mark { life: u64::from_be_bytes(*life), at: u64::from_be_bytes(at.try_into().ok()?) })
+    let (epoch, at) = bytes.split_first_chunk()?;
+    Some(Mark { life: u64::from_be_bytes(*epoch), at: u64::from_be_bytes(at.try_into().ok()?) })
 }
 
 #[cfg(test)]

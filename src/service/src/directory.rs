@@ -1,4 +1,4 @@
-//! Lists of all users and conversations, and who is online.
+//! Lists users, conversations and online users.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,15 +28,15 @@ use crate::reads::page_limit;
 use crate::{Backend, Service, presence};
 
 /// Reads the `next` of an earlier page.
-fn place(after: Option<&str>) -> Result<Vec<u8>, ErrorBody> {
-    let place = URL_SAFE_NO_PAD.decode(after.unwrap_or_default()).ok();
-    let place = place.filter(|place| place.len() < MAX_KEY_BYTES);
-    place.ok_or_else(|| bad_request("`after` must be the `next` value of a previous page"))
+fn parse_cursor(after: Option<&str>) -> Result<Vec<u8>, ErrorBody> {
+    let position = URL_SAFE_NO_PAD.decode(after.unwrap_or_default()).ok();
+    let position = position.filter(|position| position.len() < MAX_KEY_BYTES);
+    position.ok_or_else(|| bad_request("`after` must be the `next` value of a previous page"))
 }
 
 /// Checks that a list has one filter at most, each within its limit.
 fn check_filters(filters: &[(&str, Option<&str>, usize)]) -> Result<(), ErrorBody> {
-    filters.iter().try_for_each(|(name, text, most)| check_text(name, *text, *most))?;
+    filters.iter().try_for_each(|(name, text, max)| check_text(name, *text, *max))?;
     let mut given = filters.iter().filter(|(_, text, _)| text.is_some());
     match (given.next(), given.next()) {
         (Some((one, ..)), Some((other, ..))) => {
@@ -58,12 +58,14 @@ impl Service {
             ("prefix", prefix.as_deref(), MAX_ID_BYTES),
             ("name_prefix", name_prefix.as_deref(), MAX_NAME_BYTES),
         ])?;
-        let (after, limit) = (place(after.as_deref())?, page_limit(limit)?);
+        let (after, limit) = (parse_cursor(after.as_deref())?, page_limit(limit)?);
         let applied = self.ready_to_list(local, name_prefix.is_some()).await?;
         let found = self.reads.view(move |view| {
             let by_id = Prefix::Id(prefix.as_deref().unwrap_or_default());
             let Listing { ids, next } = match name_prefix.as_deref().map(NamePrefix::new) {
-                Some(wanted) => view.users_by_name(&|name| wanted.skip(name), &after, limit)?,
+                Some(requested) => {
+                    view.users_by_name(&|name| requested.skip(name), &after, limit)?
+                }
                 None => view.list_users(by_id, &after, limit)?,
             };
             let users =
@@ -88,15 +90,15 @@ impl Service {
             ("prefix", prefix.as_deref(), MAX_ID_BYTES),
             ("name_prefix", name_prefix.as_deref(), MAX_NAME_BYTES),
         ])?;
-        let (after, limit) = (place(after.as_deref())?, page_limit(limit)?);
+        let (after, limit) = (parse_cursor(after.as_deref())?, page_limit(limit)?);
         let applied = self.ready_to_list(local, name_prefix.is_some()).await?;
         let found = self.reads.view(move |view| {
             let by_id = Prefix::Id(prefix.as_deref().unwrap_or_default());
             let prefix = key_prefix.as_deref().map_or(by_id, Prefix::Key);
             let Listing { ids, next } = match (key, name_prefix.as_deref().map(NamePrefix::new)) {
                 (Some(key), _) => Listing { ids: Vec::from_iter(view.keyed(&key)?), next: None },
-                (_, Some(wanted)) => {
-                    view.conversations_by_name(&|name| wanted.skip(name), &after, limit)?
+                (_, Some(requested)) => {
+                    view.conversations_by_name(&|name| requested.skip(name), &after, limit)?
                 }
                 _ => view.list_conversations(prefix, &after, limit)?,
             };
@@ -110,7 +112,7 @@ impl Service {
 
     /// Waits until a list may be read; returns the log index that it reflects.
     async fn ready_to_list(&self, local: bool, is_by_name: bool) -> Result<u64, ErrorBody> {
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         if is_by_name && !self.reads.view(|view| view.has_all_names()).await? {
             let message =
                 "names are indexed once all nodes are upgraded, and that has not finished yet";
@@ -147,7 +149,7 @@ impl Service {
         users: BTreeSet<UserId>,
         local: bool,
     ) -> Result<BTreeMap<String, UserPresence>, ErrorBody> {
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         let mut online = presence::online_out(presence::online(self, &users).await);
         let now_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
@@ -164,9 +166,9 @@ impl Service {
 }
 
 fn user_entry(view: &View<'_>, user: UserId) -> Result<UserEntry, Fault> {
-    let profile = view.note(&MetadataKey::User(user.clone()))?;
+    let profile = view.metadata(&MetadataKey::User(user.clone()))?;
     Ok(UserEntry {
-        profile: profile.and_then(|note| decode_profile(&note)).unwrap_or_default(),
+        profile: profile.and_then(|record| decode_profile(&record)).unwrap_or_default(),
         suspended: view.access(&user)?.suspended_at_ms.is_some(),
         last_seen_at_ms: view.last_seen_ms(&user)?,
         id: user.into(),

@@ -1,4 +1,4 @@
-//! What clients are told when something is refused or fails.
+//! Maps rejections and failures to client errors.
 
 use roost_cluster::SubmitError;
 use roost_config::quote::abridge;
@@ -10,7 +10,7 @@ use roost_storage::command::Rejection;
 pub const OVERLOADED_RETRY_MS: u64 = 500;
 
 /// Retry delay when a disk is full, in milliseconds.
-const NO_ROOM_RETRY_MS: u64 = 5_000;
+const DISK_FULL_RETRY_MS: u64 = 5_000;
 
 /// An error with its code's own `retry`, and a message of bounded length.
 pub fn error(code: ErrorCode, message: impl Into<String>) -> ErrorBody {
@@ -45,7 +45,7 @@ pub fn submit_error(why: &SubmitError) -> ErrorBody {
             error(ErrorCode::Overloaded, why.to_string()).after_ms(OVERLOADED_RETRY_MS)
         }
         SubmitError::NoRoom(_) => {
-            error(ErrorCode::Overloaded, why.to_string()).after_ms(NO_ROOM_RETRY_MS)
+            error(ErrorCode::Overloaded, why.to_string()).after_ms(DISK_FULL_RETRY_MS)
         }
         SubmitError::RateLimited => {
             error(ErrorCode::RateLimited, why.to_string()).after_ms(OVERLOADED_RETRY_MS)
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_work_later_says_so() {
+    fn transient_errors_are_retryable() {
         for why in [
             SubmitError::NotAvailable,
             SubmitError::DeadlineExceeded,

@@ -106,7 +106,7 @@ pub const BACKUP_DRAFTS: &str = "backup.tmp";
 pub struct Service {
     /// The replicated state. It is private, so that no adapter can bypass the checks.
     cluster: Cluster,
-    /// Who is connected here.
+    /// This node's connected sessions.
     hub: Arc<Hub>,
     /// The keys for tokens.
     auth: Auth,
@@ -117,7 +117,7 @@ pub struct Service {
     pub options: EdgeOptions,
     /// Queries of the local store.
     pub reads: Reads,
-    /// What `/metrics` shows.
+    /// The metrics served at `/metrics`.
     pub metrics: Metrics,
     /// Set if the node exports traces.
     pub traces: Option<Traces>,
@@ -141,7 +141,7 @@ pub struct Service {
     uploading: tokio::sync::Mutex<()>,
     /// How far a restored node is with its files.
     restoring: parking_lot::Mutex<Option<roost_api::Warning>>,
-    paces: policies::rates::Paces,
+    rate_limiters: policies::rates::RateLimiters,
     links: admin::Links,
     check: admin::Check,
     /// Called, on a thread that may block, when the store has passed a full check.
@@ -154,7 +154,7 @@ pub struct Service {
 /// Why the service could not start.
 #[derive(Debug)]
 pub enum StartError {
-    /// What `webhook_authorities` names is no certificate.
+    /// `webhook_authorities` names an invalid certificate.
     Authority(String),
     /// Traces can't be sent as the `OTEL_` variables say.
     Traces(String),
@@ -235,7 +235,7 @@ impl Service {
             changing_settings: tokio::sync::Mutex::default(),
             uploading: tokio::sync::Mutex::default(),
             restoring: None.into(),
-            paces: policies::rates::Paces::default(),
+            rate_limiters: policies::rates::RateLimiters::default(),
             links: admin::Links::default(),
             check: admin::Check::default(),
             on_check_passed: OnceLock::new(),
@@ -259,9 +259,18 @@ impl Service {
         Instant::now() + self.options.request_timeout
     }
 
+    /// Waits until this node has applied every write that was committed before the call.
+    pub(crate) async fn read_barrier(&self) -> Result<(), roost_protocol::ErrorBody> {
+        let barrier = self.cluster.read_barrier(self.deadline());
+        barrier.await.map(drop).map_err(|why| errors::submit_error(&why))
+    }
+
     /// Runs a read barrier, unless the caller accepts `local` state.
-    pub(crate) async fn refreshed(&self, local: bool) -> Result<(), roost_protocol::ErrorBody> {
-        if local { self.await_own_writes().await } else { webhooks::refresh(self).await }
+    pub(crate) async fn read_barrier_unless(
+        &self,
+        local: bool,
+    ) -> Result<(), roost_protocol::ErrorBody> {
+        if local { self.await_own_writes().await } else { self.read_barrier().await }
     }
 
     /// Waits until this node shows every write that it has acknowledged. It asks no peer.
@@ -272,10 +281,10 @@ impl Service {
 
     /// The active state machine version.
     pub(crate) fn version(&self) -> u32 {
-        self.cluster.store().rules()
+        self.cluster.store().active_version()
     }
 
-    /// Refuses what only newer nodes know, until all are upgraded.
+    /// Rejects a request until the cluster has activated `version`.
     pub(crate) fn require_version(&self, version: u32) -> Result<(), roost_protocol::ErrorBody> {
         match self.version() >= version {
             true => Ok(()),
@@ -323,7 +332,7 @@ impl Service {
         self.jobs.stop();
         let gone = async {
             clients_gone.await;
-            presence::tell_moved(self).await;
+            presence::send_changes(self).await;
         };
         // Remaining clients are disconnected.
         let _ = timeout(grace, gone).await;

@@ -16,16 +16,18 @@ pub use crate::presence::MAX_WATCHED;
 
 /// Longest response of a filter or a bot, in bytes: some messages at their longest.
 pub const MAX_RECEIVER_RESPONSE_BYTES: usize = 2 * 1024 * 1024;
-/// An upload of at most so many bytes waits for no other user's. A download always gets pieces of this length.
+/// An upload of at most this many bytes waits for no other user's. A download always gets pieces of this length.
 pub const SMALL_TRANSFER_BYTES: usize = 128 * 1024;
-/// Most longer uploads at a node at once. Others wait.
+/// Maximum longer uploads at a node at once. Others wait.
 pub const MAX_TRANSFERS: usize = 256;
-/// Most uploads of one user at once, and most parts that are read for it. Others wait.
+/// Maximum uploads of one user at once, and most parts that are read for it. Others wait.
 pub const MAX_TRANSFERS_PER_USER: usize = 8;
-/// A transfer ends if fewer bytes than this move in [`TRANSFER_PATIENCE`].
+/// A transfer ends if fewer bytes than this move in [`TRANSFER_TIMEOUT`].
 pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
 /// The time for [`MIN_TRANSFER_BYTES`].
-pub const TRANSFER_PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+pub const TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
+/// The released name of [`TRANSFER_TIMEOUT`].
+pub const TRANSFER_PATIENCE: std::time::Duration = TRANSFER_TIMEOUT;
 /// Most signed URLs of one request.
 pub const MAX_FILE_URLS: usize = 100;
 /// How long a signed URL is valid at least, in milliseconds. It stays the same for as long.
@@ -34,11 +36,11 @@ pub const FILE_URL_MS: u64 = 10 * 60 * 1_000;
 pub const SIGNALS_PER_MINUTE: u32 = 600;
 /// Searches that a user may make at one node in a minute. All of them may come at once.
 pub const SEARCHES_PER_MINUTE: u32 = 120;
-/// Most searches that a node runs at once.
+/// Maximum searches that a node runs at once.
 pub const MAX_RUNNING_SEARCHES: usize = 2;
 /// Maximum queued searches per node.
 pub const MAX_WAITING_SEARCHES: usize = 32;
-/// Most members of a conversation in which a signal goes to all of them.
+/// Maximum members of a conversation in which a signal goes to all of them.
 pub const MAX_SIGNAL_MEMBERS: usize = 256;
 /// Calls of the filter that one user's streaming messages cause at a node in a second. As many may come at once.
 pub const FILTERED_PIECES_PER_SECOND: u32 = 10;
@@ -68,9 +70,9 @@ pub const MAX_PAUSE_REASON_BYTES: usize = 256;
 pub const MAX_OUTLET_NAME_BYTES: usize = 24;
 /// Longest text among a push sender's settings, in bytes.
 pub const MAX_PUSH_TEXT_BYTES: usize = 256;
-/// Most hosts that a Web Push sender allows.
+/// Maximum hosts that a Web Push sender allows.
 pub const MAX_PUSH_HOSTS: usize = 32;
-/// Most notifications of a sender that wait for devices that have failed.
+/// Maximum notifications of a sender that wait for devices that have failed.
 pub const MAX_PUSH_RETRIES: usize = 10_000;
 /// How long a notification is tried, in milliseconds.
 pub const MAX_PUSH_AGE_MS: u64 = 60 * 60 * 1_000;
@@ -88,24 +90,24 @@ pub const MAX_WECHAT_MEDIA_BYTES: usize = 32 * 1024 * 1024;
 pub const PROFILES_THAT_FIT: usize = 32;
 
 /// Rejects a field that is too long.
-pub(crate) fn check_bytes(name: &str, bytes: usize, most: usize) -> Result<(), ErrorBody> {
-    if bytes <= most {
+pub(crate) fn check_bytes(name: &str, bytes: usize, max: usize) -> Result<(), ErrorBody> {
+    if bytes <= max {
         return Ok(());
     }
-    Err(error(ErrorCode::TooLarge, format!("`{name}` is longer than {most} bytes")))
+    Err(error(ErrorCode::TooLarge, format!("`{name}` is longer than {max} bytes")))
 }
 
 /// [`check_bytes`] for an optional string.
-pub(crate) fn check_text(name: &str, text: Option<&str>, most: usize) -> Result<(), ErrorBody> {
-    check_bytes(name, text.map_or(0, str::len), most)
+pub(crate) fn check_text(name: &str, text: Option<&str>, max: usize) -> Result<(), ErrorBody> {
+    check_bytes(name, text.map_or(0, str::len), max)
 }
 
 /// Rejects a list with too many elements.
-pub(crate) fn check_count(name: &str, count: usize, most: usize) -> Result<(), ErrorBody> {
-    if count <= most {
+pub(crate) fn check_count(name: &str, count: usize, max: usize) -> Result<(), ErrorBody> {
+    if count <= max {
         return Ok(());
     }
-    Err(error(ErrorCode::TooLarge, format!("`{name}` has more than {most} elements")))
+    Err(error(ErrorCode::TooLarge, format!("`{name}` has more than {max} elements")))
 }
 
 /// Refuses `data` whose keys and values are too long together.

@@ -113,7 +113,7 @@ impl Service {
     ) -> Result<MembersPage, ErrorBody> {
         let MembersQuery { after, limit, local } = query;
         field("after", after.as_deref().map(user_id).transpose())?;
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         self.reads
             .members(None, build!(Members { conversation: id.into(), after, limit, applied: None }))
             .await

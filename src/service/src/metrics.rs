@@ -30,7 +30,7 @@ use self::certificate::CertificateMetrics;
 use self::files::FileMetrics;
 use self::jobs::JobMetrics;
 use self::latency::LatencyMetrics;
-use self::outlets::Outlets;
+use self::outlets::OutboundMetrics;
 use crate::process::ProcessCosts;
 use crate::timed::Timed;
 use crate::webhooks::delivery::{self, lag};
@@ -126,7 +126,7 @@ pub struct Metrics {
     pub certificate: CertificateMetrics,
     latency: LatencyMetrics,
     files: FileMetrics,
-    pub(crate) outlets: Outlets,
+    pub(crate) outbound: OutboundMetrics,
     pub(crate) search: search::SearchMetrics,
     acknowledged: Timed,
     synced: Timed,
@@ -176,7 +176,7 @@ impl Metrics {
             certificate: CertificateMetrics::default(),
             latency: LatencyMetrics::default(),
             files: FileMetrics::default(),
-            outlets: Outlets::default(),
+            outbound: OutboundMetrics::default(),
             search: search::SearchMetrics::default(),
             acknowledged: Timed::default(),
             synced: Timed::default(),
@@ -306,7 +306,7 @@ impl Metrics {
         self.certificate.register(r);
         self.latency.register(r);
         self.files.register(r);
-        self.outlets.register(r);
+        self.outbound.register(r);
         self.search.register(r);
         r.register(
             "acknowledge_seconds",
@@ -343,7 +343,7 @@ impl Metrics {
         );
     }
 
-    /// Counts an answer.
+    /// Counts a response.
     pub fn answered(&self, operation: Option<RequestKind>, error: Option<ErrorCode>) {
         if let (Some(operation), None) = (operation, error) {
             self.done[operation.index()].inc();
@@ -354,8 +354,7 @@ impl Metrics {
         self.requests.get_or_create(&RequestLabels { operation, code }).inc();
     }
 
-    /// Counts an HTTP answer. `route` is the route's pattern, not what was asked for: labels are
-    /// bounded.
+    /// Counts an HTTP response. `route` is the pattern, not the path, to bound label cardinality.
     pub fn http_answered(&self, method: &str, route: &str, status: u16) {
         let (method, route) = (method.to_owned(), route.to_owned());
         self.http.get_or_create(&HttpLabels { method, route, status }).inc();
@@ -449,7 +448,7 @@ impl Metrics {
         self.clock_wrong.set(u64::from(status.time.clock == ClockTrust::Contradicted));
         self.settled_ms.set(status.time.settled_ms);
         self.alarm.set(u64::from(status.alarm.is_some()));
-        self.data_limit.set(status.room.map_or(0, |room| room.most));
+        self.data_limit.set(status.room.map_or(0, |space| space.most));
         self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
         self.jobs.refresh(cluster);
         let behind = |ahead: Option<u64>, at| ahead.unwrap_or(0).saturating_sub(at);

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use url::Url;
 
 /// Minimum connections of each kind, however low the open file limit is.
-const FEW: usize = 8;
+const MIN_CONNECTIONS: usize = 8;
 /// Scaled for slow links, this gives a request the time for several elections. Clients wait for it, so it grows late.
 const BASE_REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -37,7 +37,7 @@ pub struct EdgeOptions {
     pub plain_http: PlainHttp,
     /// Files and URLs of the JWK sets whose tokens are accepted.
     pub token_jwks: Vec<String>,
-    /// What the settings leave open by not checking the issuer of those tokens.
+    /// The warning to show if those tokens' issuer is not checked.
     pub unchecked_issuer: Option<String>,
     /// The HTTP proxy for requests to outside services.
     pub outbound_proxy: Option<Url>,
@@ -49,11 +49,11 @@ pub struct EdgeOptions {
     pub webhook_networks: Vec<IpNet>,
     /// PEM files with authorities for the certificates of webhooks' receivers, besides the system's.
     pub webhook_authorities: Vec<PathBuf>,
-    /// Where traces go.
+    /// The trace collector.
     pub otlp: Option<Otlp>,
     /// On `roost dev`, who kills the nodes that the chat page names.
     pub supervisor: Option<Supervisor>,
-    /// Most sessions at a time; a client beyond is told `overloaded`.
+    /// Maximum concurrent sessions. Further clients get `overloaded`.
     pub max_sessions: usize,
     /// Most WebSockets among them: each needs an open file.
     pub max_websockets: usize,
@@ -153,9 +153,9 @@ impl From<&NodeConfig> for EdgeOptions {
         let defaults = Self::on(config.listen);
         // Every TCP connection uses a file descriptor, and is of one of these three kinds.
         let files = open_files::for_clients();
-        let arrivals = (files / 8).clamp(FEW, defaults.max_arrivals);
-        let http = (files / 4).clamp(FEW, defaults.max_http_connections);
-        let websockets = files.saturating_sub(arrivals + http).max(FEW);
+        let arrivals = (files / 8).clamp(MIN_CONNECTIONS, defaults.max_arrivals);
+        let http = (files / 4).clamp(MIN_CONNECTIONS, defaults.max_http_connections);
+        let websockets = files.saturating_sub(arrivals + http).max(MIN_CONNECTIONS);
         let sessions = config.max_connections.unwrap_or(defaults.max_sessions);
         Self {
             data: Some(config.data.clone()),

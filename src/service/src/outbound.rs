@@ -61,8 +61,8 @@ pub(crate) fn warnings(service: &Service) -> Vec<Warning> {
                 true => ("rejected", format!("the credentials of `{name}` are rejected")),
                 false => ("failing", format!("{who} is failing")),
             };
-            let place = if destination.is_empty() { destination } else { destination + ", " };
-            let message = format!("{what}: {problem} ({place}{failed} of {of} recent {unit})");
+            let location = if destination.is_empty() { destination } else { destination + ", " };
+            let message = format!("{what}: {problem} ({location}{failed} of {of} recent {unit})");
             let mut warning =
                 Warning::new(&format!("{caller}_{code}"), message, problem.remedy, false);
             warning.name = Some(name.clone()).filter(|it| !it.is_empty());
@@ -77,7 +77,7 @@ pub(crate) fn receivers(options: &EdgeOptions) -> Reach {
     Reach::Within(options.webhook_networks.as_slice().into())
 }
 
-/// Where a vendor may be: on the internet, and perhaps where webhooks may.
+/// The addresses allowed for a vendor: public ones, and optionally those allowed for webhooks.
 pub(crate) fn vendors(options: &EdgeOptions, allows_private: bool) -> Reach {
     if allows_private {
         Reach::PublicOr(options.webhook_networks.as_slice().into())

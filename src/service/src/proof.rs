@@ -25,7 +25,7 @@ pub struct Admin(Backend);
 
 /// Shows that a caller has some rights.
 pub trait Proof: Sized {
-    /// The rights that it shows.
+    /// The rights that it proves.
     const RIGHTS: Rights;
 
     /// The proof for a caller.
@@ -143,7 +143,7 @@ impl Service {
     /// Refuses a token whose user was deleted, signed out or suspended, as far as this node knows.
     pub(crate) fn check_still_valid(&self, identity: &Identity) -> Result<(), ErrorBody> {
         if !identity.is_command_line() {
-            // Where the store can't be asked now, what needs it says so.
+            // If the store is unavailable, any operation that needs it reports that.
             if let Ok(Some(refusal)) = self.reads.deleted_token(identity) {
                 return Err(refusal);
             }

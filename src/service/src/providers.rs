@@ -40,7 +40,7 @@ struct Source {
     /// A URL or a file.
     location: String,
     /// Told when a token needs a key that is not known.
-    wanted: Notify,
+    key_requested: Notify,
     state: watch::Sender<State>,
 }
 
@@ -60,7 +60,7 @@ impl Providers {
     pub(crate) fn new(locations: &[String]) -> Self {
         let source = |location: &String| Source {
             location: location.clone(),
-            wanted: Notify::new(),
+            key_requested: Notify::new(),
             state: watch::Sender::default(),
         };
         Self(locations.iter().map(source).collect())
@@ -82,7 +82,7 @@ impl Source {
     async fn refresh(&self) -> bool {
         let mut state = self.state.subscribe();
         let fetches = state.borrow().fetches;
-        self.wanted.notify_one();
+        self.key_requested.notify_one();
         let settled = |now: &State| now.fetches > fetches || now.throttled || now.failure.is_some();
         let state = timeout(WAIT, state.wait_for(settled)).await;
         state.is_ok_and(|state| state.is_ok_and(|state| state.failure.is_none()))
@@ -94,8 +94,8 @@ impl Source {
         let mut failures = 0;
         loop {
             let location = &self.location;
-            let mut least = Duration::ZERO;
-            let found = look(http, location, &mut least).await;
+            let mut min = Duration::ZERO;
+            let found = read_key_set(http, location, &mut min).await;
             let taken = found.and_then(|set| verifier.accept_set(location, &set));
             let failure = taken.err().map(|why| format!("{location} {why}"));
             let problem =
@@ -118,7 +118,7 @@ impl Source {
                 *state = State { fetches, loaded, failure, throttled: !throttle.is_zero() };
             });
             if has_failed {
-                jobs::tick_after(BACKOFF.pause(failures, least)).await;
+                jobs::tick_after(BACKOFF.pause(failures, min)).await;
                 failures += 1;
                 continue;
             }
@@ -128,7 +128,7 @@ impl Source {
                 self.state.send_modify(|state| state.throttled = false);
             }
             // Either will do.
-            let _ = jobs::idle(timeout(POLL_INTERVAL, self.wanted.notified())).await;
+            let _ = jobs::idle(timeout(POLL_INTERVAL, self.key_requested.notified())).await;
         }
     }
 }
@@ -237,12 +237,12 @@ async fn follow(service: &Service, index: usize) {
 }
 
 /// Reads a set. `pause` becomes what the provider asks for.
-async fn look(http: &Client, source: &str, pause: &mut Duration) -> Result<String, String> {
+async fn read_key_set(http: &Client, source: &str, pause: &mut Duration) -> Result<String, String> {
     if !is_address(source) {
         return read(Path::new(source));
     }
     let unreached = |why| match why {
-        Error::TooLong(most) => format!("is longer than {most} bytes"),
+        Error::TooLong(max) => format!("is longer than {max} bytes"),
         why => format!("does not respond: {why}"),
     };
     let mut answer = http.send(get(source)).await.map_err(unreached)?;

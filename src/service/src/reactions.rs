@@ -85,7 +85,7 @@ pub(crate) fn reactions_out(stored: Vec<model::Reaction>) -> Vec<Reaction> {
         .collect()
 }
 
-/// Says which of a message's reactions are the reader's own.
+/// Marks the reader's own reactions on a message.
 pub(crate) fn mark_own(message: &mut Message, own: &[CompactString]) {
     for reaction in &mut message.reactions {
         reaction.mine = own.contains(&reaction.text);

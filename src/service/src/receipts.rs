@@ -51,7 +51,7 @@ impl Service {
     ) -> Result<ReadersPage, ErrorBody> {
         let ReadersQuery { unread, user, after, limit, local, .. } = query;
         let user = field("user", user.as_deref().map(user_id).transpose())?;
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         let request = build!(Readers { conversation: id.into(), seq, unread, after, limit });
         self.reads.readers(user, request).await
     }
@@ -92,7 +92,7 @@ impl Reads {
         Ok(build!(ReadersPage { read_count, unread_count, users, more: page.more, next, applied }))
     }
 
-    /// How much a user has not read.
+    /// A user's unread count.
     pub(crate) async fn unread(&self, user: UserId) -> Result<UnreadCount, ErrorBody> {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();

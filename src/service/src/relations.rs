@@ -63,7 +63,7 @@ impl Reads {
     }
 }
 
-/// What another user is to a user, for this one.
+/// Converts a stored relation to its protocol type.
 pub(crate) fn relation_out(user: model::UserId, relation: model::Relation) -> protocol::Relation {
     let model::Relation { contact, text, remark, blocks } = relation;
     let contact = match contact {

@@ -73,7 +73,7 @@ impl Service {
     ) -> Result<ReportsPage, ErrorBody> {
         let ReportsQuery { mut after, limit, local } = query;
         let limit = page_limit(limit)?;
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         let applied = self.cluster.applied();
         let found = self.reads.view(move |view| {
             let (mut reports, mut bytes) = (Vec::new(), 0);
@@ -102,7 +102,7 @@ impl Service {
         id: u64,
         freshness: Freshness,
     ) -> Result<Report, ErrorBody> {
-        self.refreshed(freshness.local).await?;
+        self.read_barrier_unless(freshness.local).await?;
         let found = self.reads.view(move |view| view.report(id)).await?;
         found.map(report_out).ok_or_else(|| error(ErrorCode::NotFound, "report not found"))
     }

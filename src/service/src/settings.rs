@@ -13,7 +13,7 @@ use futures_util::FutureExt as _;
 use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -40,36 +40,39 @@ async fn follow(service: &Service) {
 /// A setting, as this node has it; `None` if there is none.
 pub(crate) async fn read<T: DeserializeOwned>(
     service: &Service,
-    about: About,
+    key: MetadataKey,
 ) -> Result<Option<T>, ErrorBody> {
-    let note = service.reads.view(move |view| view.note(&about)).await?;
-    Ok(decode(note.as_ref()))
+    let record = service.reads.view(move |view| view.metadata(&key)).await?;
+    Ok(decode(record.as_ref()))
 }
 
 /// Like [`read`], but inline.
 pub(crate) fn stored<T: DeserializeOwned>(
     service: &Service,
-    about: &About,
+    key: &MetadataKey,
 ) -> Result<Option<T>, ErrorBody> {
-    Ok(decode(service.reads.note(about)?.as_ref()))
+    Ok(decode(service.reads.metadata(key)?.as_ref()))
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(note: Option<&Bytes>) -> Option<T> {
-    serde_json::from_slice(note?).ok()
+pub(crate) fn decode<T: DeserializeOwned>(record: Option<&Bytes>) -> Option<T> {
+    serde_json::from_slice(record?).ok()
 }
 
 /// Overwrites a setting for all nodes, or removes it. A value that depends on the old one needs [`change`].
 pub(crate) async fn keep<T: Serialize>(
     service: &Service,
-    about: About,
+    key: MetadataKey,
     value: Option<&T>,
 ) -> Result<(), ErrorBody> {
-    let done = service.propose(note(about, value)?, service.deadline()).await;
+    let done = service.propose(note(key, value)?, service.deadline()).await;
     done.map(drop).map_err(|why| submit_error(&why))
 }
 
 /// The command that sets or removes a metadata record.
-pub(crate) fn note<T: Serialize>(about: About, value: Option<&T>) -> Result<Command, ErrorBody> {
+pub(crate) fn note<T: Serialize>(
+    about: MetadataKey,
+    value: Option<&T>,
+) -> Result<Command, ErrorBody> {
     let value = value.map(serde_json::to_vec).transpose();
     let value = value.map_err(|why| bad_request(why.to_string()))?.map(Bytes::from);
     Ok(Command::Note { about, value })

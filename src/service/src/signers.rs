@@ -9,15 +9,13 @@ use roost_config::keys;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::limits::MAX_NOTE_BYTES;
 use roost_storage::model::SettingId;
-use roost_storage::note::About;
-use roost_storage::store::Store;
+use roost_storage::store::{MetadataKey, Store};
 use roost_storage::{Fault, Gather as _};
 
 use crate::Service;
 use crate::errors::{bad_request, error};
 use crate::settings::change::{Write, encode, swap, update};
 use crate::settings::{decode, stored};
-use crate::webhooks::refresh;
 
 /// Settings that hold keys, some forty each. The next one begins when one is full.
 const PAGES: usize = 16;
@@ -32,7 +30,7 @@ type Page = BTreeMap<String, String>;
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Signers(Vec<Page>);
 
-/// What is known of a key.
+/// A signing key's record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Key {
     /// The `x` of its JWK; empty once it is retired.
@@ -84,13 +82,13 @@ impl Signers {
             let used: usize = page.iter().map(|(kid, value)| bytes(kid, value)).sum();
             used + bytes(kid, &value) + SPARE_BYTES <= MAX_NOTE_BYTES
         };
-        let place = self.0.iter().position(fits).unwrap_or(self.0.len());
-        if place == PAGES {
+        let index = self.0.iter().position(fits).unwrap_or(self.0.len());
+        if index == PAGES {
             let message = "the cluster has too many token keys: retire those of removed nodes";
             return Err(error(ErrorCode::TooLarge, message));
         }
-        self.0.resize_with(self.0.len().max(place + 1), Page::new);
-        self.0[place].insert(kid.to_owned(), value);
+        self.0.resize_with(self.0.len().max(index + 1), Page::new);
+        self.0[index].insert(kid.to_owned(), value);
         Ok(())
     }
 
@@ -107,21 +105,22 @@ impl Signers {
     }
 }
 
-fn about(page: usize) -> About {
+fn metadata_key(page: usize) -> MetadataKey {
     let name = if page == 0 { "signers".to_owned() } else { format!("signers-{}", page + 1) };
-    About::Setting(SettingId::new(name).expect("a short name"))
+    MetadataKey::Setting(SettingId::new(name).expect("a short name"))
 }
 
 /// All keys, as this node has them.
 fn known(service: &Service) -> Result<Signers, ErrorBody> {
-    let pages = (0..PAGES).map_while(|page| stored(service, &about(page)).transpose());
+    let pages = (0..PAGES).map_while(|page| stored(service, &metadata_key(page)).transpose());
     pages.collect::<Result<_, _>>().map(Signers)
 }
 
 /// The names of the keys whose tokens a store accepts.
 pub fn valid_in(store: &Store) -> Result<Vec<String>, Fault> {
-    let notes = (0..PAGES).map_while(|page| store.view(|view| view.note(&about(page))).transpose());
-    let pages = notes.map(|note| Ok(decode(Some(&note?)).unwrap_or_default()));
+    let records = (0..PAGES)
+        .map_while(|page| store.view(|view| view.metadata(&metadata_key(page))).transpose());
+    let pages = records.map(|record| Ok(decode(Some(&record?)).unwrap_or_default()));
     let keys = Signers(pages.collect::<Result<_, Fault>>()?).keys().into_iter();
     Ok(keys.filter(|(_, key)| !key.is_retired()).map(|(kid, _)| kid).collect())
 }
@@ -131,20 +130,22 @@ fn plan(
     service: &Service,
     change: impl FnOnce(&mut Signers) -> Result<(), ErrorBody>,
 ) -> Result<(Write, ()), ErrorBody> {
-    let notes = (0..PAGES).map_while(|page| service.reads.note(&about(page)).transpose());
-    let notes: Vec<_> = notes.collect::<Result<_, _>>()?;
-    let old = Signers(notes.iter().map(|note| decode(Some(note)).unwrap_or_default()).collect());
+    let records =
+        (0..PAGES).map_while(|page| service.reads.metadata(&metadata_key(page)).transpose());
+    let records: Vec<_> = records.collect::<Result<_, _>>()?;
+    let old =
+        Signers(records.iter().map(|record| decode(Some(record)).unwrap_or_default()).collect());
     let mut new = old.clone();
     change(&mut new)?;
     let mut pages = new.0.iter().enumerate();
-    let Some((place, page)) = pages.find(|(place, page)| old.0.get(*place) != Some(page)) else {
+    let Some((index, page)) = pages.find(|(index, page)| old.0.get(*index) != Some(page)) else {
         return Ok((None, ()));
     };
-    Ok((swap(&about(place), notes.get(place).cloned(), Some(encode(page)?)), ()))
+    Ok((swap(&metadata_key(index), records.get(index).cloned(), Some(encode(page)?)), ()))
 }
 
 /// Accepts the tokens of the keys that this node knows of.
-pub(crate) fn take_up(service: &Service) -> Result<(), ErrorBody> {
+pub(crate) fn load_keys(service: &Service) -> Result<(), ErrorBody> {
     let keys = known(service)?.keys().into_iter().map(|(kid, key)| (kid, key.x));
     service.auth.follow_nodes(&keys.gather());
     Ok(())
@@ -153,12 +154,12 @@ pub(crate) fn take_up(service: &Service) -> Result<(), ErrorBody> {
 /// Publishes this node's keys where they are missing; whether none is missing any more.
 pub(crate) async fn follow(service: &Service) -> bool {
     let Ok(known) = known(service) else { return false };
-    note_retired(service, &known).await;
+    record_retired(service, &known).await;
     let node = service.cluster.node_id();
     for key in service.auth.signers() {
         let publish = |all: &mut Signers| all.publish(key.kid(), key.public_x(), node);
-        let mut wanted = known.clone();
-        if publish(&mut wanted).is_ok() && wanted == known {
+        let mut requested = known.clone();
+        if publish(&mut requested).is_ok() && requested == known {
             continue;
         }
         // Older state machine versions have no settings; the next poll retries.
@@ -177,7 +178,7 @@ pub(crate) async fn follow(service: &Service) -> bool {
 /// Publishes the key that this node signs with, if it has just joined: the other nodes would refuse its tokens.
 pub(crate) async fn ensure_published(service: &Service) -> Result<(), ErrorBody> {
     let kid = service.auth.signer().kid();
-    // The node's own key signs only once it is published, and older rules know no published keys.
+    // The node's own key signs only once it is published, and older versions have no published keys.
     let is_missing = service.auth.signers().next().is_some_and(|first| first.kid() == kid)
         && known(service).is_ok_and(|all| !all.0.is_empty() && !all.keys().contains_key(kid));
     if is_missing && !follow(service).await {
@@ -187,11 +188,11 @@ pub(crate) async fn ensure_published(service: &Service) -> Result<(), ErrorBody>
 }
 
 /// Records for local token signers that the key directory's key is retired.
-async fn note_retired(service: &Service, known: &Signers) {
+async fn record_retired(service: &Service, known: &Signers) {
     let shared = service.auth.signers().next().map(|key| key.kid().to_owned());
     let retired = shared.filter(|kid| known.keys().get(kid).is_some_and(Key::is_retired));
     let (Some(kid), Some(data)) = (retired, service.options.data.clone()) else { return };
-    let noted = host::apart(move || {
+    let noted = host::run_blocking(move || {
         if keys::is_retired(&data, &kid) { Ok(()) } else { keys::note_retired(&data, &kid) }
     });
     if let Ok(Err(why)) = noted.await {
@@ -201,7 +202,7 @@ async fn note_retired(service: &Service, known: &Signers) {
 
 /// All keys.
 pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
-    refresh(service).await?;
+    service.read_barrier().await?;
     known(service)
 }
 
@@ -235,7 +236,7 @@ mod tests {
         assert!(published > 500, "{published}");
         assert_eq!(all.keys().len(), published);
         assert!(all.0.iter().all(|page| encode(page).unwrap().len() <= MAX_NOTE_BYTES));
-        // Retired keys make room, and stay retired.
+        // Retired keys free their slots, and stay retired.
         (1..=4).for_each(|node| all.retire(&kid(node)).unwrap());
         all.publish(&kid(9_999), &x, 9_999).unwrap();
         all.publish(&kid(1), &x, 1).unwrap();

@@ -21,7 +21,7 @@ const SLICE: usize = 1_024;
 /// Before the next try, while the store cannot be read.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What the task has yet to do.
+/// The task's pending work.
 #[derive(Debug, Default)]
 pub(crate) struct Subscribers {
     pending: Mutex<Pending>,
@@ -30,19 +30,19 @@ pub(crate) struct Subscribers {
 
 #[derive(Debug, Default)]
 struct Pending {
-    /// Who came, went, or has other subscriptions.
+    /// Users who connected, disconnected or changed subscriptions.
     users: BTreeSet<UserId>,
     grown: BTreeSet<ConversationId>,
 }
 
 impl Subscribers {
-    /// Has these users indexed again.
+    /// Schedules these users for reindexing.
     pub(crate) fn changed<'a>(&self, users: impl IntoIterator<Item = &'a UserId>) {
         self.pending.lock().users.extend(users.into_iter().cloned());
         self.work.notify_one();
     }
 
-    /// Has a stream's subscribers woken.
+    /// Schedules a wake-up of a stream's subscribers.
     pub(crate) fn grew(&self, stream: &ConversationId) {
         self.pending.lock().grown.insert(stream.clone());
         self.work.notify_one();

@@ -23,7 +23,7 @@ struct Counted {
 }
 
 impl Timed {
-    /// Takes what was counted so far.
+    /// Copies the current counts.
     pub(crate) fn refresh(&self, timings: &Timings) {
         *self.0.lock() = Counted { seconds: timings.total_seconds(), counts: timings.counts() };
     }

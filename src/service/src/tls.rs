@@ -60,12 +60,12 @@ impl From<&NodeKeys> for Certificate {
 
 /// A certificate with its key, from the settings' files.
 #[derive(Debug)]
-struct Own {
+struct ConfiguredCertificate {
     key: Arc<CertifiedKey>,
     validity: Validity,
 }
 
-impl Own {
+impl ConfiguredCertificate {
     fn new(
         chain: Vec<CertificateDer<'static>>,
         key: PrivateKeyDer<'static>,
@@ -80,7 +80,7 @@ impl Own {
 #[derive(Debug)]
 pub struct Certificates {
     clusters: RwLock<Arc<CertifiedKey>>,
-    own: RwLock<Option<Own>>,
+    own: RwLock<Option<ConfiguredCertificate>>,
     /// Why that one could not be obtained or renewed, for the operator.
     problem: RwLock<Option<String>>,
     /// ACME challenge certificates, by domain.
@@ -98,11 +98,11 @@ impl Certificates {
         key: PrivateKeyDer<'static>,
         names: &[String],
     ) -> Result<(), String> {
-        self.replace(Own::new(chain, key)?, names).map(drop)
+        self.replace(ConfiguredCertificate::new(chain, key)?, names).map(drop)
     }
 
     /// Returns whether the certificate changed.
-    fn replace(&self, new: Own, names: &[String]) -> Result<bool, String> {
+    fn replace(&self, new: ConfiguredCertificate, names: &[String]) -> Result<bool, String> {
         let mut own = self.own.write();
         if let Some(old) = &*own {
             if old.key.cert == new.key.cert {
@@ -215,7 +215,7 @@ pub(crate) fn start(jobs: &Jobs, shown: Arc<Certificates>, files: TlsFiles) {
 async fn follow(certificates: &Certificates, files: &TlsFiles) {
     while jobs::tick().await {
         let asked = files.clone();
-        let Ok(found) = host::apart(move || read(&asked)).await else { return };
+        let Ok(found) = host::run_blocking(move || read(&asked)).await else { return };
         let file = files.certificate.display();
         let replaced = found.and_then(|found| {
             certificates.replace(found, &[]).map_err(|why| format!("{file} is not used: {why}"))
@@ -233,12 +233,12 @@ async fn follow(certificates: &Certificates, files: &TlsFiles) {
 /// Whether the files can be used, and if so, why clients would reject the certificate now.
 ///
 /// # Errors
-/// What is wrong with them, in words.
+/// A description of the problem.
 pub fn check(files: &TlsFiles) -> Result<Option<String>, String> {
     Ok(read(files)?.validity.check(host::unix_ms()).err())
 }
 
-fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
+fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<ConfiguredCertificate, String> {
     let text = |path: &PathBuf| {
         read_text(path).map_err(|why| format!("{} can't be read: {why}", path.display()))
     };
@@ -255,7 +255,7 @@ fn read(TlsFiles { certificate, key }: &TlsFiles) -> Result<Own, String> {
         };
         format!("{} {cause}", key.display())
     })?;
-    Own::new(chain, parsed)
+    ConfiguredCertificate::new(chain, parsed)
         .map_err(|why| format!("{} does not match {}: {why}", key.display(), certificate.display()))
 }
 

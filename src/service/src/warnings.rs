@@ -1,4 +1,4 @@
-//! What a node tells its operator in `GET /v1/cluster`. `roost status` and the console show each warning as it is.
+//! Operator warnings in `GET /v1/cluster`. `roost status` and the console show them verbatim.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::Service;
 use crate::tls::Certificates;
 use crate::tls::validity::date;
 
-/// What to do about a provider whose issuer is not checked.
+/// The remedy for a provider whose issuer is not checked.
 pub const SET_ISSUERS: &str = "Set token_issuers to the provider's `iss` value on every node; its tokens \
      then have user rights unless token_provider_rights grants more";
 

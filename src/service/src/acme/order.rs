@@ -38,7 +38,7 @@ use crate::{EdgeOptions, Service};
 /// Timeout for a stalled transfer.
 const STALL: Duration = Duration::from_secs(30);
 /// How long one attempt waits for the authority to validate and issue.
-const ATTEMPT: Duration = Duration::from_secs(120);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Minimum poll interval for an order.
 const POLL: Duration = Duration::from_secs(1);
 /// Time for a challenge response to reach all nodes before validation.
@@ -127,7 +127,7 @@ impl<'a> Attempt<'a> {
         let account = self.account().await?;
         let pending = match self.resumable(&account).await? {
             Some(pending) => pending,
-            None => self.place(&account).await?,
+            None => self.place_order(&account).await?,
         };
         let pem = self.complete(&account, &pending).await?;
         let issued = match self.examine(&pem, &pending) {
@@ -208,7 +208,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Places an order and stores it, before the authority issues anything for it.
-    async fn place(&self, account: &Account) -> Result<Pending, Failure> {
+    async fn place_order(&self, account: &Account) -> Result<Pending, Failure> {
         let options = &self.service.options;
         let names: Vec<_> = options.acme_domains.iter().cloned().map(Identifier::Dns).collect();
         let url = account.new_order(&NewOrder::new(&names)).await?.url().to_owned();
@@ -226,7 +226,7 @@ impl<'a> Attempt<'a> {
 
     /// Takes an order from whatever state it is in to its certificate chain, in PEM.
     async fn complete(&self, account: &Account, pending: &Pending) -> Result<String, Failure> {
-        let deadline = Instant::now() + ATTEMPT;
+        let deadline = Instant::now() + ATTEMPT_TIMEOUT;
         let mut answered = BTreeSet::new();
         while leads(self.service) {
             let mut order = account.order(pending.url.clone()).await?;

@@ -15,7 +15,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{Failure, about};
+use super::{Failure, metadata_key};
 use crate::Service;
 use crate::errors::bad_request;
 use crate::settings::change::update;
@@ -80,7 +80,7 @@ struct Rest {
 }
 
 /// The existing records, by name.
-type Notes = BTreeMap<String, Bytes>;
+type Records = BTreeMap<String, Bytes>;
 
 fn part(set: char, number: usize) -> String {
     format!("acme-chain-{set}{number}")
@@ -96,23 +96,23 @@ fn digest(bytes: &[u8]) -> String {
 }
 
 /// Collects the records through `read`.
-fn gather<E>(read: impl Fn(&str) -> Result<Option<Bytes>, E>) -> Result<Notes, E> {
-    let mut notes = Notes::new();
+fn gather<E>(read: impl Fn(&str) -> Result<Option<Bytes>, E>) -> Result<Records, E> {
+    let mut records = Records::new();
     for name in names() {
         if let Some(value) = read(&name)? {
-            notes.insert(name, value);
+            records.insert(name, value);
         }
     }
-    Ok(notes)
+    Ok(records)
 }
 
 /// The certificate, if a whole one is stored.
-fn assemble(notes: &Notes) -> Option<Issued> {
-    let Head { mut issued, rest, .. } = decode(notes.get(HEAD))?;
+fn assemble(records: &Records) -> Option<Issued> {
+    let Head { mut issued, rest, .. } = decode(records.get(HEAD))?;
     if let Some(Rest { set, parts, sha256 }) = rest {
         let mut joined = Vec::new();
         for number in 0..parts {
-            joined.extend_from_slice(notes.get(&part(set, number))?);
+            joined.extend_from_slice(records.get(&part(set, number))?);
         }
         let joined = String::from_utf8(joined).ok().filter(|it| digest(it.as_bytes()) == sha256)?;
         issued.chain.extend(joined.split(',').map(str::to_owned));
@@ -142,23 +142,30 @@ fn split(issued: &Issued, set: char) -> Result<Vec<(String, Bytes)>, String> {
 }
 
 /// The next write on the way to having `issued` and nothing else stored; `None` when that is so.
-fn next_write(notes: &Notes, issued: &Issued) -> Result<Option<(String, Option<Bytes>)>, String> {
-    let rest = decode::<Head>(notes.get(HEAD)).and_then(|head| head.rest);
-    if assemble(notes).as_ref() == Some(issued) {
+fn next_write(
+    records: &Records,
+    issued: &Issued,
+) -> Result<Option<(String, Option<Bytes>)>, String> {
+    let rest = decode::<Head>(records.get(HEAD)).and_then(|head| head.rest);
+    if assemble(records).as_ref() == Some(issued) {
         let used = rest.iter().flat_map(|rest| (0..rest.parts).map(|n| part(rest.set, n)));
         let used: Vec<_> = used.chain([HEAD.to_owned()]).collect();
-        return Ok(notes.keys().find(|name| !used.contains(name)).map(|name| (name.clone(), None)));
+        return Ok(records
+            .keys()
+            .find(|name| !used.contains(name))
+            .map(|name| (name.clone(), None)));
     }
     let free = if rest.is_some_and(|rest| rest.set == SETS[0]) { SETS[1] } else { SETS[0] };
     let mut writes = split(issued, free)?.into_iter();
-    let missing = writes.find(|(name, value)| notes.get(name) != Some(value));
+    let missing = writes.find(|(name, value)| records.get(name) != Some(value));
     Ok(missing.map(|(name, value)| (name, Some(value))))
 }
 
 /// The certificate, as this node has it.
 pub(super) async fn load(service: &Service) -> Result<Option<Issued>, Failure> {
-    let notes = service.reads.view(|view| gather(|name| view.note(&about(name)))).await;
-    Ok(assemble(&notes.map_err(|why| why.message)?))
+    let records =
+        service.reads.view(|view| gather(|name| view.metadata(&metadata_key(name)))).await;
+    Ok(assemble(&records.map_err(|why| why.message)?))
 }
 
 /// Stores a certificate for all nodes. A call after a failure continues where that one stopped.
@@ -167,9 +174,9 @@ pub(super) async fn save(service: &Service, issued: &Issued) -> Result<(), Failu
         let wrote = update(service, || {
             // Each write is planned from all records, so it depends on all of them.
             let version = service.cluster.store().settings_version().unwrap_or(0);
-            let notes = gather(|name| service.reads.note(&about(name)))?;
-            let write = next_write(&notes, issued).map_err(bad_request)?.map(|(name, value)| {
-                (Command::Note { about: about(&name), value }, Condition::Settings(version))
+            let records = gather(|name| service.reads.metadata(&metadata_key(name)))?;
+            let write = next_write(&records, issued).map_err(bad_request)?.map(|(name, value)| {
+                (Command::Note { about: metadata_key(&name), value }, Condition::Settings(version))
             });
             let wrote = write.is_some();
             Ok::<_, roost_protocol::ErrorBody>((write, wrote))
@@ -199,35 +206,35 @@ mod tests {
         let lets_encrypt = [869, 655, 682, 1_140];
         let chains: [&[usize]; 6] =
             [&lets_encrypt, &lets_encrypt, &[24_000], &[4_096; 5], &[500, 500], &lets_encrypt];
-        let (mut notes, mut old) = (Notes::new(), None);
+        let (mut records, mut old) = (Records::new(), None);
         for (fill, sizes) in (0..).zip(chains) {
             // An earlier leader got one write far with another certificate.
-            let (name, value) = next_write(&notes, &issued(99, &[9_000])).unwrap().unwrap();
-            notes.insert(name, value.unwrap());
+            let (name, value) = next_write(&records, &issued(99, &[9_000])).unwrap().unwrap();
+            records.insert(name, value.unwrap());
             let new = issued(fill, sizes);
-            while let Some((name, value)) = next_write(&notes, &new).unwrap() {
+            while let Some((name, value)) = next_write(&records, &new).unwrap() {
                 assert!(value.as_ref().is_none_or(|value| value.len() <= MAX_NOTE_BYTES));
                 assert!(names().any(|known| known == name));
                 match value {
-                    Some(value) => notes.insert(name, value),
-                    None => notes.remove(&name),
+                    Some(value) => records.insert(name, value),
+                    None => records.remove(&name),
                 };
-                let found = assemble(&notes);
+                let found = assemble(&records);
                 assert!(found == old || found.as_ref() == Some(&new));
             }
-            assert_eq!(notes.len(), split(&new, 'a').unwrap().len(), "nothing is left over");
+            assert_eq!(records.len(), split(&new, 'a').unwrap().len(), "nothing is left over");
             old = Some(new);
-            assert_eq!(assemble(&notes), old);
+            assert_eq!(assemble(&records), old);
         }
-        assert!(next_write(&notes, &issued(1, &[25_000])).unwrap_err().contains("24576 bytes"));
+        assert!(next_write(&records, &issued(1, &[25_000])).unwrap_err().contains("24576 bytes"));
     }
 
     #[test]
     fn the_stored_forms_are_pinned() {
-        let notes = |all: &[(&str, &'static str)]| -> Notes {
+        let records = |all: &[(&str, &'static str)]| -> Records {
             all.iter().map(|(name, value)| ((*name).to_owned(), Bytes::from(*value))).collect()
         };
-        let older = assemble(&notes(&[(HEAD, r#"{"chain":["AA=="],"key":"AQ=="}"#)])).unwrap();
+        let older = assemble(&records(&[(HEAD, r#"{"chain":["AA=="],"key":"AQ=="}"#)])).unwrap();
         assert_eq!((older.chain.len(), &older.origin), (1, &Origin::default()));
         let head = r#"{"version":1,"chain":["AA=="],"key":"AQ==","directory":null,"obtained_ms":0,"rest":null}"#;
         assert_eq!(split(&older, 'a').unwrap(), [(HEAD.to_owned(), Bytes::from(head))]);
@@ -235,7 +242,7 @@ mod tests {
         let head = r#"{"version":1,"chain":["AA=="],"key":"AQ==","directory":"d","obtained_ms":7,
             "rest":{"set":"b","parts":2,"sha256":"GHSMJ/vFRV7WilnNoyr/sWV9TDP+/Rk1JW24LBlht0I="}}"#;
         let mut long =
-            notes(&[(HEAD, head), ("acme-chain-b0", "Ag==,A"), ("acme-chain-b1", "w==")]);
+            records(&[(HEAD, head), ("acme-chain-b0", "Ag==,A"), ("acme-chain-b1", "w==")]);
         assert_eq!(assemble(&long).unwrap().chain, ["AA==", "Ag==", "Aw=="]);
         long.insert(part('b', 1), Bytes::from("A=="));
         assert_eq!(assemble(&long), None);

@@ -51,7 +51,7 @@ impl Service {
 }
 
 fn begin(service: &Service) -> watch::Receiver<Found> {
-    let (tell, found) = watch::channel(None);
+    let (sender, found) = watch::channel(None);
     let store = Arc::clone(service.cluster.store());
     let has_peers = !service.cluster.peers().is_empty();
     let on_passed = service.on_check_passed.get().cloned();
@@ -66,10 +66,11 @@ fn begin(service: &Service) -> watch::Receiver<Found> {
         let wrong = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
         if let Some(on_passed) = on_passed.filter(|_| inspected.is_ok() && wrong.is_none()) {
             // Fails only if the runtime ends.
-            let _ = host::apart(move || on_passed()).await;
+            let _ = host::run_blocking(move || on_passed()).await;
         }
         // The caller may be gone; then the next one gets the result.
-        tell.send_replace(Some(inspected.map(Arc::new).map_err(|why: io::Error| why.to_string())));
+        sender
+            .send_replace(Some(inspected.map(Arc::new).map_err(|why: io::Error| why.to_string())));
         // A peer's state replaces a corrupt one. A single node has nothing better.
         if let Some(wrong) = wrong.filter(|_| has_peers) {
             store.fail(&Fault::Corrupt(wrong));
@@ -78,7 +79,7 @@ fn begin(service: &Service) -> watch::Receiver<Found> {
     found
 }
 
-/// What an inspection of a node's store found, as the API reports it.
+/// Converts a store inspection to its API report.
 fn check_report(node: NodeId, inspection: &Inspection, files: FileCheck) -> CheckReport {
     let Inspection { applied, counts, wrong, kinds, conversations, users } = inspection;
     CheckReport {

@@ -31,7 +31,7 @@ impl<T: Serialize> Tagged<T> {
     }
 }
 
-/// What a setting must be for a change to take effect.
+/// A precondition for changing a setting.
 #[derive(Debug)]
 pub enum Precondition {
     /// Anything.

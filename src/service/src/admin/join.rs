@@ -43,7 +43,7 @@ async fn admit(service: &Service, request: JoinRequest) -> Result<NodeAdded, Err
     if !added.is_done() {
         return Ok(added);
     }
-    // This node may be the one that leaves; it answers all the same.
+    // This node responds even if it is the one being removed.
     if let Some(old) = replaces {
         let known = secret.clone();
         let retires = with_keys(service, move |keys| Ok(keys.retires_keys(&known)?)).await?;
@@ -61,7 +61,7 @@ async fn certify(
     host: String,
 ) -> Result<NodeCertificate, ErrorBody> {
     let JoinRequest { secret, public_key, peer_addr, replica, .. } = request;
-    service.refreshed(false).await?;
+    service.read_barrier().await?;
     let known = secret.clone();
     let replaces = with_keys(service, move |keys| keys.replaces(&known)).await?;
     let members = service.cluster.status().nodes;

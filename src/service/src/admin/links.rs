@@ -28,7 +28,7 @@ const SESSION_TTL: Duration = Duration::from_secs(12 * 60 * 60);
 /// Maximum unopened links; beyond it, the oldest is evicted.
 const MAX_LINKS: usize = 256;
 
-/// Whom a link signs in.
+/// The identity that a link signs in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Guest {
     /// Two new demo users, side by side.
@@ -68,8 +68,8 @@ impl Links {
     fn take(&self, secret: &str) -> Option<Guest> {
         let secret = hash(secret);
         let mut links = self.0.lock();
-        let place = links.iter().position(|link| link.secret == secret)?;
-        links.remove(place).filter(|link| link.until > Instant::now()).map(|link| link.guest)
+        let index = links.iter().position(|link| link.secret == secret)?;
+        links.remove(index).filter(|link| link.until > Instant::now()).map(|link| link.guest)
     }
 }
 
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_oldest_link_makes_room() {
+    async fn the_oldest_link_is_evicted() {
         let links = Links::default();
         let secrets: Vec<_> = (0..=MAX_LINKS).map(|_| links.add(Guest::People)).collect();
         assert_eq!(links.take(&secrets[0]), None);

@@ -1,5 +1,5 @@
-//! What administrators do with the cluster and its nodes, as typed methods of [`Service`](crate::Service). The methods of a
-//! feature are in that feature's module.
+//! Cluster and node administration, as typed methods of [`Service`](crate::Service). Each feature's methods are in its
+//! own module.
 //!
 //! Each takes a [proof](crate::Proof) of the rights that it needs, validates its request, and executes it.
 
@@ -24,7 +24,7 @@ pub use self::conditional::{ChangeError, Precondition, Tagged};
 
 pub(crate) use self::links::Links;
 
-/// Why something is paused, if an administrator asked for it.
+/// The reason recorded for a manual pause.
 pub(crate) const PAUSED: &str = "an administrator paused it";
 
 /// Refuses what cannot name a push sender or a WeChat bridge.

@@ -9,7 +9,7 @@ use roost_config::host_of;
 use roost_config::limits::MAX_HOST_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Rejection;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 
 use crate::backups::recovery::restoring_node;
 use crate::errors::{bad_request, error, submit_error};
@@ -107,10 +107,10 @@ pub(crate) async fn remove(
         tracing::info!(node, ?kids, "the token keys of the removed node stay valid");
         return Ok(kids);
     }
-    service.refreshed(false).await?;
+    service.read_barrier().await?;
     if service.cluster.store().settings_version().is_none() {
         // Older nodes do not say which keys they share.
-        return Err(submit_error(&Rejection::NotYet(NEWEST_RULES).into()));
+        return Err(submit_error(&Rejection::NotYet(NEWEST_VERSION).into()));
     }
     // A node that has removed itself can write nothing more. A repeated request may find only the keys left to do.
     let is_self = node == service.cluster.node_id();

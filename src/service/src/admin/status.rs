@@ -1,4 +1,4 @@
-//! What a node reports of itself: its view of the cluster, its health and its metrics.
+//! A node's cluster status, health and metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use roost_cluster::{NodeInfo, host};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Gather as _;
 use roost_storage::model::{self, UserId};
-use roost_storage::store::{Counts, NEWEST_RULES};
+use roost_storage::store::{Counts, NEWEST_VERSION};
 use tokio::time::{Instant, timeout};
 
 use crate::errors::error;
@@ -27,7 +27,7 @@ const STATUS_WAIT: Duration = Duration::from_millis(500);
 impl Service {
     /// This node's view of itself and of the cluster.
     pub async fn node_status(&self, _: &Admin) -> Result<NodeStatus, ErrorBody> {
-        // A node that is behind must still be able to say so.
+        // A lagging node must still report its status.
         drop(timeout(STATUS_WAIT, self.await_own_writes()).await);
         let status = self.cluster.status();
         let found = self.reads.blocking(|store| {
@@ -43,7 +43,7 @@ impl Service {
         Ok(NodeStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             build: Some(roost_config::BUILD_VERSION.to_owned()),
-            knows_rules: Some(NEWEST_RULES),
+            knows_rules: Some(NEWEST_VERSION),
             rules: Some(status.rules),
             ready: Some(self.cluster.is_ready()),
             node: status.node,
@@ -73,7 +73,7 @@ impl Service {
             }),
             connected_devices: self.hub.devices() as u64,
             time: Some(time_status(status.time)),
-            room: status.room.map(|room| DiskUsage { used: room.used, most: room.most }),
+            room: status.room.map(|space| DiskUsage { used: space.used, most: space.most }),
             eviction_blocked: status.eviction_blocked.map(eviction_blocked),
             alarm: status.alarm,
             backups: backups::health::health(self),
@@ -109,9 +109,9 @@ impl Service {
     /// The metrics, in the OpenMetrics format.
     pub async fn exposition(self: Arc<Self>) -> String {
         // Off the async threads: this reads files.
-        let text = host::apart(move || {
+        let text = host::run_blocking(move || {
             self.metrics.certificate.refresh(&self);
-            self.metrics.outlets.refresh(&self.health);
+            self.metrics.outbound.refresh(&self.health);
             self.metrics.files(&self.cluster, self.transfers.taken());
             self.metrics.search.refresh(&self.hub.search_index().status());
             self.metrics.exposition(&self.cluster, self.hub.devices())

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, TryStreamExt as _, once, try_unfold};
 use roost_api::backups::{BackupOutcome, BackupRange, BackupSchedule, Backups};
-use roost_backups::{ChannelWriter, Outcome, Record, about_schedule};
+use roost_backups::{ChannelWriter, Outcome, Record, schedule_key};
 use roost_cluster::snapshot::{Recipient, Transfer};
 use roost_cluster::{Cluster, host};
 use roost_config::quote::{excerpt, is_control};
@@ -37,7 +37,7 @@ impl Service {
     /// A file that ends early fails its verification.
     pub async fn backup(&self, _: &Admin, range: BackupRange) -> Result<File, ErrorBody> {
         self.cluster.keep_parts_for_backup();
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         if let Some(after) = range.after {
             let entry = after.split_once('-').and_then(|(term, index)| {
                 Some(LogPosition { term: term.parse().ok()?, index: index.parse().ok()? })
@@ -74,7 +74,7 @@ impl Service {
             })?;
             return Ok(bytes_from(transfer, offset));
         }
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         Ok(once(async move { outgoing.begin(to).await })
             .map_ok(|it| bytes_from(it, 0))
             .try_flatten()
@@ -83,8 +83,8 @@ impl Service {
 
     /// The schedule, and the results of the last backups.
     pub async fn backup_schedule(&self, _: &Admin) -> Result<Tagged<Backups>, ErrorBody> {
-        self.refreshed(false).await?;
-        let schedule = or_default(settings::read(self, about_schedule()).await?);
+        self.read_barrier().await?;
+        let schedule = or_default(settings::read(self, schedule_key()).await?);
         let with_backlog = |lane: Lane| {
             let problem = lane.backlog(self, &schedule).and_then(|it| it.problem());
             |it: Outcome| outcome(Outcome { error: it.error.or(problem), ..it })
@@ -105,17 +105,17 @@ impl Service {
         mut request: BackupSchedule,
     ) -> Result<Tagged<Backups>, ChangeError> {
         validate(&request)?;
-        self.refreshed(false).await?;
-        let old = or_default(settings::read(self, about_schedule()).await?);
+        self.read_barrier().await?;
+        let old = or_default(settings::read(self, schedule_key()).await?);
         expected.check(&old)?;
         // Encrypted files turn it on. Turning it off is refused below.
         request.encrypt |= !old.encrypt
-            && request.to.as_deref().is_some_and(roost_backups::Place::is_bucket)
+            && request.to.as_deref().is_some_and(roost_backups::Location::is_bucket)
             && request.paused.is_none()
             && destination::file_bucket(self).await?.is_some_and(|it| it.key.is_some());
         let admitted = Box::pin(destination::admit(self, &old, &request)).await;
         admitted.map_err(|why| bad_request(format!("{why:#}")))?;
-        change(self, about_schedule(), |known| {
+        change(self, schedule_key(), |known| {
             expected.check(&or_default(known.replace(request.clone())))
         })
         .await?;

@@ -9,18 +9,18 @@ use anyhow::{Context as _, bail};
 use futures_util::FutureExt as _;
 use roost_api::backups::BackupHold;
 use roost_backups::{
-    Completion, DRAFT, Name, Outcome, Place, Record, Schedule, Scratch, about_schedule, name_files,
-    prune_files,
+    Completion, DRAFT, Location, Name, Outcome, Record, Schedule, Scratch, name_files, prune_files,
+    schedule_key,
 };
 use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
 use roost_storage::model::SettingId;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::{AGAIN_AFTER, LOOK_EVERY, Service, destination, holds, refused, round};
+use super::{AGAIN_AFTER, POLL_INTERVAL, Service, destination, holds, refused, round};
 use crate::settings::change::change;
 use crate::settings::{keep, read, stored};
 
@@ -34,7 +34,7 @@ pub(super) enum Lane {
     Log,
 }
 
-/// What a lane has yet to do.
+/// A lane's pending work.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Backlog {
@@ -51,7 +51,7 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// What is missing or has failed, in words.
+    /// Describes missing or failed work.
     pub(super) fn problem(&self) -> Option<String> {
         let lack = || {
             format!("{} has its messages, but its uploaded files are still being copied", self.name)
@@ -67,14 +67,16 @@ impl Lane {
         if self == Self::Full { "backup_files" } else { "backup_log_files" }
     }
 
-    fn about(self) -> About {
-        About::Setting(SettingId::new(self.name().replace('_', "-")).expect("a short name"))
+    fn metadata_key(self) -> MetadataKey {
+        MetadataKey::Setting(SettingId::new(self.name().replace('_', "-")).expect("a short name"))
     }
 
     /// Its backlog at a schedule's destination. A restored cluster does not take over the old one's.
     pub(super) fn backlog(self, service: &Service, schedule: &Schedule) -> Option<Backlog> {
-        let (backlog, record): (Backlog, Record) =
-            (stored(service, &self.about()).ok()??, stored(service, &Record::about()).ok()??);
+        let (backlog, record): (Backlog, Record) = (
+            stored(service, &self.metadata_key()).ok()??,
+            stored(service, &Record::about()).ok()??,
+        );
         let is_own = Name::parse(&backlog.name)?.cluster() == record.cluster?;
         Some(backlog).filter(|it| is_own && schedule.to.as_ref() == Some(&it.to))
     }
@@ -106,7 +108,7 @@ impl Lane {
         service: &Service,
         edit: impl Fn(&mut Option<Backlog>),
     ) -> anyhow::Result<()> {
-        let edited = change(service, self.about(), |backlog| {
+        let edited = change(service, self.metadata_key(), |backlog| {
             edit(backlog);
             Ok::<_, ErrorBody>(())
         });
@@ -114,7 +116,7 @@ impl Lane {
     }
 
     pub(super) fn start(self, service: &Arc<Service>) {
-        let job = Job::every(self.name(), LOOK_EVERY)
+        let job = Job::every(self.name(), POLL_INTERVAL)
             .and_on(service.hub.settings_changed())
             .on_leader()
             .limit_minutes(12 * 60);
@@ -123,12 +125,12 @@ impl Lane {
 
     async fn run(self, service: &Service) {
         let active = || {
-            stored::<Schedule>(service, &about_schedule())
+            stored::<Schedule>(service, &schedule_key())
                 .ok()
                 .flatten()
                 .filter(|it| it.paused.is_none())
         };
-        let (mut tried, mut retry_at, mut pause) = (None, Instant::now(), LOOK_EVERY);
+        let (mut tried, mut retry_at, mut pause) = (None, Instant::now(), POLL_INTERVAL);
         while jobs::tick().await {
             let Some((backlog, schedule)) =
                 active().and_then(|it| Some((self.backlog(service, &it)?, it)))
@@ -155,7 +157,8 @@ impl Lane {
                 .filter(|_| error != backlog.error)
                 .for_each(|why| tracing::error!("{why}"));
             (tried, retry_at) = (task, Instant::now() + pause);
-            pause = if error.is_some() { AGAIN_AFTER.min(pause + pause / 4) } else { LOOK_EVERY };
+            pause =
+                if error.is_some() { AGAIN_AFTER.min(pause + pause / 4) } else { POLL_INTERVAL };
             let record = self.edit(service, |now| match now {
                 Some(now) if error.is_some() => now.error.clone_from(&error),
                 // More was saved meanwhile.
@@ -172,7 +175,7 @@ impl Lane {
     /// Keeps the files of the newest full backup. The [log's hold](holds::follow_log) is the scheduler's.
     async fn renew_hold(self, service: &Service, schedule: &Schedule) {
         loop {
-            sleep(holds::RENEW_EVERY).await;
+            sleep(holds::RENEW_INTERVAL).await;
             self.hold(service, schedule).await;
         }
     }
@@ -192,17 +195,17 @@ impl Lane {
         schedule: &Schedule,
         backlog: &Backlog,
     ) -> anyhow::Result<()> {
-        let (place, newest) = (
-            destination::place(service, &backlog.to)?,
+        let (location, newest) = (
+            destination::location(service, &backlog.to)?,
             Name::parse(&backlog.name).context("an invalid name")?,
         );
         // It is in the previous leader's own directory, and this one starts a new chain.
-        if !place.catalog().await?.files().contains(&newest) {
+        if !location.catalog().await?.files().contains(&newest) {
             return Ok(());
         }
         if backlog.lacks_files {
             self.hold(service, schedule).await;
-            let is_whole = self.copy(service, schedule, &place, &newest).await?;
+            let is_whole = self.copy(service, schedule, &location, &newest).await?;
             if self == Self::Log {
                 return Ok(());
             }
@@ -216,7 +219,7 @@ impl Lane {
                 return keep::<Outcome>(service, Outcome::about(), None).await.map_err(refused);
             }
         }
-        prune(service, schedule, &place, &newest).await.context("older backups were not removed")
+        prune(service, schedule, &location, &newest).await.context("older backups were not removed")
     }
 
     /// Returns whether none of the newest backup's files was deleted before its turn.
@@ -224,7 +227,7 @@ impl Lane {
         self,
         service: &Service,
         schedule: &Schedule,
-        place: &Place,
+        location: &Location,
         newest: &Name,
     ) -> anyhow::Result<bool> {
         let lacks = || format!("{} has its messages, but lacks files", newest.text);
@@ -240,7 +243,8 @@ impl Lane {
                 .map(|read| holds::found(read).map_err(refused))
                 .boxed()
         };
-        let completion = Completion { place, key: key.as_ref(), scratch, fetch, rereads: false };
+        let completion =
+            Completion { place: location, key: key.as_ref(), scratch, fetch, rereads: false };
         let mut done = completion
             .run(&|it| it.cluster() == newest.cluster() && it.is_part == (self == Self::Log))
             .await?;
@@ -260,14 +264,14 @@ impl Lane {
 async fn prune(
     service: &Service,
     schedule: &Schedule,
-    place: &Place,
+    location: &Location,
     new: &Name,
 ) -> anyhow::Result<()> {
-    let (catalog, cluster) = (round::list(service, place).await?, new.cluster());
+    let (catalog, cluster) = (round::list(service, location).await?, new.cluster());
     if !catalog.files().contains(new) {
         bail!("the destination does not list {}", new.text);
     }
-    let now = read::<Schedule>(service, about_schedule()).await.map_err(refused)?;
+    let now = read::<Schedule>(service, schedule_key()).await.map_err(refused)?;
     let Some(now) = now.filter(|now| now.to == schedule.to && now.paused.is_none()) else {
         return Ok(());
     };
@@ -290,7 +294,7 @@ async fn prune(
     let names: Vec<&str> =
         expired.iter().map(|file| &file.text).chain(drafts).map(String::as_str).collect();
     for name in &names {
-        place.remove(name).await?;
+        location.remove(name).await?;
     }
-    prune_files(place, (cluster, new.time_ms), &names, &destination::drafts(service)?).await
+    prune_files(location, (cluster, new.time_ms), &names, &destination::drafts(service)?).await
 }

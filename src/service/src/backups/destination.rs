@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use roost_backups::{KEY_FILE, Key, Place, Record, Schedule, about_schedule, check_distinct};
+use roost_backups::{KEY_FILE, Key, Location, Record, Schedule, check_distinct, schedule_key};
 use roost_config::disk::DiskLimits;
 use roost_protocol::ErrorBody;
 use roost_storage::files::bucket::Destination;
@@ -24,16 +24,16 @@ pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> 
     }
     let starts = new.paused.is_none() && (old.paused.is_some() || old.to != new.to);
     if let Some(to) = new.to.as_ref().filter(|to| starts || old.to.as_ref() != Some(to)) {
-        let place = place(service, to)?;
+        let target = location(service, to)?;
         let bucket = service.reads.view(|view| view.bucket()).await.map_err(refused)?;
         if starts
-            && place.folder().is_some()
-            && place.catalog().await.is_ok_and(|it| it.files().is_empty())
+            && target.folder().is_some()
+            && target.catalog().await.is_ok_and(|it| it.files().is_empty())
         {
-            place.check_space(bucket.in_bucket().bytes, true)?;
+            target.check_space(bucket.in_bucket().bytes, true)?;
         }
         // A slow destination may work all the same; the first backup will tell.
-        if starts && let Ok(Err(why)) = timeout(TIMEOUT, place.probe()).await {
+        if starts && let Ok(Err(why)) = timeout(TIMEOUT, target.probe()).await {
             // The administrator is told, and this destination is not used.
             service.health.of(crate::outbound::BUCKET, "").reset();
             let hint = match why.downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
@@ -69,7 +69,7 @@ pub(super) fn keys_folder(service: &Service) -> anyhow::Result<&Path> {
     service.options.keys.as_deref().context("this node has no key folder")
 }
 
-/// Where temporary files go.
+/// The folder for temporary files.
 pub(super) fn drafts(service: &Service) -> anyhow::Result<PathBuf> {
     Ok(service
         .options
@@ -79,15 +79,15 @@ pub(super) fn drafts(service: &Service) -> anyhow::Result<PathBuf> {
         .join(crate::BACKUP_DRAFTS))
 }
 
-pub(super) fn place(service: &Service, to: &str) -> anyhow::Result<Place> {
-    Ok(guarded(service, Place::parse(to)?))
+pub(super) fn location(service: &Service, to: &str) -> anyhow::Result<Location> {
+    Ok(guarded(service, Location::parse(to)?))
 }
 
 /// Wraps a destination so that it leaves this node disk space for sends.
-pub(super) fn guarded(service: &Service, place: Place) -> Place {
-    let Some(data) = &service.options.data else { return place };
+pub(super) fn guarded(service: &Service, location: Location) -> Location {
+    let Some(data) = &service.options.data else { return location };
     let by_default = || DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure();
-    place.beside_node(data, service.cluster.disk_usage().unwrap_or_else(by_default))
+    location.beside_node(data, service.cluster.disk_usage().unwrap_or_else(by_default))
 }
 
 /// The bucket that files move to, while it is used.
@@ -103,13 +103,13 @@ pub(super) async fn check_files(service: &Service, schedule: &Schedule) -> anyho
 
 /// Refuses a bucket whose files the running schedule must not copy.
 pub(crate) async fn admit_bucket(service: &Service, at: &Destination) -> anyhow::Result<()> {
-    let schedule = read::<Schedule>(service, about_schedule()).await.map_err(refused)?;
+    let schedule = read::<Schedule>(service, schedule_key()).await.map_err(refused)?;
     schedule.filter(|it| it.paused.is_none()).map_or(Ok(()), |it| check_pair(&it, at))
 }
 
 fn check_pair(schedule: &Schedule, files: &Destination) -> anyhow::Result<()> {
     let Some(to) = &schedule.to else { return Ok(()) };
-    if files.key.is_some() && !schedule.encrypt && Place::is_bucket(to) {
+    if files.key.is_some() && !schedule.encrypt && Location::is_bucket(to) {
         bail!(
             "backups would give a bucket the key of the encrypted files in plaintext; run `roost backup schedule encrypt=yes`"
         );

@@ -3,7 +3,7 @@
 
 use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};
-use roost_backups::{Outcome, Record, Schedule, about_schedule};
+use roost_backups::{Outcome, Record, Schedule, schedule_key};
 use roost_cluster::jobs::{self};
 
 use super::Service;
@@ -24,7 +24,7 @@ pub(super) async fn follow(service: &Service) {
 
 /// `None` without a schedule, or while the store can't be read.
 pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
-    let schedule: Schedule = stored(service, &about_schedule()).ok()??;
+    let schedule: Schedule = stored(service, &schedule_key()).ok()??;
     let record: Option<Record> = stored(service, &Record::about()).ok()?;
     let full: Option<Outcome> = stored(service, &Outcome::about()).ok()?;
     let part: Option<Outcome> = stored(service, &Outcome::about_part()).ok()?;

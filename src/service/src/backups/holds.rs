@@ -1,4 +1,4 @@
-//! What backups need of uploaded files: the holds that keep deleted ones, and their parts.
+//! Backup access to uploaded files: holds against deletion, and reading parts.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use roost_api::Deleted;
 use roost_api::backups::{BackupHold, FILE_DELETED, HOLD_MS};
 use roost_api::files::PartChecksum;
-use roost_backups::{Fetched, Name, Record, Schedule, about_schedule};
+use roost_backups::{Fetched, Name, Record, Schedule, schedule_key};
 use roost_cluster::FileError;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::Command;
@@ -23,7 +23,7 @@ use crate::{Admin, Service};
 /// How long deleted files wait for a schedule that is paused or fails: if they take too much disk space, and at most.
 const STALLED: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10 * 60));
 
-pub(super) const RENEW_EVERY: Duration = Duration::from_millis(HOLD_MS / 4);
+pub(super) const RENEW_INTERVAL: Duration = Duration::from_millis(HOLD_MS / 4);
 /// How long they wait for a log backup that is overdue for another reason, such as a slow full backup.
 const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The bytes on a node that may be in nobody's quota before the log is saved early.
@@ -51,15 +51,15 @@ impl Service {
         &self,
         _: &Admin,
         name: &str,
-        wanted: &PartChecksum,
+        request: &PartChecksum,
     ) -> Result<Bytes, ErrorBody> {
         let missing = || error(ErrorCode::NotFound, "file not found");
         let name = PartName::parse(name).ok_or_else(missing)?;
-        let checksum = u128::from_str_radix(&wanted.checksum, 16)
+        let checksum = u128::from_str_radix(&request.checksum, 16)
             .map_err(|_| bad_request("`checksum` is not hexadecimal"))?;
         let part = Part { attempt: name.attempt, len: name.len, checksum };
-        let read = match wanted.full || wanted.after.is_some() {
-            true => self.cluster.part_to_save(name, part, wanted.after).await,
+        let read = match request.full || request.after.is_some() {
+            true => self.cluster.part_to_save(name, part, request.after).await,
             false => self.cluster.part_for_backup(name, part).await,
         };
         match found(read)? {
@@ -70,7 +70,7 @@ impl Service {
     }
 }
 
-/// Tells a part that is missing from a failure to look for it.
+/// Distinguishes a missing part from a read failure.
 pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Fetched, ErrorBody> {
     match read {
         Err(FileError::Submit(why)) => Err(submit_error(&why)),
@@ -84,7 +84,7 @@ pub(super) fn found(read: Result<Bytes, FileError>) -> Result<Fetched, ErrorBody
 
 /// Commits a hold and applies it here. Until all nodes are upgraded there are none.
 async fn commit(service: &Service, hold: FileCommand) -> Result<(), ErrorBody> {
-    if service.cluster.store().rules() >= version::FILE_LIFECYCLE {
+    if service.cluster.store().active_version() >= version::FILE_LIFECYCLE {
         let done = service.propose(Command::File(hold), service.deadline()).await;
         service
             .reads
@@ -102,7 +102,7 @@ pub(super) async fn set_running(
 ) -> Result<(), ErrorBody> {
     // Above the cluster's own.
     let id = 1 << 32 | u64::from(id);
-    service.refreshed(false).await?;
+    service.read_barrier().await?;
     let matters = service.reads.view(move |view| {
         Ok(view.backup_holds()?.contains_key(&id) || view.file_usage(None)?.files > 0)
     });
@@ -147,7 +147,7 @@ pub(super) async fn follow_log(
 ) -> Result<(), ErrorBody> {
     if due_for_log(service, schedule, stalled).await?.is_some() {
         // A new leader may not have applied the newest schedule.
-        service.refreshed(false).await?;
+        service.read_barrier().await?;
         if let Some(hold) = due_for_log(service, schedule, stalled).await? {
             commit(service, hold).await?;
         }
@@ -161,8 +161,7 @@ async fn due_for_log(
     stalled: Duration,
 ) -> Result<Option<FileCommand>, ErrorBody> {
     // `stalled` says nothing of a schedule that was resumed or changed since.
-    let Some(schedule) =
-        read::<Schedule>(service, about_schedule()).await?.filter(|it| it == judged)
+    let Some(schedule) = read::<Schedule>(service, schedule_key()).await?.filter(|it| it == judged)
     else {
         return Ok(None);
     };

@@ -1,7 +1,7 @@
 //! Scheduled backups, which the leader makes, one at a time.
 //!
-//! This file decides when to look at the destination, and [`round`] what to save there. [`destination`] tests a new
-//! schedule, and [`health`] reports how it is doing. Uploaded files follow in [`backlog`], and return through [`recovery`].
+//! This file decides when to poll the destination, and [`round`] what to save there. [`destination`] tests a new
+//! schedule, and [`health`] reports its status. Uploaded files follow in [`backlog`], and return through [`recovery`].
 
 pub(crate) mod destination;
 pub(crate) mod health;
@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use futures_util::FutureExt as _;
-use roost_backups::{Outcome, Place, Schedule, Tip, about_schedule};
+use roost_backups::{Location, Outcome, Schedule, Tip, schedule_key};
 use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
@@ -29,7 +29,7 @@ use crate::outbound::BUCKET;
 use crate::settings::{keep, read};
 
 /// Poll interval for leadership and due backups.
-const LOOK_EVERY: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest pause after a full backup failed, and between two listings of the destination.
 const AGAIN_AFTER: Duration = Duration::from_secs(10 * 60);
 /// The shortest pause between two rounds that deleted files bring forward.
@@ -37,7 +37,7 @@ const EARLY_PAUSE: Duration = Duration::from_secs(30);
 
 /// Makes backups while this node leads, and keeps the metrics current.
 pub(crate) fn start(service: &Arc<Service>) {
-    let job = |name| Job::every(name, LOOK_EVERY).and_on(service.hub.settings_changed());
+    let job = |name| Job::every(name, POLL_INTERVAL).and_on(service.hub.settings_changed());
     service.spawn(job("backup_metrics"), |it| health::follow(it).boxed());
     // At a shutdown it aborts its upload. Writing or uploading a whole backup is one step.
     let backups = job("backups").on_leader().finishes_step().limit_minutes(12 * 60);
@@ -49,9 +49,9 @@ pub(crate) fn start(service: &Arc<Service>) {
 async fn run(service: &Arc<Service>) {
     let mut scheduler: Option<Scheduler> = None;
     let mut stalled_since: Option<Instant> = None;
-    let mut wait = LOOK_EVERY;
+    let mut wait = POLL_INTERVAL;
     while jobs::tick_after(wait).await {
-        let schedule = read::<Schedule>(service, about_schedule()).await.ok().flatten();
+        let schedule = read::<Schedule>(service, schedule_key()).await.ok().flatten();
         let is_stalled = schedule.as_ref().is_some_and(|schedule| {
             let fails = |it: &Scheduler| it.is_failing && it.schedule == *schedule;
             schedule.paused.is_some() || scheduler.as_ref().is_some_and(fails)
@@ -73,7 +73,7 @@ async fn run(service: &Arc<Service>) {
         }
         wait = match &mut scheduler {
             Some(scheduler) => Box::pin(scheduler.step(service)).await,
-            None => LOOK_EVERY,
+            None => POLL_INTERVAL,
         };
     }
     if scheduler.is_some() && !service.is_stopping() {
@@ -86,7 +86,7 @@ async fn run(service: &Arc<Service>) {
 struct Scheduler {
     schedule: Schedule,
     to: String,
-    place: Option<Place>,
+    location: Option<Location>,
     next_round: Instant,
     /// No full backup is tried before this.
     retry_at: Instant,
@@ -104,7 +104,7 @@ impl Scheduler {
         Some(Self {
             schedule,
             to,
-            place: None,
+            location: None,
             next_round: now,
             retry_at: now,
             early_at: now,
@@ -113,7 +113,7 @@ impl Scheduler {
         })
     }
 
-    /// Saves what is due; returns how long to wait.
+    /// Runs any due backup. Returns the delay until the next step.
     async fn step(&mut self, service: &Arc<Service>) -> Duration {
         let now = Instant::now();
         let may_retry = now >= self.retry_at;
@@ -128,7 +128,7 @@ impl Scheduler {
         if is_early {
             self.early_at = Instant::now() + EARLY_PAUSE;
         }
-        LOOK_EVERY.min(self.next_round.saturating_duration_since(Instant::now()))
+        POLL_INTERVAL.min(self.next_round.saturating_duration_since(Instant::now()))
     }
 
     /// Whether an erasure has begun to wait for the log, which stays until it is saved.
@@ -150,15 +150,15 @@ impl Scheduler {
     async fn round(&mut self, service: &Arc<Service>, may_retry: bool) {
         // Without a majority this node leads no longer, and could record nothing.
         if service.cluster.read_barrier(service.deadline()).await.is_err() {
-            self.next_round = Instant::now() + LOOK_EVERY;
+            self.next_round = Instant::now() + POLL_INTERVAL;
             return;
         }
         let (is_due, began_ms) = (self.is_due(service).await, service.cluster.unix_ms());
         self.is_failing = true;
         let begun = async {
-            let place = self.place.clone().map_or_else(|| Place::parse(&self.to), Ok)?;
-            self.place = Some(place.clone());
-            Round::begin(service, &self.schedule, destination::guarded(service, place)).await
+            let location = self.location.clone().map_or_else(|| Location::parse(&self.to), Ok)?;
+            self.location = Some(location.clone());
+            Round::begin(service, &self.schedule, destination::guarded(service, location)).await
         };
         let full = match begun.await {
             Ok(mut round) => {
@@ -208,8 +208,8 @@ impl Scheduler {
             }
         }
         let (node, to) = (service.cluster.node_id(), self.to.clone());
-        let about = if is_part { Outcome::about_part() } else { Outcome::about() };
-        keep(service, about, Some(&Outcome { at_ms, node, to, name, error, upto })).await.is_ok()
+        let key = if is_part { Outcome::about_part() } else { Outcome::about() };
+        keep(service, key, Some(&Outcome { at_ms, node, to, name, error, upto })).await.is_ok()
     }
 }
 

@@ -8,8 +8,8 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::FutureExt as _;
 use roost_api::Warning;
 use roost_backups::{
-    FileReader, FileSource, KEY_FILE, Key, Name, Place, Record, SavedFiles, Schedule,
-    about_schedule, name_files,
+    FileReader, FileSource, KEY_FILE, Key, Location, Name, Record, SavedFiles, Schedule,
+    name_files, schedule_key,
 };
 use roost_cluster::jobs::{self, Job};
 use roost_cluster::{NodeId, host, share_after};
@@ -17,7 +17,7 @@ use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
 use tokio::time::Instant;
 
-use super::{LOOK_EVERY, Service, destination, refused};
+use super::{POLL_INTERVAL, Service, destination, refused};
 use crate::settings::change::change;
 use crate::settings::stored;
 
@@ -27,7 +27,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(5 * 60);
 pub(super) fn start(service: &Arc<Service>) {
     // Before the first download. The job reports an error.
     drop(restoring(service));
-    let job = Job::every("file_recovery", LOOK_EVERY).and_on(service.hub.settings_changed());
+    let job = Job::every("file_recovery", POLL_INTERVAL).and_on(service.hub.settings_changed());
     service.spawn(job.limit_minutes(60), |it| run(it).boxed());
 }
 
@@ -96,7 +96,7 @@ async fn finish_restore(service: &Service) -> anyhow::Result<()> {
     };
     loop {
         progress(format!("about {} % of those for the bucket are left", share_after(after, 100)));
-        service.refreshed(false).await.map_err(refused)?;
+        service.read_barrier().await.map_err(refused)?;
         let page = cluster.restore_objects(&*reader, after, false).await?;
         missing.extend(page.missing.iter().map(|name| name.of.0));
         service.restoring.lock().take_if(|_| !page.copied.is_empty());
@@ -112,11 +112,11 @@ async fn finish_restore(service: &Service) -> anyhow::Result<()> {
             (since, *service.restoring.lock()) = (Instant::now(), None);
         }
         progress(format!("{} MiB are on this node's disk", status.bytes >> 20));
-        if jobs::idle(cluster.await_parts(Instant::now() + LOOK_EVERY / 2)).await {
+        if jobs::idle(cluster.await_parts(Instant::now() + POLL_INTERVAL / 2)).await {
             break;
         }
         ensure!(
-            since.elapsed() < 6 * LOOK_EVERY,
+            since.elapsed() < 6 * POLL_INTERVAL,
             "no part has reached this node's disk for a minute{}",
             cause()
         );
@@ -153,7 +153,7 @@ pub(crate) async fn forget_removed_node(service: &Service) -> Result<(), ErrorBo
     }
 }
 
-/// What this node says of an unfinished restore.
+/// The warning about an unfinished restore.
 pub(crate) fn warning(service: &Service) -> Option<Warning> {
     let own = service.restoring.lock().clone();
     own.or_else(|| {
@@ -177,7 +177,7 @@ fn key(service: &Service) -> anyhow::Result<Key> {
 }
 
 fn scheduled(service: &Service) -> Option<FileSource> {
-    let to = stored::<Schedule>(service, &about_schedule()).ok()??.to?;
+    let to = stored::<Schedule>(service, &schedule_key()).ok()??.to?;
     let cluster = stored::<Record>(service, &Record::about()).ok()??.cluster?;
     Some(FileSource::of_clusters(&to, [cluster.as_str()], key(service).ok().as_ref()))
 }
@@ -188,10 +188,10 @@ pub(crate) async fn open(
     address: Option<String>,
     checks_key: bool,
 ) -> anyhow::Result<FileReader> {
-    let address = address.or_else(|| stored::<Schedule>(service, &about_schedule()).ok()??.to);
+    let address = address.or_else(|| stored::<Schedule>(service, &schedule_key()).ok()??.to);
     let address = address.context("no backups are scheduled; name a directory or a bucket")?;
-    let (place, near) = (Place::parse(&address)?, destination::drafts(service)?);
-    let catalog = place.catalog().await?;
+    let (location, near) = (Location::parse(&address)?, destination::drafts(service)?);
+    let catalog = location.catalog().await?;
     let newest = catalog.files().last().with_context(|| format!("{address} has no backups"))?;
     let key = if newest.is_sealed { Some(key(service)?) } else { key(service).ok() };
     let clusters = BTreeSet::from_iter(catalog.files().iter().map(Name::cluster));
@@ -199,7 +199,7 @@ pub(crate) async fn open(
         let mut is_wrong = true;
         for chain in clusters.iter().filter_map(|cluster| catalog.newest(cluster)) {
             is_wrong = is_wrong
-                && SavedFiles::beside(&place, &[&chain.full.text], &near)
+                && SavedFiles::beside(&location, &[&chain.full.text], &near)
                     .await?
                     .needs_other_key(key);
         }

@@ -12,8 +12,8 @@ use futures_util::FutureExt as _;
 use futures_util::stream::{StreamExt as _, try_unfold};
 use roost_api::backups::BackupHold;
 use roost_backups::{
-    Catalog, Key, Name, NewBackup, Origin, Place, Record, Schedule, Scratch, Source, Tip, Unsaved,
-    Writer, check_part, descendant,
+    Catalog, Key, Location, Name, NewBackup, Origin, Record, Schedule, Scratch, Source, Tip,
+    Unsaved, Writer, check_part, descendant,
 };
 use roost_cluster::host;
 use roost_cluster::snapshot::{Recipient, Transfer};
@@ -38,7 +38,7 @@ struct Draft {
 pub(super) struct Round<'a> {
     service: &'a Arc<Service>,
     schedule: &'a Schedule,
-    place: Place,
+    location: Location,
     catalog: Catalog,
     cluster: String,
     key: Option<Key>,
@@ -52,9 +52,9 @@ impl<'a> Round<'a> {
     pub(super) async fn begin(
         service: &'a Arc<Service>,
         schedule: &'a Schedule,
-        place: Place,
+        location: Location,
     ) -> anyhow::Result<Self> {
-        let catalog = list(service, &place).await?;
+        let catalog = list(service, &location).await?;
         let record: Record =
             read(service, Record::about()).await.map_err(refused)?.unwrap_or_default();
         let key = schedule.encrypt.then(|| destination::key(service, &record)).transpose()?;
@@ -92,8 +92,8 @@ impl<'a> Round<'a> {
             .await
             .map_err(refused)?
             .is_some_and(|it| it.key.is_some());
-        let files_key = Key::for_files(key.as_ref(), &place, are_encrypted)?;
-        Ok(Self { service, schedule, place, catalog, cluster, key, files_key, tip })
+        let files_key = Key::for_files(key.as_ref(), &location, are_encrypted)?;
+        Ok(Self { service, schedule, location, catalog, cluster, key, files_key, tip })
     }
 
     /// Whether the destination lacks a recent full backup, or one that the log can continue.
@@ -124,10 +124,10 @@ impl<'a> Round<'a> {
         let source = Source::new("the new file", &file, || self.key.clone().context("no key"))?;
         let has_files =
             Unsaved { file: source, name: &name, key: self.files_key.as_ref(), scratch: &scratch }
-                .announce_files(&self.place)
+                .announce_files(&self.location)
                 .await?;
         let uploading = self.service.uploading.lock().await;
-        self.place.put(&file, &name.text, stopped(self.service)).await?;
+        self.location.put(&file, &name.text, stopped(self.service)).await?;
         drop(uploading);
         if has_files {
             Lane::Log
@@ -154,7 +154,7 @@ impl<'a> Round<'a> {
         renew().await;
         let renewals = async {
             loop {
-                tokio::time::sleep(holds::RENEW_EVERY).await;
+                tokio::time::sleep(holds::RENEW_INTERVAL).await;
                 renew().await;
             }
         };
@@ -192,21 +192,21 @@ impl<'a> Round<'a> {
         let transfer =
             &Open(self.service.cluster.outgoing().begin(Recipient::Backup(u64::MAX)).await?);
         let content = try_unfold(0, |offset| async move {
-            let began = Instant::now();
+            let started = Instant::now();
             let part = transfer.0.pull(offset).await?;
-            tokio::time::sleep(began.elapsed()).await;
+            tokio::time::sleep(started.elapsed()).await;
             Ok((!part.is_empty()).then(|| (part.clone(), offset + part.len() as u64)))
         });
         let backup = NewBackup::begin(content.boxed()).await?;
         let (name, tip) =
-            self.name(&list(self.service, &self.place).await?, &backup.lineage, None)?;
+            self.name(&list(self.service, &self.location).await?, &backup.lineage, None)?;
         let (scratch, _uploading) = (
             Scratch::new(&destination::drafts(self.service)?)?,
             self.service.uploading.lock().await,
         );
         let saved = backup
             .save(
-                &self.place,
+                &self.location,
                 &name,
                 [self.key.as_ref(), self.files_key.as_ref()],
                 &scratch,
@@ -273,9 +273,9 @@ impl<'a> Round<'a> {
 }
 
 /// Lists the destination. The store then has every entry that this cluster's files there have.
-pub(super) async fn list(service: &Service, place: &Place) -> anyhow::Result<Catalog> {
+pub(super) async fn list(service: &Service, location: &Location) -> anyhow::Result<Catalog> {
     let catalog = tokio::select! {
-        catalog = place.catalog() => catalog?,
+        catalog = location.catalog() => catalog?,
         why = stopped(service) => return Err(why),
     };
     service.cluster.read_barrier(service.deadline()).await?;

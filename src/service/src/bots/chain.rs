@@ -1,7 +1,7 @@
-//! Chains of bots' replies to each other, and their end.
+//! Bounds reply loops between bots.
 //!
-//! A reply's client id says which chain it belongs to and how deep it is, so every chain ends, whoever leads. Among
-//! three bots a chain also branches, so the leader counts its replies as well.
+//! A reply's client ID encodes its chain and depth, so the limit survives leader changes. With three bots a chain also
+//! branches, so the leader counts its replies as well.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ const MAX_CHAINS: usize = 10_000;
 /// The chain of all replies to `expired` events: those may be bots' replies, and no longer say so.
 const EXPIRED: u32 = 0;
 
-/// A reply's place in a chain.
+/// A reply's position in a chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Link {
     /// 1 for a reply to a person.
@@ -26,9 +26,9 @@ pub(crate) struct Link {
 
 impl Link {
     /// The client id of a reply to the call that ends at `last`: the same whoever makes the call.
-    pub(crate) fn client_id(self, hook: &WebhookId, last: u64, place: usize) -> String {
+    pub(crate) fn client_id(self, hook: &WebhookId, last: u64, index: usize) -> String {
         let Self { depth, root } = self;
-        format!("bot/{root:x}/{depth:x}/{:x}/{last:x}/{place:x}", digest(&[hook.as_str()]))
+        format!("bot/{root:x}/{depth:x}/{:x}/{last:x}/{index:x}", digest(&[hook.as_str()]))
     }
 
     /// The link of an event, if it is a bot's reply.
@@ -103,10 +103,10 @@ mod tests {
     /// The replies to a person's message among bots that answer everything, while the person reads along.
     fn replies(bots: usize, limit: u32, forgets: bool) -> usize {
         let mut chains = Chains::default();
-        let (mut said, mut heard) = (vec![message("ann", "bot/0/ff/")], 0);
-        while heard < said.len() && said.len() <= 1_000 {
-            let events = [said[heard].clone(), json!({ "kind": "read" })];
-            heard += 1;
+        let (mut messages, mut received) = (vec![message("ann", "bot/0/ff/")], 0);
+        while received < messages.len() && messages.len() <= 1_000 {
+            let events = [messages[received].clone(), json!({ "kind": "read" })];
+            received += 1;
             for n in 0..bots {
                 let name = format!("bot{n}");
                 if forgets {
@@ -115,11 +115,11 @@ mod tests {
                 let link = chains.link(&events, |user| user.starts_with("bot"));
                 if events[0]["message"]["sender"] != name && chains.admit(link, 1, limit) {
                     let id = link.client_id(&WebhookId::new(&name).unwrap(), 1, 0);
-                    said.push(message(&name, &id));
+                    messages.push(message(&name, &id));
                 }
             }
         }
-        said.len() - 1
+        messages.len() - 1
     }
 
     #[test]

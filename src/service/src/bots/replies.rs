@@ -24,7 +24,7 @@ type Object<'a> = BTreeMap<String, &'a RawValue>;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Answered {
     pub(crate) replies: Vec<SendMessage>,
-    /// What cannot be used, and why.
+    /// Descriptions of invalid replies.
     pub(crate) unusable: Vec<String>,
 }
 
@@ -35,10 +35,10 @@ pub(crate) fn read(answer: &[u8], client_id: impl Fn(usize) -> String) -> Answer
         answered.unusable.push(format!("the response {why}"));
         Vec::new()
     });
-    for (place, reply) in replies.iter().enumerate().take(MAX_ANSWERS) {
-        match message(&client_id(place), reply) {
+    for (index, reply) in replies.iter().enumerate().take(MAX_ANSWERS) {
+        match message(&client_id(index), reply) {
             Ok(reply) => answered.replies.push(reply),
-            Err(why) => answered.unusable.push(format!("reply {} was not sent: {why}", place + 1)),
+            Err(why) => answered.unusable.push(format!("reply {} was not sent: {why}", index + 1)),
         }
     }
     if replies.len() > MAX_ANSWERS {
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     fn read(answer: &str) -> Answered {
-        super::read(answer.as_bytes(), |place| place.to_string())
+        super::read(answer.as_bytes(), |index| index.to_string())
     }
 
     #[test]

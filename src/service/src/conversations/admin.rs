@@ -66,7 +66,7 @@ impl Service {
         freshness: Freshness,
     ) -> Result<Conversation, ErrorBody> {
         let id = conversation_id(id)?;
-        self.refreshed(freshness.local).await?;
+        self.read_barrier_unless(freshness.local).await?;
         let applied = self.cluster.applied();
         let found = self.reads.view(move |view| {
             let Some(record) = view.conversation(&id)? else { return Ok(None) };

@@ -18,7 +18,7 @@ use crate::limits::{check_count, check_data, check_text};
 use crate::requests::write::{Encoder, Write};
 use crate::retention::retention;
 
-/// What a conversation has from its start besides its name and members.
+/// A new conversation's fields other than its name and members.
 pub(crate) fn details(request: &CreateConversation) -> Details {
     Details {
         key: request.key.clone(),

@@ -65,10 +65,10 @@ impl Service {
     ) -> Result<ConversationsPage, ErrorBody> {
         let ConversationsQuery { order, after, limit, local } = query;
         let is_by_activity = order == Some(ConversationOrder::Activity);
-        let most = if is_by_activity { MAX_PLACE_BYTES } else { MAX_ID_BYTES };
-        check_text("after", after.as_deref(), most).map_err(|why| bad_request(why.message))?;
+        let max = if is_by_activity { MAX_PLACE_BYTES } else { MAX_ID_BYTES };
+        check_text("after", after.as_deref(), max).map_err(|why| bad_request(why.message))?;
         let user = user_id(user)?;
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         let page = build!(Conversations { order, after, limit, applied: None });
         self.reads.conversations(user, page).await
     }

@@ -1,4 +1,4 @@
-//! Conversations: creating and changing them, a user's list, and what backends do with them.
+//! Conversations: creation, updates, listing and backend operations.
 
 pub(crate) mod change;
 pub(crate) mod list;

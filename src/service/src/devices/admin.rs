@@ -22,13 +22,14 @@ impl Service {
         freshness: Freshness,
     ) -> Result<Devices, ErrorBody> {
         let user = user_id(user)?;
-        self.refreshed(freshness.local).await?;
+        self.read_barrier_unless(freshness.local).await?;
         let policy = active::load(self)?.policies.push_tokens;
-        let look = self.reads.view(move |view| {
+        let read = self.reads.view(move |view| {
             let mut tokens = BTreeMap::new();
-            for (id, note) in view.notes_of_devices(&user)? {
-                tokens
-                    .extend(PushToken::read(view, policy, (&user, &id), &note)?.map(|it| (id, it)));
+            for (id, record) in view.device_metadata(&user)? {
+                tokens.extend(
+                    PushToken::read(view, policy, (&user, &id), &record)?.map(|it| (id, it)),
+                );
             }
             let devices = view.devices(&user)?.into_iter().map(|(id, device)| Device {
                 push: tokens
@@ -41,7 +42,7 @@ impl Service {
             });
             Ok(Devices { devices: devices.collect() })
         });
-        look.await
+        read.await
     }
 
     /// Removes a device with its cursor, and ends its connection. A valid token lets it in again, as a new device, unless

@@ -109,10 +109,11 @@ pub async fn admit(
     };
 
     let now_ms = service.cluster.unix_ms();
-    let seat = service.hub.register(&user, (&device, kind), (arrival, since), now_ms, notifier);
+    let registration =
+        service.hub.register(&user, (&device, kind), (arrival, since), now_ms, notifier);
     match since {
         Some(since) => service.cluster.claim_device(&user, &device, since),
-        None => claim_later(service, seat.undated(), &user, &device),
+        None => claim_later(service, registration.undated(), &user, &device),
     }
     // A sign-out since the check above found no session to close.
     service.reads.check_access(&user, Some(&device), issued_at_ms)?;
@@ -136,11 +137,11 @@ pub async fn admit(
         after: connect.after,
         ours: connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?,
         ahead: index.is_some_and(|index| connect.applied.is_some_and(|seen| seen > index)),
-        given: service.reads.given_numbers(&user, &device),
+        given: service.reads.seq_offset(&user, &device),
     };
     let Start { after: start, numbers, resumed, missed, restored } = claim.start(bounds, cursor);
     if restored && claim.ours.is_none() {
-        service.reads.give_numbers(&user, &device, numbers);
+        service.reads.set_seq_offset(&user, &device, numbers);
     }
     let is_far_behind =
         connect.max_backlog.is_some_and(|max| bounds.tail.saturating_sub(start) > max);
@@ -163,11 +164,16 @@ pub async fn admit(
         logout_key,
         previous_owner_deleted_at_ms: service
             .reads
-            .look(|view| view.deleted_to_ms(&user))?
+            .read_inline(|view| view.deleted_to_ms(&user))?
             .filter(|ms| *ms < u64::MAX),
     });
     let admission = Admission { id, connected, start, cursor, window, numbers };
-    Ok(Admitted { admission, seat, expires_at_ms, device_session: Arc::new(device_session) })
+    Ok(Admitted {
+        admission,
+        seat: registration,
+        expires_at_ms,
+        device_session: Arc::new(device_session),
+    })
 }
 
 async fn authorize(
@@ -199,21 +205,21 @@ async fn look_freshly(
     connect: &Connect,
     deadline: Instant,
 ) -> Result<Fresh, ErrorBody> {
-    let patience = || (Instant::now() + service.options.barrier_timeout).min(deadline);
+    let timeout = || (Instant::now() + service.options.barrier_timeout).min(deadline);
     let cluster = &service.cluster;
     let waits = connect.applied.is_some_and(|seen| seen > cluster.applied());
     let (mut came, caught_up) = tokio::join!(
-        cluster.read_point(patience()),
+        cluster.read_point(timeout()),
         service.reads.catch_up(connect.applied, deadline),
     );
     caught_up?;
     if waits && came.is_err() {
         // There may be a leader by now.
-        came = cluster.read_point(patience()).await;
+        came = cluster.read_point(timeout()).await;
     }
     let since = came.as_ref().ok().map(|point| point.time);
     let shown = match came {
-        Ok(point) => cluster.reach(point, patience()).await.map(|()| point.index),
+        Ok(point) => cluster.reach(point, timeout()).await.map(|()| point.index),
         Err(why) => Err(why),
     };
     let why = match shown {
@@ -235,15 +241,15 @@ async fn look_freshly(
 }
 
 /// Announces a device that connected without a leader to the peers, once there is a leader.
-fn claim_later(service: &Service, seat: Undated, user: &UserId, device: &DeviceId) {
+fn claim_later(service: &Service, registration: Undated, user: &UserId, device: &DeviceId) {
     let (cluster, user, device) = (service.cluster.clone(), user.clone(), device.clone());
-    let patience = service.options.barrier_timeout;
+    let timeout = service.options.barrier_timeout;
     host::spawn(async move {
-        while seat.is_taken() {
-            match cluster.read_barrier(Instant::now() + patience).await {
+        while registration.is_taken() {
+            match cluster.read_barrier(Instant::now() + timeout).await {
                 Ok(point) => {
                     // A client that vanished silently may be connected elsewhere by now.
-                    if seat.lives().await && seat.date(point.time) {
+                    if registration.is_alive().await && registration.date(point.time) {
                         cluster.claim_device(&user, &device, point.time);
                     }
                     return;

@@ -13,7 +13,7 @@ use roost_storage::version;
 use serde::{Deserialize, Serialize};
 
 use crate::errors::{error, submit_error};
-use crate::settings::change::change_note;
+use crate::settings::change::change_metadata;
 use crate::signing::SigningKey;
 use crate::{Service, settings};
 
@@ -49,7 +49,7 @@ impl Service {
     /// Removes the device that a logout key names. `deleted` is false if it was already gone.
     #[doc(hidden)]
     pub async fn logout(&self, key: &str) -> Result<Deleted, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let signer: Option<SigningKey> = settings::read(self, key_setting()).await?;
         let Registration { user, device, at_ms } =
             signer.and_then(|signer| signer.verify(key)).ok_or_else(|| {
@@ -81,7 +81,7 @@ impl Service {
         let (owner, device) = (user.clone(), device.clone());
         let superseded = self.reads.view(move |view| {
             let mut found = Vec::new();
-            for (other, token) in view.notes_of_devices(&owner)? {
+            for (other, token) in view.device_metadata(&owner)? {
                 if other != device
                     && view.push_token_holder(&owner, &token)?.as_ref() == Some(&device)
                 {
@@ -92,7 +92,7 @@ impl Service {
         });
         for (other, token) in superseded.await? {
             let key = MetadataKey::Device(user.clone(), other);
-            change_note(self, key, |now| {
+            change_metadata(self, key, |now| {
                 Ok::<_, ErrorBody>((now.filter(|now| **now != token).cloned(), ()))
             })
             .await?;

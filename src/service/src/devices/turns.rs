@@ -38,7 +38,7 @@ fn is_over(turn: &mut Option<oneshot::Receiver<()>>) -> bool {
 impl Turns {
     /// Whether a command may be submitted at once, on the condition of this settings version. It can overtake none that
     /// went on the same condition: if that one is stale, so is this one.
-    pub(crate) fn lets_go(&mut self, version: u64) -> bool {
+    pub(crate) fn admits(&mut self, version: u64) -> bool {
         self.version == Some(version) || is_over(&mut self.last)
     }
 
@@ -51,7 +51,7 @@ impl Turns {
 
     /// Like [`Self::next`], for a command that is checked first and then submitted on this version.
     pub(crate) fn next_on(&mut self, version: u64) -> (Turn, Slot) {
-        let (is_open, (next, last)) = (self.lets_go(version), oneshot::channel());
+        let (is_open, (next, last)) = (self.admits(version), oneshot::channel());
         let before = self.slot.take().filter(|(it, _)| *it == version).map(|(_, before)| before);
         let turn = self.next(None);
         self.slot = Some((version, last));
@@ -95,16 +95,16 @@ mod tests {
     #[tokio::test]
     async fn a_turn_comes_when_those_before_are_over() {
         let mut turns = Turns::default();
-        assert!(turns.lets_go(1));
+        assert!(turns.admits(1));
         let (mut first, mut second) = (turns.next(None), turns.next(None));
         first.came().await;
-        assert!(!turns.lets_go(1));
+        assert!(!turns.admits(1));
         let waiting = tokio::spawn(async move { second.came().await });
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
         drop(first);
         waiting.await.unwrap();
-        assert!(turns.lets_go(1));
+        assert!(turns.admits(1));
     }
 
     #[test]
@@ -129,10 +129,10 @@ mod tests {
     fn only_a_command_on_the_same_version_follows_one_that_may_be_stale() {
         let mut turns = Turns::default();
         let first = turns.next(Some(1));
-        assert!(turns.lets_go(1) && !turns.lets_go(2));
+        assert!(turns.admits(1) && !turns.admits(2));
         let second = turns.next(None);
-        assert!(!turns.lets_go(1));
+        assert!(!turns.admits(1));
         drop((first, second));
-        assert!(turns.lets_go(2));
+        assert!(turns.admits(2));
     }
 }

@@ -33,7 +33,7 @@ const READ_AHEAD: u64 = 3;
 /// A part that was requested ahead, with its buffer. After a failure it is read again.
 type Requested = BoxFuture<'static, Option<(Bytes, OwnedSemaphorePermit)>>;
 
-/// Who wants to read which file, and where it sees that.
+/// A download request: the reader, the file, and where it is attached.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Reading {
     /// `None` for a backend.
@@ -44,25 +44,32 @@ pub(super) struct Reading {
 }
 
 impl Reading {
-    pub(super) fn of(by: &Authenticated, id: FileId, place: &FilePlace) -> Result<Self, ErrorBody> {
-        let conversation = place.conversation.as_deref().map(conversation_id).transpose();
-        let profile = place.profile.as_deref().map(user_id).transpose();
-        let holder =
-            match (field("conversation", conversation)?, place.seq, field("profile", profile)?) {
-                (Some(id), Some(seq), None) => Some(Holder::Message(id, seq)),
-                (Some(id), None, None) => Some(Holder::Conversation(id)),
-                (None, None, profile) => profile.map(Holder::Profile),
-                _ => {
-                    return Err(bad_request(
-                        "name `conversation` and `seq`, `conversation` alone, or `profile`",
-                    ));
-                }
-            };
+    pub(super) fn of(
+        by: &Authenticated,
+        id: FileId,
+        location: &FilePlace,
+    ) -> Result<Self, ErrorBody> {
+        let conversation = location.conversation.as_deref().map(conversation_id).transpose();
+        let profile = location.profile.as_deref().map(user_id).transpose();
+        let holder = match (
+            field("conversation", conversation)?,
+            location.seq,
+            field("profile", profile)?,
+        ) {
+            (Some(id), Some(seq), None) => Some(Holder::Message(id, seq)),
+            (Some(id), None, None) => Some(Holder::Conversation(id)),
+            (None, None, profile) => profile.map(Holder::Profile),
+            _ => {
+                return Err(bad_request(
+                    "name `conversation` and `seq`, `conversation` alone, or `profile`",
+                ));
+            }
+        };
         Ok(Self {
-            reader: acting(by, place.user.as_deref())?,
+            reader: acting(by, location.user.as_deref())?,
             id,
             holder,
-            is_thumbnail: place.thumbnail,
+            is_thumbnail: location.thumbnail,
         })
     }
 
@@ -197,14 +204,14 @@ impl Download {
 }
 
 impl Service {
-    /// A file, if the caller sees it at that place now.
+    /// A file, if the caller can read it through that reference now.
     pub async fn download_file(
         &self,
         by: &Authenticated,
         id: &str,
-        place: &FilePlace,
+        location: &FilePlace,
     ) -> Result<Download, ErrorBody> {
-        self.find_download(by, id, place).await?.with_beginning().await
+        self.find_download(by, id, location).await?.with_beginning().await
     }
 
     /// [`Self::download_file`] without the file's beginning.
@@ -213,16 +220,16 @@ impl Service {
         &self,
         by: &Authenticated,
         id: &str,
-        place: &FilePlace,
+        location: &FilePlace,
     ) -> Result<Download, ErrorBody> {
-        let reading = Reading::of(by, id.parse().map_err(|_| no_file())?, place)?;
+        let reading = Reading::of(by, id.parse().map_err(|_| no_file())?, location)?;
         let slot = self.transfers.take((by.rights < Rights::Backend).then_some(&by.user));
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         self.check_still_valid(by)?;
         self.open(reading, slot).await
     }
 
-    /// All bytes of a small file that a user sees at this place, after a read barrier.
+    /// All bytes of a small file that a user can read through this reference, after a read barrier.
     pub(crate) async fn read_file(
         &self,
         reader: &UserId,

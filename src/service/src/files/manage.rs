@@ -43,7 +43,7 @@ impl Service {
         query: FilesQuery,
     ) -> Result<FilesPage, ErrorBody> {
         let (user, limit) = (acting(by, query.user.as_deref())?, page_limit(query.limit)?);
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         self.check_still_valid(by)?;
         let Some(conversation) = query.conversation else {
             let after = query.after.map(|after| file_id("after", &after)).transpose()?;
@@ -105,7 +105,7 @@ impl Service {
         Ok(removed)
     }
 
-    /// What a user's files take, or those of all.
+    /// The storage used by one user's files, or by all files.
     pub async fn file_usage(
         &self,
         by: &Authenticated,
@@ -129,7 +129,7 @@ impl Service {
     }
 
     async fn usage_of(&self, user: Option<UserId>) -> Result<FileUsage, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let found = self.reads.view(move |view| {
             Ok((
                 view.file_usage(user.as_ref())?,

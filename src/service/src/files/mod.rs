@@ -1,6 +1,6 @@
 //! Files: who may upload and read them, within which limits. The bytes are the [cluster](roost_cluster::FileWriter)'s.
 //!
-//! [`upload`] takes them in, [`download`] gives them out, [`urls`] signs addresses that need no token, and [`slots`] bounds
+//! [`upload`] receives them, [`download`] serves them, [`urls`] signs addresses that need no token, and [`slots`] bounds
 //! the transfers that run at once. [`manage`] lists and removes files, and [`store`] moves them to a bucket.
 
 mod download;

@@ -74,7 +74,7 @@ impl Default for Slots {
 }
 
 impl Slots {
-    /// How many there are.
+    /// The number of slots in use.
     pub(crate) fn taken(&self) -> usize {
         self.0.users.lock().values().map(|(count, _)| count).sum()
     }

@@ -75,11 +75,11 @@ fn destination(
 
 impl Service {
     async fn bucket(&self) -> Result<BucketState, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         self.reads.view(|view| view.bucket()).await
     }
 
-    /// The setting, where the files are, and what fails.
+    /// The file store's setting, file locations and errors.
     pub async fn file_store(&self, _: &Admin) -> Result<FileStore, ErrorBody> {
         let (state, mut out) = (self.bucket().await?, FileStore::default());
         (out.to, out.after_ms, out.encrypt) =
@@ -154,7 +154,7 @@ impl Service {
         query: FileStoreCheckQuery,
     ) -> Result<FileStoreCheck, ErrorBody> {
         let after = cursor(query.after.as_deref())?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let page = self.cluster.check_bucket(after, query.read).await.map_err(|why| match why {
             FileError::Bucket(why) => {
                 error(ErrorCode::NotAvailable, format!("the bucket cannot be read: {why}"))
@@ -175,7 +175,7 @@ impl Service {
         request: FileStoreRepair,
     ) -> Result<FileStoreRepaired, ErrorBody> {
         let after = cursor(request.after.as_deref())?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let from = Box::pin(backups::recovery::open(self, request.backups, after.is_none())).await;
         let from = from.map_err(|why| bad_request(format!("node {}: {why:#}", self.node_id())))?;
         let page = self.cluster.restore_objects(&from, after, request.read).await;
@@ -186,8 +186,8 @@ impl Service {
         out.next = page.next.map(|name| name.to_string());
         if out.next.is_none() {
             let parts = self.cluster.restore_parts(&from).await;
-            for (name, is_there) in parts.map_err(|why| error(ErrorCode::NotAvailable, why))? {
-                (if is_there { &mut out.repaired } else { &mut out.lost }).push(name.to_string());
+            for (name, exists) in parts.map_err(|why| error(ErrorCode::NotAvailable, why))? {
+                (if exists { &mut out.repaired } else { &mut out.lost }).push(name.to_string());
             }
             backups::recovery::forget_removed_node(self).await?;
         }

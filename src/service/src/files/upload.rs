@@ -21,7 +21,7 @@ use super::slots::Slot;
 use super::{acting, attachment_out, file_error, file_id, no_file};
 use crate::convert::client_id;
 use crate::errors::{bad_request, error, field, unexpected_reply};
-use crate::limits::{MIN_TRANSFER_BYTES, TRANSFER_PATIENCE, check_text};
+use crate::limits::{MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT, check_text};
 use crate::policies::rates::Allowance;
 use crate::settings::active;
 use crate::{Authenticated, Service, policies};
@@ -42,7 +42,7 @@ pub struct UploadState {
     pub offset: u64,
     /// When it is deleted unless it was sent, in milliseconds since the Unix epoch.
     pub expires_at_ms: Option<u64>,
-    /// What its client asked to keep with it, where that is read.
+    /// The client's upload metadata, if loaded.
     pub metadata: String,
 }
 
@@ -88,11 +88,11 @@ impl Service {
     pub async fn upload_file(
         self: &Arc<Self>,
         by: &Authenticated,
-        wanted: NewFile,
+        request: NewFile,
         body: Body<'_>,
     ) -> Result<protocol::Attachment, ErrorBody> {
-        let owner = owner_of(by, &wanted)?;
-        let upload = self.validate(wanted, false)?;
+        let owner = owner_of(by, &request)?;
+        let upload = self.validate(request, false)?;
         let slot = self.slot_of(by);
         let _turn = slot.upload_turn(Some(upload.file.size)).await;
         Ok(attachment_out(&self.upload_whole(Some(by), owner, upload, body).await?))
@@ -105,11 +105,11 @@ impl Service {
         (name, content_type): (&str, Option<&str>),
         bytes: Bytes,
     ) -> Result<FileId, ErrorBody> {
-        let mut wanted = NewFile::default();
-        (wanted.name, wanted.content_type) = (Some(name.into()), content_type.map(Into::into));
-        wanted.size = Some(bytes.len() as u64);
+        let mut request = NewFile::default();
+        (request.name, request.content_type) = (Some(name.into()), content_type.map(Into::into));
+        request.size = Some(bytes.len() as u64);
         let (upload, body) =
-            (self.validate(wanted, false)?, futures_util::stream::iter([Ok(bytes)]).boxed());
+            (self.validate(request, false)?, futures_util::stream::iter([Ok(bytes)]).boxed());
         Ok(self.upload_whole(None, owner.clone(), upload, body).await?.id)
     }
 
@@ -126,7 +126,7 @@ impl Service {
             let mut writer = self.cluster.write_file_as(&record, attempt).await?;
             let renewals = writer.renewals();
             let written = async {
-                let (count, ended) = pour(body, record.received, &mut writer).await?;
+                let (count, ended) = copy_body(body, record.received, &mut writer).await?;
                 ended?;
                 if count != size {
                     let why =
@@ -146,7 +146,7 @@ impl Service {
 
     /// Waits a while for the attempt that has overtaken this one.
     async fn completed_by_another(&self, id: FileId) -> Result<Attachment, ErrorBody> {
-        const LOOK_EVERY: Duration = Duration::from_millis(100);
+        const POLL_INTERVAL: Duration = Duration::from_millis(100);
         let deadline = self.deadline();
         while Instant::now() < deadline {
             match self
@@ -156,7 +156,7 @@ impl Service {
                 .filter(|it| it.keeping != Keeping::Over)
             {
                 Some(record) if record.is_complete() => return Ok(record.upload.file),
-                Some(_) => sleep(LOOK_EVERY).await,
+                Some(_) => sleep(POLL_INTERVAL).await,
                 None => break,
             }
         }
@@ -167,11 +167,11 @@ impl Service {
     pub async fn create_upload(
         &self,
         by: &Authenticated,
-        wanted: NewFile,
+        request: NewFile,
         metadata: &str,
     ) -> Result<UploadState, ErrorBody> {
-        let owner = owner_of(by, &wanted)?;
-        Ok((&self.begin(Some(by), &owner, self.validate(wanted, true)?, metadata).await?.0).into())
+        let owner = owner_of(by, &request)?;
+        Ok((&self.begin(Some(by), &owner, self.validate(request, true)?, metadata).await?.0).into())
     }
 
     /// How far an upload is, at whichever nodes it was received.
@@ -206,7 +206,7 @@ impl Service {
         let mut writer = self.cluster.write_file(&record).await?;
         let renewals = writer.renewals();
         let written = async {
-            let (_, ended) = pour(body, 0, &mut writer).await?;
+            let (_, ended) = copy_body(body, 0, &mut writer).await?;
             let offset = writer.finish().await?;
             Ok(ended.map(|()| offset)?)
         };
@@ -234,53 +234,50 @@ impl Service {
         id: &str,
     ) -> Result<FileRecord, ErrorBody> {
         let id: FileId = id.parse().map_err(|_| no_file())?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         self.check_still_valid(by)?;
         let (user, now_ms) = (acting(by, None)?, self.cluster.unix_ms());
-        let is_there = |record: &FileRecord| match record.keeping {
+        let exists = |record: &FileRecord| match record.keeping {
             Keeping::Unsent(until_ms) => now_ms < until_ms,
             Keeping::Held(_) => true,
             Keeping::Over => false,
         };
-        let record = self.reads.view(move |view| view.file(id)).await?.filter(is_there);
+        let record = self.reads.view(move |view| view.file(id)).await?.filter(exists);
         record.filter(|record| user.is_none() || record.owner == user).ok_or_else(no_file)
     }
 
     /// The upload that a request asks for.
-    fn validate(&self, wanted: NewFile, is_resumable: bool) -> Result<Upload, ErrorBody> {
-        let most = self.options.max_file_bytes;
-        if most == 0 {
+    fn validate(&self, request: NewFile, is_resumable: bool) -> Result<Upload, ErrorBody> {
+        let max = self.options.max_file_bytes;
+        if max == 0 {
             return Err(error(ErrorCode::Forbidden, "uploads are turned off (max_file_size)"));
         }
-        let size = wanted.size.ok_or_else(|| bad_request("the file's length is missing"))?;
-        if size > most {
-            return Err(error(
-                ErrorCode::TooLarge,
-                format!("the file is longer than {most} bytes"),
-            ));
+        let size = request.size.ok_or_else(|| bad_request("the file's length is missing"))?;
+        if size > max {
+            return Err(error(ErrorCode::TooLarge, format!("the file is longer than {max} bytes")));
         }
-        check_text("name", wanted.name.as_deref(), MAX_FILE_NAME_BYTES)?;
-        check_text("content_type", wanted.content_type.as_deref(), MAX_CONTENT_TYPE_BYTES)?;
-        if wanted.width.is_some() != wanted.height.is_some() {
+        check_text("name", request.name.as_deref(), MAX_FILE_NAME_BYTES)?;
+        check_text("content_type", request.content_type.as_deref(), MAX_CONTENT_TYPE_BYTES)?;
+        if request.width.is_some() != request.height.is_some() {
             return Err(bad_request("`width` and `height` are given together"));
         }
-        if wanted.duration_ms > Some(u32::MAX.into()) {
+        if request.duration_ms > Some(u32::MAX.into()) {
             return Err(bad_request(format!("`duration_ms` is at most {}", u32::MAX)));
         }
         let file = Attachment {
             id: FileId(rand::random()),
-            name: wanted.name.unwrap_or_default(),
-            content_type: wanted
+            name: request.name.unwrap_or_default(),
+            content_type: request
                 .content_type
                 .filter(|it| !it.is_empty())
                 .unwrap_or(ANY_TYPE.into()),
             size,
-            dimensions: wanted.width.zip(wanted.height),
-            duration_ms: wanted.duration_ms,
-            thumbnail: wanted.thumbnail.map(|id| file_id("thumbnail", &id)).transpose()?,
+            dimensions: request.width.zip(request.height),
+            duration_ms: request.duration_ms,
+            thumbnail: request.thumbnail.map(|id| file_id("thumbnail", &id)).transpose()?,
         };
         let client_id =
-            wanted.client_id.map(|id| field("client_id", client_id(&id))).transpose()?;
+            request.client_id.map(|id| field("client_id", client_id(&id))).transpose()?;
         Ok(Upload { file, part_bytes: MAX_PART_BYTES, is_resumable, client_id })
     }
 
@@ -296,17 +293,23 @@ impl Service {
         if let Some(by) = by.filter(|by| by.rights < Rights::Backend) {
             let rates = policies::rates::of(&active::fresh(self, deadline).await?.policies);
             self.check_still_valid(by)?;
-            self.paces.take(rates, owner, &Mutex::default(), Allowance::Changes, Instant::now())?;
+            self.rate_limiters.take(
+                rates,
+                owner,
+                &Mutex::default(),
+                Allowance::Changes,
+                Instant::now(),
+            )?;
         }
         if let Err(why) = self.cluster.check_space(upload.file.size).await {
             // An upload that is resumed has some of its bytes on the disks already.
-            self.refreshed(false).await?;
+            self.read_barrier().await?;
             let (owner, upload) = (owner.clone(), upload.clone());
             if !self.reads.view(move |view| view.has_upload(&owner, &upload)).await? {
                 return Err(file_error(&why.into()));
             }
         }
-        let has_attempts = self.cluster.store().rules() >= version::FILE_LIFECYCLE;
+        let has_attempts = self.cluster.store().active_version() >= version::FILE_LIFECYCLE;
         let attempt = (has_attempts && !upload.is_resumable).then(|| self.cluster.new_attempt());
         let (owner, upload, quota) =
             (owner.clone(), Box::new(upload), self.options.file_quota_bytes);
@@ -340,35 +343,35 @@ async fn while_renewed(
 }
 
 /// Whose file a request asks for.
-fn owner_of(by: &Authenticated, wanted: &NewFile) -> Result<UserId, ErrorBody> {
-    acting(by, wanted.user.as_deref())?
+fn owner_of(by: &Authenticated, request: &NewFile) -> Result<UserId, ErrorBody> {
+    acting(by, request.user.as_deref())?
         .ok_or_else(|| bad_request("`user` is missing: a backend names the file's owner"))
 }
 
 /// Gives a body to a writer, without its first `skipped` bytes. Returns how many bytes came, and why they ended early, if so.
-async fn pour(
+async fn copy_body(
     mut body: Body<'_>,
     skipped: u64,
     writer: &mut FileWriter,
 ) -> Result<(u64, Result<(), ErrorBody>), FileError> {
-    let (mut count, mut due, mut time_left) = (0, MIN_TRANSFER_BYTES, TRANSFER_PATIENCE);
+    let (mut count, mut due, mut time_left) = (0, MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT);
     loop {
         // Only the time in which the client is waited for counts against it.
-        let began = Instant::now();
-        let piece = match timeout_at(began + time_left, body.next()).await {
+        let started = Instant::now();
+        let piece = match timeout_at(started + time_left, body.next()).await {
             Ok(Some(Ok(piece))) => piece,
             Ok(Some(Err(why))) => return Ok((count, Err(why))),
             Ok(None) => return Ok((count, Ok(()))),
             Err(_) => {
-                let seconds = TRANSFER_PATIENCE.as_secs();
+                let seconds = TRANSFER_TIMEOUT.as_secs();
                 let why =
                     format!("fewer than {MIN_TRANSFER_BYTES} bytes came in {seconds} seconds");
                 return Ok((count, Err(error(ErrorCode::DeadlineExceeded, why))));
             }
         };
         (due, time_left) = match due.saturating_sub(piece.len()) {
-            0 => (MIN_TRANSFER_BYTES, TRANSFER_PATIENCE),
-            due => (due, time_left.saturating_sub(began.elapsed())),
+            0 => (MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT),
+            due => (due, time_left.saturating_sub(started.elapsed())),
         };
         let known = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
         count += piece.len() as u64;

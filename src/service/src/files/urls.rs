@@ -7,7 +7,7 @@ use roost_api::files::{FileUrls, WantedUrls};
 use roost_config::auth::{Identity, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, SettingId, UserId};
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use serde::{Deserialize, Serialize};
 
 use super::download::{Download, Reading};
@@ -17,9 +17,9 @@ use crate::limits::{FILE_URL_MS, MAX_FILE_URLS, check_count};
 use crate::signing::SigningKey;
 use crate::{Authenticated, Service, settings};
 
-/// Where the cluster keeps the key. The first request for a URL creates it.
-pub fn about_key() -> About {
-    About::Setting(SettingId::new("file-url-key").expect("a short name"))
+/// The signing key's metadata key. The first request for a URL creates the record.
+pub fn about_key() -> MetadataKey {
+    MetadataKey::Setting(SettingId::new("file-url-key").expect("a short name"))
 }
 
 #[derive(Serialize, Deserialize)]
@@ -35,13 +35,13 @@ impl Service {
     pub async fn file_urls(
         &self,
         by: &Authenticated,
-        wanted: WantedUrls,
+        request: WantedUrls,
     ) -> Result<FileUrls, ErrorBody> {
-        check_count("files", wanted.files.len(), MAX_FILE_URLS)?;
+        check_count("files", request.files.len(), MAX_FILE_URLS)?;
         let readings =
-            wanted.files.iter().map(|file| Reading::of(by, file_id("id", &file.id)?, &file.place));
+            request.files.iter().map(|file| Reading::of(by, file_id("id", &file.id)?, &file.place));
         let readings = readings.collect::<Result<Vec<_>, _>>()?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         self.check_still_valid(by)?;
         let now_ms = self.cluster.unix_ms();
         let readable = self.reads.view(move |view| {
@@ -94,7 +94,7 @@ impl Service {
         let invalid = || forbidden("this URL's signature is invalid");
         self.check_fit()?;
         // First, since another node may have created the key a moment ago.
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
         let Grant { reading, token: (user, device, issued_at_ms, is_users), until_ms } =
             key.verify(grant).ok_or_else(invalid)?;

@@ -21,20 +21,28 @@ impl Service {
     /// The filter, and how its requests go at this node.
     pub async fn filter_status(&self, _: &Admin) -> Result<FilterStatus, ErrorBody> {
         let fresh = active::fresh(self, self.deadline()).await?;
-        let Settings { url, timeout_ms, otherwise, back_ends, kinds, secrets: _ } =
+        let Settings { url, timeout_ms, otherwise, back_ends: backends, kinds, secrets: _ } =
             fresh.filter.clone().ok_or_else(missing)?;
-        let standing = self.filter.standing();
-        let (resting, last_error) = (standing.is_resting(), standing.error);
-        Ok(FilterStatus { url, timeout_ms, otherwise, back_ends, kinds, last_error, resting })
+        let status = self.filter.status();
+        let (resting, last_error) = (status.is_breaker_open(), status.error);
+        Ok(FilterStatus {
+            url,
+            timeout_ms,
+            otherwise,
+            back_ends: backends,
+            kinds,
+            last_error,
+            resting,
+        })
     }
 
     /// Sets or changes the filter. Only a new one gets a secret.
     pub async fn set_filter(&self, _: &Admin, request: NewFilter) -> Result<FilterSet, ErrorBody> {
-        let NewFilter { url, timeout_ms, otherwise, back_ends, kinds } = request;
+        let NewFilter { url, timeout_ms, otherwise, back_ends: backends, kinds } = request;
         validate_url(self, &url)?;
         if !long_text::is_plain(&url) {
             // An older node could not read the setting, and would let every message pass.
-            self.refreshed(false).await?;
+            self.read_barrier().await?;
             if self.version() < version::PERMISSIONS {
                 return Err(submit_error(&Rejection::NotYet(7).into()));
             }
@@ -46,12 +54,13 @@ impl Service {
             )));
         }
         let otherwise = otherwise.unwrap_or(Otherwise::Pass);
-        let secret = change(self, Settings::about(), |filter: &mut Option<Settings>| {
+        let secret = change(self, Settings::metadata_key(), |filter: &mut Option<Settings>| {
             let new = filter.is_none().then(new_secret);
             let secrets =
                 filter.take().map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
             let (url, kinds) = (url.clone(), kinds.clone());
-            *filter = Some(Settings { url, secrets, timeout_ms, otherwise, back_ends, kinds });
+            *filter =
+                Some(Settings { url, secrets, timeout_ms, otherwise, back_ends: backends, kinds });
             Ok::<_, ErrorBody>(new)
         })
         .await?;
@@ -61,7 +70,7 @@ impl Service {
     /// Gives the filter a new secret. The previous one also signs, until the next rotation.
     pub async fn renew_filter_secret(&self, _: &Admin) -> Result<FilterSet, ErrorBody> {
         let secret = new_secret();
-        let url = change(self, Settings::about(), |filter: &mut Option<Settings>| {
+        let url = change(self, Settings::metadata_key(), |filter: &mut Option<Settings>| {
             let settings = filter.as_mut().ok_or_else(missing)?;
             rotate(&mut settings.secrets, &secret);
             Ok::<_, ErrorBody>(settings.url.clone())
@@ -72,7 +81,7 @@ impl Service {
 
     /// Removes the filter.
     pub async fn remove_filter(&self, _: &Admin) -> Result<Removed, ErrorBody> {
-        change(self, Settings::about(), |filter: &mut Option<Settings>| {
+        change(self, Settings::metadata_key(), |filter: &mut Option<Settings>| {
             filter.take().ok_or_else(missing)
         })
         .await?;

@@ -58,16 +58,16 @@ pub(crate) struct Settings {
     pub timeout_ms: u64,
     /// The fallback if the filter does not respond.
     pub otherwise: Otherwise,
-    /// Whether it is asked about what backends send, too.
+    /// Whether backends' messages are filtered too.
     pub back_ends: bool,
-    /// What it is asked about besides messages and edits.
+    /// The content kinds that are filtered besides messages and edits.
     #[serde(default)]
     pub kinds: BTreeSet<Kind>,
 }
 
 impl Settings {
     /// The settings' metadata key.
-    pub(crate) fn about() -> MetadataKey {
+    pub(crate) fn metadata_key() -> MetadataKey {
         MetadataKey::Setting(SettingId::new("filter").expect("a short name"))
     }
 }
@@ -85,7 +85,7 @@ pub(crate) struct CallStatus {
 
 impl CallStatus {
     /// Whether the circuit breaker is open for anybody.
-    pub(crate) fn is_resting(&self) -> bool {
+    pub(crate) fn is_breaker_open(&self) -> bool {
         self.resumes.is_some_and(|at| at > Instant::now())
     }
 
@@ -99,14 +99,14 @@ impl CallStatus {
         if !self.gives_up_on(user) {
             return Ok(());
         }
-        if self.is_resting() {
+        if self.is_breaker_open() {
             return Err(self.error.clone().unwrap_or_default());
         }
         self.resumes = Some(Instant::now() + COOLDOWN);
         Ok(())
     }
 
-    fn heard(&mut self, user: &UserId, failure: Option<&String>) {
+    fn record_result(&mut self, user: &UserId, failure: Option<&String>) {
         let Some(why) = failure else { return *self = Self::default() };
         self.error = Some(why.clone());
         // A filter that throttles is up and delays nobody, and another user's traffic may be the cause.
@@ -125,20 +125,20 @@ impl CallStatus {
 /// This node's calls of the filter.
 pub(crate) struct Filter {
     caller: OnceLock<Caller>,
-    standing: Mutex<CallStatus>,
+    status: Mutex<CallStatus>,
     calls: Semaphore,
     pub(crate) shares: Shares,
     monitor: Arc<Monitor>,
 }
 
-/// Who wants to send or edit.
+/// The author of a send or edit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum By {
+pub(crate) enum Author {
     User,
     Backend,
 }
 
-/// What the filter says.
+/// The filter's decision.
 #[derive(Debug, PartialEq, Eq)]
 enum Verdict {
     Pass,
@@ -146,7 +146,7 @@ enum Verdict {
     Refuse(ErrorBody),
 }
 
-/// What a message becomes.
+/// A message's replacement content.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Rewrite {
     pub(crate) body: bytes::Bytes,
@@ -155,8 +155,8 @@ pub(crate) struct Rewrite {
 
 impl Filter {
     pub(crate) fn new(monitor: Arc<Monitor>) -> Self {
-        let (caller, standing, shares) = Default::default();
-        Self { caller, standing, calls: Semaphore::new(MAX_CALLS), shares, monitor }
+        let (caller, status, shares) = Default::default();
+        Self { caller, status, calls: Semaphore::new(MAX_CALLS), shares, monitor }
     }
 
     /// Sets the client, once.
@@ -166,16 +166,16 @@ impl Filter {
 
     /// Forgets how calls went: the filter has changed.
     pub(crate) fn reset(&self) {
-        *self.standing.lock() = CallStatus::default();
+        *self.status.lock() = CallStatus::default();
         self.monitor.reset();
     }
 
     /// How this node's calls of the filter went.
-    pub(crate) fn standing(&self) -> CallStatus {
-        self.standing.lock().clone()
+    pub(crate) fn status(&self) -> CallStatus {
+        self.status.lock().clone()
     }
 
-    async fn hear(
+    async fn request_verdict(
         &self,
         settings: &Settings,
         sender: &UserId,
@@ -183,10 +183,10 @@ impl Filter {
         question: &Value,
     ) -> Result<Verdict, String> {
         let caller = self.caller.get().ok_or("outgoing requests are disabled on this node")?;
-        let Ok(_place) = self.calls.try_acquire() else {
+        let Ok(_slot) = self.calls.try_acquire() else {
             return Err("too many requests are waiting for the filter".to_owned());
         };
-        self.standing.lock().admit(sender)?;
+        self.status.lock().admit(sender)?;
         let found = call(settings, caller, question).await;
         let invalid = |why| Problem::new(Scope::Request, why, "Correct the filter's response");
         let found = found.and_then(|answer| read(kind, question, &answer).map_err(invalid));
@@ -195,7 +195,7 @@ impl Filter {
             found.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
         self.monitor.request("", problem);
         let found = found.map_err(|problem| problem.why);
-        self.standing.lock().heard(sender, found.as_ref().err());
+        self.status.lock().record_result(sender, found.as_ref().err());
         found
     }
 }
@@ -203,19 +203,19 @@ impl Filter {
 /// The filter, if it wants to see this content from this origin.
 pub(crate) fn concerned<'a>(
     active: &'a Active,
-    by: Option<By>,
+    by: Option<Author>,
     content: Option<(Kind, &dyn Content)>,
 ) -> Option<&'a Settings> {
     let (set, by, (kind, content)) = (active.filter.as_ref()?, by?, content?);
     let is_wanted =
-        (by == By::User || set.back_ends) && (kind.has_body() || set.kinds.contains(&kind));
+        (by == Author::User || set.back_ends) && (kind.has_body() || set.kinds.contains(&kind));
     (is_wanted && content.is_visible()).then_some(set)
 }
 
-/// Asks a filter that is [`concerned`]; returns what it wants stored instead.
+/// Calls a filter that is [`concerned`], and returns its rewrite, if any.
 ///
 /// # Errors
-/// What the sender is told of a refusal.
+/// The rejection to return to the sender.
 pub(crate) async fn ask(
     service: &Service,
     settings: &Settings,
@@ -226,18 +226,18 @@ pub(crate) async fn ask(
     consult(service, settings, sender, kind, &question(kind, sender, content, &files)).await
 }
 
-/// Asks about a streaming message's text so far, which goes on or is to be stored.
+/// Calls the filter with a streaming message's partial or final text.
 ///
 /// # Errors
-/// What the sender is told of a refusal.
+/// The rejection to return to the sender.
 pub(crate) async fn ask_about_stream(
     service: &Service,
     settings: &Settings,
     (conversation, message): (&ConversationId, &Message),
     text: &str,
-    goes_on: bool,
+    continues: bool,
 ) -> Result<Option<Rewrite>, ErrorBody> {
-    let question = question::so_far(conversation, message, text.as_bytes(), goes_on);
+    let question = question::so_far(conversation, message, text.as_bytes(), continues);
     consult(service, settings, &message.sender, Kind::Edit, &question).await
 }
 
@@ -249,9 +249,9 @@ async fn consult(
     kind: Kind,
     question: &Value,
 ) -> Result<Option<Rewrite>, ErrorBody> {
-    let _place = service.filter.shares.enter(sender, service.deadline()).await?;
-    let began = Instant::now();
-    let verdict = service.filter.hear(settings, sender, kind, question).await;
+    let _slot = service.filter.shares.enter(sender, service.deadline()).await?;
+    let started = Instant::now();
+    let verdict = service.filter.request_verdict(settings, sender, kind, question).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
         (Ok(Verdict::Pass), _) => ("passed", Ok(None)),
         (Ok(Verdict::Change(change)), _) => ("changed", Ok(Some(change))),
@@ -262,7 +262,7 @@ async fn consult(
             ("silent", Err(error(ErrorCode::NotAvailable, message)))
         }
     };
-    service.metrics.filtered(outcome, began.elapsed());
+    service.metrics.filtered(outcome, started.elapsed());
     result
 }
 
@@ -345,8 +345,9 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
 
 /// Whether an answer has other values for a message's `data` or `mentions`. Any other `data` is the filter's own.
 fn rewrites_extras(question: &Value, answer: &Value) -> bool {
-    let differs =
-        |asked: &Value, told: &Value| !asked.is_null() && !told.is_null() && asked != told;
+    let differs = |asked: &Value, reported: &Value| {
+        !asked.is_null() && !reported.is_null() && asked != reported
+    };
     let mut data = question["data"].as_object().into_iter().flatten();
     differs(&question["mentions"], &answer["mentions"])
         || data.any(|(name, value)| differs(value, &answer["data"][name]))
@@ -417,21 +418,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn nobody_waits_for_a_filter_that_is_down_and_one_sees_when_it_is_back() {
-        let mut standing = CallStatus::default();
+        let mut status = CallStatus::default();
         let why = "it is down".to_owned();
         let user = |n: usize| UserId::new(format!("u{n}")).unwrap();
         for n in [0; FAILURES].into_iter().chain(1..FAILURES) {
-            assert_eq!(standing.admit(&user(0)).is_err(), n > 0, "it opens for one user first");
-            standing.admit(&user(n)).unwrap();
-            standing.heard(&user(n), Some(&why));
+            assert_eq!(status.admit(&user(0)).is_err(), n > 0, "it opens for one user first");
+            status.admit(&user(n)).unwrap();
+            status.record_result(&user(n), Some(&why));
         }
         let other = user(FAILURES);
-        assert_eq!(standing.admit(&other), Err(why.clone()));
+        assert_eq!(status.admit(&other), Err(why.clone()));
         sleep(COOLDOWN).await;
-        standing.admit(&other).unwrap();
-        assert!(standing.admit(&other).is_err(), "one asks, the others go on");
-        standing.heard(&other, None);
-        standing.admit(&user(0)).unwrap();
-        standing.admit(&other).unwrap();
+        status.admit(&other).unwrap();
+        assert!(status.admit(&other).is_err(), "one asks, the others go on");
+        status.record_result(&other, None);
+        status.admit(&user(0)).unwrap();
+        status.admit(&other).unwrap();
     }
 }

@@ -31,7 +31,7 @@ pub(super) async fn files_of(
     let Files::Asked(files) = crate::files::asked(content.files())? else {
         return Ok(Vec::new());
     };
-    service.refreshed(false).await?;
+    service.read_barrier().await?;
 
     let records =
         service.reads.view(move |view| files.iter().map(|file| view.file(file.id)).collect());
@@ -46,14 +46,14 @@ pub(super) fn question(
     content: &dyn Content,
     files: &[Attachment],
 ) -> Value {
-    let mut told = content.question();
-    told["sender"] = json!((!sender.is_feed()).then_some(sender));
-    told["files"] = json!((!files.is_empty()).then_some(files));
-    told["kind"] = json!(kind);
-    if let Some(fields) = told.as_object_mut() {
+    let mut question = content.question();
+    question["sender"] = json!((!sender.is_feed()).then_some(sender));
+    question["files"] = json!((!files.is_empty()).then_some(files));
+    question["kind"] = json!(kind);
+    if let Some(fields) = question.as_object_mut() {
         fields.retain(|_, value| !value.is_null());
     }
-    told
+    question
 }
 
 /// The question about the text that a streaming message would have with its next piece, or would end with.

@@ -1,4 +1,4 @@
-//! Each user's share of the filter, so that nobody uses it up for the others.
+//! Per-user limits on filter calls, so that one user cannot starve the others.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl Shares {
         MutexGuard::map(all, |all| all.entry(user.clone()).or_insert_with(new))
     }
 
-    /// Waits for a place among a user's concurrent calls.
+    /// Waits for a slot among a user's concurrent calls.
     pub(super) async fn enter(
         &self,
         user: &UserId,
@@ -101,11 +101,11 @@ mod tests {
         assert_eq!((0..1_000).filter_map(|seq| piece(&bot, seq)).collect::<Vec<_>>(), [now; 10]);
         assert_eq!(piece(&ann, 2), Some(now));
 
-        let mut places = Vec::new();
-        while let Ok(place) = shares.enter(&eve, now + SECOND).await {
-            places.push(place);
+        let mut permits = Vec::new();
+        while let Ok(permit) = shares.enter(&eve, now + SECOND).await {
+            permits.push(permit);
         }
-        assert_eq!(places.len(), FILTER_CALLS_PER_USER);
+        assert_eq!(permits.len(), FILTER_CALLS_PER_USER);
         assert!(shares.enter(&ann, now + 2 * SECOND).await.is_ok());
     }
 }

@@ -15,7 +15,7 @@ const MAX_WAITING: usize = 64;
 /// Pushes that a session takes at once.
 const TAKEN_AT_ONCE: usize = 64;
 
-/// What waits for one session.
+/// One session's pending pushes.
 #[derive(Debug, Default)]
 pub(crate) struct Mailbox(Mutex<Option<Box<Mail>>>);
 
@@ -51,10 +51,10 @@ impl Mailbox {
         self.put_within(push, |mail| MAX_WAITING + 2 * (mail.watched.len() + mail.profiles))
     }
 
-    fn put_within(&self, push: &Arc<Push>, room: impl FnOnce(&Mail) -> usize) -> Result<(), Full> {
+    fn put_within(&self, push: &Arc<Push>, fits: impl FnOnce(&Mail) -> usize) -> Result<(), Full> {
         let mut slot = self.0.lock();
         let mail = slot.get_or_insert_default();
-        if mail.waiting.len() >= room(mail) {
+        if mail.waiting.len() >= fits(mail) {
             return Err(Full);
         }
         mail.waiting.push_back(Arc::clone(push));
@@ -85,13 +85,13 @@ impl Mailbox {
         &self,
         watcher: &UserId,
         users: &[UserId],
-        most: usize,
+        max: usize,
     ) -> Result<Vec<UserId>, Full> {
         let mut slot = self.0.lock();
         let mail = slot.get_or_insert_default();
         let new = users.iter().filter(|user| !mail.watched.contains(*user));
         let new: Vec<UserId> = new.cloned().collect();
-        if mail.watched.len() + new.len() > most {
+        if mail.watched.len() + new.len() > max {
             return Err(Full);
         }
         mail.watched.extend(new.iter().cloned());
@@ -109,7 +109,7 @@ impl Mailbox {
         self.0.lock().as_ref()?.watcher.clone()
     }
 
-    /// Whom the session watches, in the order of their ids.
+    /// The users that the session watches, in ID order.
     pub(crate) fn watched(&self) -> Vec<UserId> {
         let mut users: Vec<UserId> =
             self.0.lock().iter().flat_map(|mail| &mail.watched).cloned().collect();
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_read_loses_what_passes_first_and_has_room_by_whom_it_watches() {
+    fn a_full_mailbox_drops_transient_pushes_first_and_scales_with_watches() {
         let mailbox = Mailbox::default();
         while mailbox.put_passing(&push()).is_ok() {}
         assert_eq!(mailbox.put(&push()), Err(Full));

@@ -11,7 +11,7 @@ use roost_protocol::current::Push;
 use super::mailbox::Mailbox;
 
 /// The queue may have grown unnoticed.
-pub(crate) const LOOK: u8 = 1;
+pub(crate) const POLL: u8 = 1;
 /// The device connected elsewhere.
 pub(crate) const REPLACED: u8 = 2;
 /// The node stops.
@@ -43,7 +43,7 @@ pub struct Notifier {
     attentive: AtomicBool,
     /// Whether a liveness probe is unanswered.
     unheard: AtomicBool,
-    /// What is pushed to it besides its queue.
+    /// Pushes that do not come from its queue.
     pub(crate) mail: Mailbox,
 }
 
@@ -104,7 +104,7 @@ impl Notifier {
     /// Requests a liveness probe of the client.
     pub(crate) fn want_sign(&self) {
         self.unheard.store(true, Ordering::Relaxed);
-        self.mark(LOOK);
+        self.mark(POLL);
     }
 
     /// Whether the probe is still unanswered.
@@ -182,9 +182,9 @@ impl Notifier {
         } else {
             (marks & STOPPED != 0).then_some(CloseCode::ShuttingDown)
         };
-        let (look, mail) = (marks & LOOK != 0, marks & MAIL != 0);
+        let (must_poll, mail) = (marks & POLL != 0, marks & MAIL != 0);
         let (tail, replaced) = (self.tail.load(Ordering::Relaxed), marks & STATE != 0);
         let longer = self.longer.swap(false, Ordering::Acquire);
-        Marks { tail, longer, look, replaced, mail, end }
+        Marks { tail, longer, look: must_poll, replaced, mail, end }
     }
 }

@@ -26,10 +26,10 @@ use tokio::sync::watch;
 
 pub(crate) use self::undated::Undated;
 use super::follow::Followed;
-use super::notifier::{GREW, LOOK, Notifier, REMOVED, REPLACED, STATE, STOPPED};
+use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
 use crate::policies;
-use crate::presence::last_seen::Sightings;
+use crate::presence::last_seen::PendingLastSeen;
 use crate::presence::{Presence, typing};
 use crate::profiles::watch::ProfileWatches;
 use crate::signals::{self, Live};
@@ -40,17 +40,17 @@ use crate::wechat::watches::Watches;
 const USERS_PER_LOCK: usize = 1_024;
 
 #[derive(Debug)]
-struct Seat {
+struct SessionEntry {
     device: DeviceId,
     kind: DeviceKind,
     /// The connection time by this node's clock, for display.
     since_ms: u64,
     arrival: Arrival,
-    since: Since,
+    since: ConnectedAt,
     notifier: Arc<Notifier>,
 }
 
-impl Seat {
+impl SessionEntry {
     /// The device, if it is of a kind that is online while it is connected.
     fn online(&self) -> Option<OnlineDevice> {
         let is_online = matches!(self.kind, DeviceKind::App | DeviceKind::Web);
@@ -68,7 +68,7 @@ pub(crate) struct Arrival(u64);
 
 /// When a session's client connected.
 #[derive(Debug, Clone, Copy)]
-enum Since {
+enum ConnectedAt {
     /// The leader's timestamp.
     Known(ClaimTime),
     /// No leader has given a timestamp yet; until then, the newest claim from another node is kept.
@@ -78,7 +78,7 @@ enum Since {
 /// The sessions of this node.
 #[derive(Debug)]
 pub struct Hub {
-    users: Mutex<HashMap<UserId, Vec<Seat>>>,
+    users: Mutex<HashMap<UserId, Vec<SessionEntry>>>,
     arrivals: AtomicU64,
     stopped: watch::Sender<Option<String>>,
     followed: Followed,
@@ -88,7 +88,7 @@ pub struct Hub {
     quarantine: OnceLock<PathBuf>,
     pub(crate) presence: Presence,
     pub(crate) subscribers: Subscribers,
-    pub(crate) sightings: Sightings,
+    pub(crate) sightings: PendingLastSeen,
     pub(crate) live: Live,
     pub(crate) profiles: ProfileWatches,
     pub(crate) bridged: Watches,
@@ -110,7 +110,7 @@ impl Hub {
             quarantine: OnceLock::new(),
             presence,
             subscribers,
-            sightings: Sightings::default(),
+            sightings: PendingLastSeen::default(),
             live: Live::default(),
             profiles: ProfileWatches::default(),
             bridged: Watches::default(),
@@ -123,7 +123,7 @@ impl Hub {
         self.quarantine.get_or_init(|| folder);
     }
 
-    /// This node's search index, which is told what is applied.
+    /// This node's search index, which is notified of applied changes.
     pub fn search_index(&self) -> &Arc<Index> {
         &self.search
     }
@@ -137,8 +137,9 @@ impl Hub {
     pub fn queues_grew(&self, grown: &[UserId]) {
         for grown in grown.chunks(USERS_PER_LOCK) {
             let users = self.users.lock();
-            let seats = grown.iter().filter_map(|user| users.get(user)).flatten();
-            let signals = seats.map(|seat| &seat.notifier).filter(|notifier| notifier.grew(None));
+            let sessions = grown.iter().filter_map(|user| users.get(user)).flatten();
+            let signals =
+                sessions.map(|entry| &entry.notifier).filter(|notifier| notifier.grew(None));
             self.wake(&signals.collect::<Vec<_>>());
         }
     }
@@ -151,8 +152,8 @@ impl Hub {
 
     /// Wakes sessions whose queues grew.
     fn wake(&self, signals: &[&Arc<Notifier>]) {
-        let least = if is_simulated() { MIN_SIMULATED_WAVE } else { MIN_WAVE };
-        match signals.len() < least {
+        let min = if is_simulated() { MIN_SIMULATED_WAVE } else { MIN_WAVE };
+        match signals.len() < min {
             true => signals.iter().for_each(|notifier| notifier.mark(GREW)),
             false => self.waves.add(signals),
         }
@@ -183,7 +184,12 @@ impl Hub {
         let seated = self.users.lock();
         let online = users.iter().map(|user| OnlineUser {
             user: user.clone(),
-            devices: seated.get(user).into_iter().flatten().filter_map(Seat::online).collect(),
+            devices: seated
+                .get(user)
+                .into_iter()
+                .flatten()
+                .filter_map(SessionEntry::online)
+                .collect(),
         });
         online.collect()
     }
@@ -191,8 +197,8 @@ impl Hub {
     /// The sessions of these users.
     pub(crate) fn signals(&self, users: &[&UserId]) -> Vec<Arc<Notifier>> {
         let seated = self.users.lock();
-        let seats = users.iter().filter_map(|user| seated.get(*user)).flatten();
-        seats.map(|seat| Arc::clone(&seat.notifier)).collect()
+        let sessions = users.iter().filter_map(|user| seated.get(*user)).flatten();
+        sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
 
     /// The sessions of these users, except one device's.
@@ -202,11 +208,12 @@ impl Hub {
         (sender, device): (&UserId, Option<&DeviceId>),
     ) -> Vec<Arc<Notifier>> {
         let seated = self.users.lock();
-        let seats = users.iter().flat_map(|user| {
-            let is_other = move |seat: &&Seat| user != sender || Some(&seat.device) != device;
+        let sessions = users.iter().flat_map(|user| {
+            let is_other =
+                move |entry: &&SessionEntry| user != sender || Some(&entry.device) != device;
             seated.get(user).into_iter().flatten().filter(is_other)
         });
-        seats.map(|seat| Arc::clone(&seat.notifier)).collect()
+        sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
 
     /// All who have a session here.
@@ -231,22 +238,22 @@ impl Hub {
     ) -> Registration {
         let (device, kind) = device;
         let mut users = self.users.lock();
-        let seats = users.entry(user.clone()).or_default();
-        if seats.iter().any(|seat| seat.device == *device && seat.arrival > arrival) {
+        let sessions = users.entry(user.clone()).or_default();
+        if sessions.iter().any(|entry| entry.device == *device && entry.arrival > arrival) {
             notifier.mark(REPLACED);
         } else {
-            seats.retain(|seat| {
-                let same = seat.device == *device;
+            sessions.retain(|entry| {
+                let same = entry.device == *device;
                 if same {
-                    seat.notifier.mark(REPLACED);
+                    entry.notifier.mark(REPLACED);
                 }
                 !same
             });
-            let since = since.map_or(Since::Open { claimed: None }, Since::Known);
+            let since = since.map_or(ConnectedAt::Open { claimed: None }, ConnectedAt::Known);
             let (device, notifier) = (device.clone(), Arc::clone(&notifier));
             // Most users have one session, and a vector would allocate for four.
-            seats.reserve_exact(1);
-            seats.push(Seat { device, kind, since_ms, arrival, since, notifier });
+            sessions.reserve_exact(1);
+            sessions.push(SessionEntry { device, kind, since_ms, arrival, since, notifier });
         }
         drop(users);
         if self.stopped.borrow().is_some() {
@@ -262,25 +269,25 @@ impl Hub {
     /// Timestamps a session that was registered without a leader. Returns `false` if it is gone.
     fn date(&self, user: &UserId, notifier: &Arc<Notifier>, time: ClaimTime) -> bool {
         let mut users = self.users.lock();
-        let seats = users.get_mut(user).into_iter().flatten();
-        let Some(seat) = seats.into_iter().find(|seat| Arc::ptr_eq(&seat.notifier, notifier))
+        let sessions = users.get_mut(user).into_iter().flatten();
+        let Some(entry) = sessions.into_iter().find(|entry| Arc::ptr_eq(&entry.notifier, notifier))
         else {
             return false;
         };
-        if let Since::Open { claimed: Some(claimed) } = seat.since
+        if let ConnectedAt::Open { claimed: Some(claimed) } = entry.since
             && claimed > time
         {
-            seat.notifier.mark(REPLACED);
+            entry.notifier.mark(REPLACED);
         }
-        seat.since = Since::Known(time);
+        entry.since = ConnectedAt::Known(time);
         true
     }
 
     fn leave(&self, user: &UserId, notifier: &Arc<Notifier>) {
         let mut users = self.users.lock();
-        if let Some(seats) = users.get_mut(user) {
-            seats.retain(|seat| !Arc::ptr_eq(&seat.notifier, notifier));
-            if seats.is_empty() {
+        if let Some(sessions) = users.get_mut(user) {
+            sessions.retain(|entry| !Arc::ptr_eq(&entry.notifier, notifier));
+            if sessions.is_empty() {
                 users.remove(user);
             }
         }
@@ -293,8 +300,8 @@ impl Hub {
     }
 
     fn mark_all(&self, mark: u8) {
-        for seat in self.users.lock().values().flatten() {
-            seat.notifier.mark(mark);
+        for entry in self.users.lock().values().flatten() {
+            entry.notifier.mark(mark);
         }
     }
 }
@@ -326,37 +333,38 @@ impl Observer for Hub {
         for effect in effects {
             match effect {
                 Effect::QueueGrew { user, seq } => {
-                    let signals = users.get(user).into_iter().flatten().map(|seat| &seat.notifier);
+                    let signals =
+                        users.get(user).into_iter().flatten().map(|entry| &entry.notifier);
                     grown.extend(signals.filter(|notifier| notifier.grew(Some(*seq))));
                 }
                 Effect::StreamGrew { conversation } => self.subscribers.grew(conversation),
                 // A stream may have grown just before the subscription ended.
                 Effect::SubscriptionsChanged { user } => {
-                    if let Some(seats) = users.get(user) {
-                        let signals = seats.iter().map(|seat| &seat.notifier);
+                    if let Some(sessions) = users.get(user) {
+                        let signals = sessions.iter().map(|entry| &entry.notifier);
                         grown.extend(signals.filter(|notifier| notifier.grew(None)));
                         self.subscribers.changed([user]);
                     }
                 }
                 Effect::DeviceRemoved { user, device } => {
-                    let seats = users.get(user).into_iter().flatten();
-                    seats
-                        .filter(|seat| seat.device == *device)
-                        .for_each(|seat| seat.notifier.mark(REMOVED));
+                    let sessions = users.get(user).into_iter().flatten();
+                    sessions
+                        .filter(|entry| entry.device == *device)
+                        .for_each(|entry| entry.notifier.mark(REMOVED));
                 }
                 Effect::SignedOut { user } => {
                     users
                         .get(user)
                         .into_iter()
                         .flatten()
-                        .for_each(|seat| seat.notifier.mark(REMOVED));
+                        .for_each(|entry| entry.notifier.mark(REMOVED));
                 }
                 Effect::Barred { user, by } => {
-                    let seats = users.get(user).into_iter().flatten();
-                    barred.extend(seats.map(|seat| (Arc::clone(&seat.notifier), by)));
+                    let sessions = users.get(user).into_iter().flatten();
+                    barred.extend(sessions.map(|entry| (Arc::clone(&entry.notifier), by)));
                 }
-                Effect::Parted { user } => self.presence.doubts.add(user),
-                Effect::AllParted => self.presence.doubts.add_all(),
+                Effect::Parted { user } => self.presence.rechecks.add(user),
+                Effect::AllParted => self.presence.rechecks.add_all(),
                 Effect::Noted { about: MetadataKey::User(user) } => self.profiles.changed(user),
                 Effect::CursorMoved { .. }
                 | Effect::Linked { .. }
@@ -374,25 +382,25 @@ impl Observer for Hub {
 
     fn state_replaced(&self) {
         self.search.state_replaced();
-        self.mark_all(LOOK | STATE);
+        self.mark_all(POLL | STATE);
         self.subscribers.changed(self.users.lock().keys());
         self.followed.wake_all();
         self.bridged.state_replaced();
         self.profiles.all_changed();
-        self.presence.doubts.add_all();
+        self.presence.rechecks.add_all();
         self.settings.send_replace(());
     }
 
     fn device_claimed(&self, user: &UserId, device: &DeviceId, time: ClaimTime) {
         let mut users = self.users.lock();
-        for seat in users.get_mut(user).into_iter().flatten() {
-            if seat.device != *device {
+        for entry in users.get_mut(user).into_iter().flatten() {
+            if entry.device != *device {
                 continue;
             }
-            match &mut seat.since {
-                Since::Known(since) if *since < time => seat.notifier.mark(REPLACED),
-                Since::Known(_) => {}
-                Since::Open { claimed } => *claimed = (*claimed).max(Some(time)),
+            match &mut entry.since {
+                ConnectedAt::Known(since) if *since < time => entry.notifier.mark(REPLACED),
+                ConnectedAt::Known(_) => {}
+                ConnectedAt::Open { claimed } => *claimed = (*claimed).max(Some(time)),
             }
         }
     }
@@ -406,7 +414,7 @@ impl Observer for Hub {
     }
 
     fn peer_online(&self, peer: NodeId, users: Vec<OnlineUser>) {
-        self.presence.told(peer, users);
+        self.presence.on_peer_update(peer, users);
     }
 
     fn typing_audience(

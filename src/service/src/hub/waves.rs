@@ -21,14 +21,14 @@ pub(crate) const MIN_WAVE: usize = 64;
 pub(crate) const MIN_SIMULATED_WAVE: usize = 3;
 /// Sessions that are woken before other tasks get their turn.
 const SLICE: usize = 32;
-/// A pause is so many times as long as its wave, if all of the wave's queues grew again.
+/// The ratio of a pause to its wave's duration, if all of the wave's queues grew again.
 const PAUSE_PER_WAVE: u32 = 2;
 /// The least that a wave is taken to cost for each session: with several workers, waking outruns the pushes.
 const SESSION_COST: Duration = Duration::from_micros(10);
 /// The timer cannot wait for less.
 const MIN_PAUSE: Duration = Duration::from_millis(1);
 /// A pause ends when no message has come for so long: the senders may be waiting for these pushes.
-const QUIET: Duration = Duration::from_millis(4);
+const IDLE_GAP: Duration = Duration::from_millis(4);
 /// The longest that a push waits for later messages.
 const MAX_PAUSE: Duration = Duration::from_millis(50);
 
@@ -79,7 +79,7 @@ impl Waves {
 
     async fn gather(&self, end: Instant) {
         while Instant::now() < end
-            && timeout_at(end.min(Instant::now() + QUIET), self.filled.notified()).await.is_ok()
+            && timeout_at(end.min(Instant::now() + IDLE_GAP), self.filled.notified()).await.is_ok()
         {
         }
         if !self.state.lock().next.is_empty() {
@@ -87,16 +87,16 @@ impl Waves {
         }
     }
 
-    /// Wakes those who wait now; returns the pause that is to follow.
+    /// Wakes the waiting sessions. Returns the pause before the next wave.
     async fn wave(&self, number: u16) -> Duration {
-        let began = Instant::now();
+        let started = Instant::now();
         let wave = {
             let mut state = self.state.lock();
             state.current = Some(number);
             std::mem::take(&mut state.next)
         };
-        for (place, slice) in wave.chunks(SLICE).enumerate() {
-            if place > 0 {
+        for (index, slice) in wave.chunks(SLICE).enumerate() {
+            if index > 0 {
                 yield_now().await;
             }
             for notifier in slice {
@@ -106,7 +106,7 @@ impl Waves {
         let mut state = self.state.lock();
         state.current = None;
         let repeats = std::mem::take(&mut state.repeats).min(wave.len());
-        let took = began.elapsed().max(SESSION_COST.mul_f64(wave.len() as f64));
+        let took = started.elapsed().max(SESSION_COST.mul_f64(wave.len() as f64));
         (took * PAUSE_PER_WAVE).mul_f64(repeats as f64 / wave.len().max(1) as f64).min(MAX_PAUSE)
     }
 }

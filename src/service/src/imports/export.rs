@@ -1,4 +1,4 @@
-//! Pages of a conversation with everything that an import takes.
+//! Exports a conversation in pages, with all fields that an import accepts.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -40,7 +40,7 @@ impl Service {
         let (id, limit) = (conversation_id(id)?, page_limit(query.limit)?);
         let after_member =
             field("after_member", query.after_member.as_deref().map(user_id).transpose())?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let clock_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
             let Some(record) = view.conversation(&id)? else { return Ok(None) };

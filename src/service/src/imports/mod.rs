@@ -80,7 +80,7 @@ impl Service {
             started.push((subject, step, shares.charge(Sender::Import, cost)));
         }
         self.finish_steps(started).await?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let imports = self.reads.view(move |view| states(view, &sources)).await?;
         Ok(build!(ImportStates { imports }))
     }
@@ -104,7 +104,7 @@ impl Service {
     ) -> Result<ImportStates, ErrorBody> {
         let after = field("after", query.after.as_deref().map(conversation_id).transpose())?;
         let limit = page_limit(query.limit)?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let found = self.reads.view(move |view| {
             let ids = match query.opened {
                 Some(true) => view.opened_imports(after.as_ref(), limit + 1)?,
@@ -125,7 +125,7 @@ impl Service {
         Ok(deleted)
     }
 
-    /// What the cluster has of an import's users and conversations.
+    /// Looks up which of an import's users and conversations exist.
     pub async fn look_up_import(
         &self,
         _: &Admin,
@@ -136,7 +136,7 @@ impl Service {
         let users: Vec<UserId> = encode::users("users", &lookup.users)?;
         let sources =
             lookup.conversations.iter().map(encode::source).collect::<Result<Vec<_>, _>>()?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         if !sources.is_empty() {
             self.require_version(version::IMPORTS)?;
         }
@@ -309,8 +309,8 @@ fn listed_state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fau
 }
 
 fn user_facts(view: &View<'_>, user: &UserId, quota: u64) -> Result<ImportUserFacts, Fault> {
-    let profile = view.note(&MetadataKey::User(user.clone()))?;
-    let profile = profile.and_then(|note| decode_profile(&note)).unwrap_or_default();
+    let profile = view.metadata(&MetadataKey::User(user.clone()))?;
+    let profile = profile.and_then(|record| decode_profile(&record)).unwrap_or_default();
     let (access, file_quota, deletion) =
         (view.access(user)?, view.file_quota(user)?, view.deletion(user)?.map(|(it, _)| it));
     let (quota, reused_after_ms) =

@@ -135,7 +135,7 @@ impl Service {
         seq: u64,
     ) -> Result<Deleted, ErrorBody> {
         let conversation = conversation_id(id)?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let clock_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
             let range = HistoryRange::Before(seq.saturating_add(1));

@@ -32,7 +32,7 @@ impl Service {
         query: HistoryQuery,
     ) -> Result<HistoryPage, ErrorBody> {
         let HistoryQuery { before, after, thread, limit, local } = query;
-        self.refreshed(local).await?;
+        self.read_barrier_unless(local).await?;
         let page = build!(History { conversation: id.into(), before, after, limit, thread });
         self.reads.history(None, page).await
     }

@@ -1,4 +1,4 @@
-//! Round trips, sync time and the setting that should fit them, as metrics.
+//! Metrics for round-trip time, sync time and the latency setting.
 
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;

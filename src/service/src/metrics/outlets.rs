@@ -35,7 +35,7 @@ impl Outcomes {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Outlets {
+pub(crate) struct OutboundMetrics {
     pub(crate) push: Outcomes,
     pub(crate) wechat: Outcomes,
     pub(crate) callbacks: Outcomes,
@@ -45,7 +45,7 @@ pub(crate) struct Outlets {
     failing: Family<[(&'static str, String); 2], Gauge64>,
 }
 
-impl Outlets {
+impl OutboundMetrics {
     /// How many notifications of a sender are unfinished.
     pub(crate) fn waiting(&self, name: &str) -> Gauge64 {
         self.waiting.get_or_create(&Named { name: name.to_owned() }).clone()
@@ -57,8 +57,8 @@ impl Outlets {
         for ((caller, name), monitor) in health.all() {
             let labels = [("caller", caller.to_owned()), ("name", name.clone())];
             self.failing.get_or_create(&labels).set((!monitor.findings().is_empty()).into());
-            if let Some(place) = [PUSH, WECHAT].iter().position(|it| *it == caller) {
-                self.rejected[place]
+            if let Some(index) = [PUSH, WECHAT].iter().position(|it| *it == caller) {
+                self.rejected[index]
                     .get_or_create(&Named { name })
                     .set(monitor.is_rejected().into());
             }

@@ -44,8 +44,8 @@ impl Service {
                 result => unchecked = result.err().map(|why| why.to_string()),
             }
         }
-        self.refreshed(false).await?;
-        self.require_version(senders::RULES)?;
+        self.read_barrier().await?;
+        self.require_version(senders::REQUIRED_VERSION)?;
         change_webhook(self, &id, |known| {
             if known.is_some_and(|known| !is_sender(&known)) {
                 return Err(bad_request(format!(
@@ -87,9 +87,9 @@ impl Service {
 
     /// The senders, without their secrets.
     pub async fn list_senders(&self, _: &Admin) -> Result<Senders, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let (tail, outlet) =
-            (self.reads.queue_bounds(&UserId::feed())?.tail, &self.metrics.outlets.push);
+            (self.reads.queue_bounds(&UserId::feed())?.tail, &self.metrics.outbound.push);
         let mut all = Vec::new();
         for (name, (_, hook)) in senders::all(self) {
             let (settings, health) =
@@ -106,7 +106,7 @@ impl Service {
                     .unwrap_or_default(),
                 paused: hook.settings.paused,
                 lag: tail.saturating_sub(hook.next),
-                waiting: self.metrics.outlets.waiting(&name).get(),
+                waiting: self.metrics.outbound.waiting(&name).get(),
                 delivered: count("delivered"),
                 failed: count("failed"),
                 dropped: count("dropped"),
@@ -122,7 +122,7 @@ impl Service {
 
     /// The key that browsers subscribe with. It is no secret.
     pub async fn web_push_key(&self, name: &str) -> Result<WebPushKey, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let key = senders::stored(self, name)?.as_ref().and_then(public_key);
         let missing = || error(ErrorCode::NotFound, "there is no Web Push sender with this name");
         Ok(WebPushKey { public_key: key.ok_or_else(missing)? })
@@ -135,7 +135,7 @@ impl Service {
         name: &str,
         test: PushTest,
     ) -> Result<PushTested, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let settings = senders::stored(self, name)?.ok_or_else(missing)?;
         let tokens = match test {
             PushTest { user: None, device: None, token: Some(token) } => {
@@ -148,9 +148,9 @@ impl Service {
             }
             PushTest { user: Some(user), device, token: None } => {
                 let user = field("user", user_id(&user))?;
-                let notes = self.reads.view(move |view| view.notes_of_devices(&user)).await?;
-                let tokens = notes.iter().filter_map(|(id, note)| {
-                    let push = decode::<PushToken>(Some(note))
+                let records = self.reads.view(move |view| view.device_metadata(&user)).await?;
+                let tokens = records.iter().filter_map(|(id, record)| {
+                    let push = decode::<PushToken>(Some(record))
                         .filter(|it| it.service.as_deref() == Some(name))?;
                     let is_meant = device.as_deref().is_none_or(|device| device == id.as_str());
                     is_meant.then(|| (Some(id.to_string()), push.token.into()))

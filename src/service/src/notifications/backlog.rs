@@ -26,55 +26,55 @@ const MAX_SCANS: usize = 8;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Backlog {
     first: u64,
-    /// The member after whom the first one goes on.
+    /// The member after which the first event resumes.
     after: Option<UserId>,
     last: u64,
 }
 
-fn about(to: &Receiver<'_>) -> MetadataKey {
+fn metadata_key(to: &Receiver<'_>) -> MetadataKey {
     MetadataKey::WebhookBacklog(to.id.clone())
 }
 
 /// How many events a webhook's backlog spans.
 pub(crate) fn len(view: &View<'_>, id: &WebhookId) -> Result<u64, Fault> {
-    let note = view.note(&MetadataKey::WebhookBacklog(id.clone()))?;
-    let backlog = settings::decode::<Backlog>(note.as_ref());
+    let record = view.metadata(&MetadataKey::WebhookBacklog(id.clone()))?;
+    let backlog = settings::decode::<Backlog>(record.as_ref());
     Ok(backlog.map_or(0, |it| it.last.saturating_add(1).saturating_sub(it.first)))
 }
 
 /// Adds events to the backlog.
 pub(crate) async fn add(to: &Receiver<'_>, events: RangeInclusive<u64>) -> Result<(), Failure> {
     let (first, last) = events.into_inner();
-    let backlog = match settings::read::<Backlog>(to.service, about(to)).await? {
+    let backlog = match settings::read::<Backlog>(to.service, metadata_key(to)).await? {
         Some(known) if known.first <= first => Backlog { last: last.max(known.last), ..known },
         known => Backlog { first, after: None, last: known.map_or(last, |it| it.last.max(last)) },
     };
-    Ok(settings::keep(to.service, about(to), Some(&backlog)).await?)
+    Ok(settings::keep(to.service, metadata_key(to), Some(&backlog)).await?)
 }
 
 /// Sends the next notifications of the backlog; says whether there was one.
-pub(crate) async fn work_off(
+pub(crate) async fn send_next(
     to: &Receiver<'_>,
     source: &Source,
     badges: &mut Badges,
 ) -> Result<bool, Failure> {
     let service = to.service;
-    let Some(mut backlog) = settings::read::<Backlog>(service, about(to)).await? else {
+    let Some(mut backlog) = settings::read::<Backlog>(service, metadata_key(to)).await? else {
         return Ok(false);
     };
     let (style, mut waiting) = (style(to).await?, Vec::new());
     for _ in 0..MAX_SCANS {
         let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
         let Backlog { first, after, last } = backlog;
-        let look =
+        let read =
             service.reads.view(move |view| match push::next_large(view, first..=last, now_ms)? {
                 Ok(seq) => {
                     let after = after.as_ref().filter(|_| seq == first);
-                    Ok((seq, push::look(view, &source, seq, after, style, now_ms)?))
+                    Ok((seq, push::notices_for_event(view, &source, seq, after, style, now_ms)?))
                 }
                 Err(passed) => Ok((passed, Notices::default())),
             });
-        let (seq, Notices { found, lowered, next, .. }) = look.await?;
+        let (seq, Notices { found, lowered, next, .. }) = read.await?;
         waiting.extend(found);
         lowered.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
         backlog = Backlog { first: seq + u64::from(next.is_none()), after: next, last };
@@ -86,6 +86,6 @@ pub(crate) async fn work_off(
         send_notices(to, waiting).await?;
     }
     let left = Some(&backlog).filter(|backlog| backlog.first <= backlog.last);
-    settings::keep(service, about(to), left).await?;
+    settings::keep(service, metadata_key(to), left).await?;
     Ok(true)
 }

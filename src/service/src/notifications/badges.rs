@@ -26,18 +26,17 @@ use crate::policies::PushTokens;
 use crate::settings::active;
 use crate::{Service, presence};
 
-/// Changes within a slot of so many milliseconds make one update, which comes half a slot after its end.
+/// Changes within a slot of this many milliseconds make one update, which comes half a slot after its end.
 const SLOT_MS: u64 = 2_000;
 /// Checks that wait for their time; beyond that the sweep does them.
 const MAX_WAITING: usize = 200_000;
 /// Users checked, and records swept, per step.
 const STEP: usize = 200;
-/// Between two sweeps.
 const SWEEP_PAUSE: Duration = Duration::from_secs(3);
-/// After a step the sweep rests so many times as long as that took, up to a bound.
+/// The sweep's pause as a multiple of a step's duration, and its maximum.
 const SWEEP_REST: (u32, Duration) = (20, Duration::from_secs(10));
 
-/// What a device shows.
+/// The notifications that a device displays.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Shown {
     /// The id and the conversation of the latest notification.
@@ -53,8 +52,8 @@ impl Shown {
     fn with(known: Option<Self>, notice: &Notice, badge: u64) -> Self {
         let Notice { conversation, seq, event, .. } = notice;
         let mut open = known.map_or_else(Vec::new, |known| known.open);
-        let place = open.iter().position(|(id, ..)| id == conversation);
-        let before = place.map(|place| open.remove(place));
+        let index = open.iter().position(|(id, ..)| id == conversation);
+        let before = index.map(|index| open.remove(index));
         let (first, last) = before.map_or((*seq, *seq), |(_, first, last)| (first, last));
         open.push((conversation.clone(), first.min(*seq), last.max(*seq)));
         let id = event["id"].as_str().unwrap_or_default().to_owned();
@@ -64,15 +63,16 @@ impl Shown {
     /// Encodes the record, dropping the oldest conversations that do not fit.
     fn encode(mut self) -> Vec<u8> {
         loop {
-            let note = serde_json::to_vec(&self).unwrap_or_default();
-            if note.len() <= MAX_NOTE_BYTES || self.open.is_empty() {
-                return note;
+            let record = serde_json::to_vec(&self).unwrap_or_default();
+            if record.len() <= MAX_NOTE_BYTES || self.open.is_empty() {
+                return record;
             }
             self.open.remove(0);
         }
     }
 
-    /// Takes off what is no longer unread; returns up to where notifications can go, by conversation.
+    /// Removes entries that are no longer unread. Returns, for each conversation, the sequence up to which notifications
+    /// can be dismissed.
     fn withdraw(
         &mut self,
         view: &View<'_>,
@@ -106,7 +106,7 @@ pub(crate) async fn show(
     records: bool,
 ) -> Result<Vec<Value>, ErrorBody> {
     let (id, now_ms) = (id.clone(), service.cluster.unix_ms());
-    let look = service.reads.view(move |view| {
+    let read = service.reads.view(move |view| {
         let (mut badges, mut shown) = (BTreeMap::new(), BTreeMap::new());
         let mut events = Vec::with_capacity(notices.len());
         for mut notice in notices {
@@ -114,18 +114,20 @@ pub(crate) async fn show(
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(new) => *new.insert(view.unread_in_all(&notice.user, now_ms)?),
             };
-            let about = MetadataKey::Badge(notice.user.clone(), notice.device.clone(), id.clone());
-            let known = match shown.remove(&about) {
+            let key = MetadataKey::Badge(notice.user.clone(), notice.device.clone(), id.clone());
+            let known = match shown.remove(&key) {
                 Some(known) => known,
-                None => view.note(&about)?.and_then(|note| serde_json::from_slice(&note).ok()),
+                None => {
+                    view.metadata(&key)?.and_then(|metadata| serde_json::from_slice(&metadata).ok())
+                }
             };
-            shown.insert(about, Some(Shown::with(known, &notice, badge)));
+            shown.insert(key, Some(Shown::with(known, &notice, badge)));
             notice.event["badge"] = badge.into();
             events.push(notice.event);
         }
         Ok((events, shown))
     });
-    let (events, shown) = look.await?;
+    let (events, shown) = read.await?;
     if records {
         record(service, shown).await?;
     }
@@ -156,7 +158,7 @@ struct Update {
     user: UserId,
     device: DeviceId,
     events: Vec<Value>,
-    /// What it shows afterwards, if anything.
+    /// Its display state after the update, if any.
     shown: Option<Shown>,
     /// Whether it has acknowledged its whole queue.
     is_caught_up: bool,
@@ -169,16 +171,17 @@ fn updates(
     user: &UserId,
     now_ms: u64,
 ) -> Result<Vec<Update>, Fault> {
-    let notes = view.badges(user, hook)?;
-    if notes.is_empty() || view.access(user)?.suspended_at_ms.is_some() {
+    let records = view.badges(user, hook)?;
+    if records.is_empty() || view.access(user)?.suspended_at_ms.is_some() {
         return Ok(Vec::new());
     }
     let (badge, tail) = (view.unread_in_all(user, now_ms)?, view.queue_bounds(user)?.tail);
     let mut updates = Vec::new();
-    for (device, note) in notes {
-        let token = view.note(&MetadataKey::Device(user.clone(), device.clone()))?;
-        let token = token.map(|note| PushToken::read(view, policy, (user, &device), &note));
-        let known = token.transpose()?.flatten().zip(serde_json::from_slice::<Shown>(&note).ok());
+    for (device, metadata) in records {
+        let token = view.metadata(&MetadataKey::Device(user.clone(), device.clone()))?;
+        let token = token.map(|metadata| PushToken::read(view, policy, (user, &device), &metadata));
+        let known =
+            token.transpose()?.flatten().zip(serde_json::from_slice::<Shown>(&metadata).ok());
         let (mut events, mut left) = (Vec::new(), None);
         if let Some((token, mut shown)) = known {
             for (conversation, to) in shown.withdraw(view, user, badge, now_ms)? {
@@ -227,7 +230,7 @@ impl Badges {
         &self,
         service: &Service,
         id: &WebhookId,
-    ) -> Result<Option<Due>, ErrorBody> {
+    ) -> Result<Option<DueUpdates>, ErrorBody> {
         let now_ms = service.cluster.unix_ms();
         let checks = self.waiting.iter().take_while(|(at_ms, _)| *at_ms <= now_ms).take(STEP);
         let checks: Vec<_> = checks.cloned().collect();
@@ -240,7 +243,7 @@ impl Badges {
         let caught_up = updates.iter().filter(|update| update.is_caught_up);
         let caught_up: BTreeSet<UserId> = caught_up.map(|update| update.user.clone()).collect();
         let online = presence::online(service, &caught_up).await;
-        let mut due = Due { events: Vec::new(), notes: BTreeMap::new(), checks };
+        let mut due = DueUpdates { events: Vec::new(), notes: BTreeMap::new(), checks };
         for Update { user, device, events, shown, is_caught_up } in updates {
             let mut devices = online.iter().filter(|it| it.user == user).flat_map(|it| &it.devices);
             if !(is_caught_up && devices.any(|it| it.device == device)) {
@@ -252,7 +255,11 @@ impl Badges {
     }
 
     /// Records updates that were sent.
-    pub(crate) async fn sent(&mut self, service: &Service, due: Due) -> Result<(), ErrorBody> {
+    pub(crate) async fn sent(
+        &mut self,
+        service: &Service,
+        due: DueUpdates,
+    ) -> Result<(), ErrorBody> {
         record(service, due.notes).await?;
         for check in &due.checks {
             self.waiting.remove(check);
@@ -285,7 +292,7 @@ impl Badges {
 }
 
 /// Updates to send, and what to record afterwards.
-pub(crate) struct Due {
+pub(crate) struct DueUpdates {
     pub(crate) events: Vec<Value>,
     notes: BTreeMap<MetadataKey, Option<Shown>>,
     checks: Vec<(u64, UserId)>,
@@ -298,14 +305,14 @@ async fn find(
 ) -> Result<Vec<Update>, ErrorBody> {
     let (id, now_ms) = (id.clone(), service.cluster.unix_ms());
     let policy = active::load(service)?.policies.push_tokens;
-    let look = service.reads.view(move |view| {
+    let read = service.reads.view(move |view| {
         let mut found = Vec::new();
         for user in &users {
             found.extend(updates(view, (&id, policy), user, now_ms)?);
         }
         Ok(found)
     });
-    look.await
+    read.await
 }
 
 #[cfg(test)]
@@ -313,7 +320,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_note_keeps_the_newest_conversations_that_fit() {
+    fn a_metadata_record_keeps_the_newest_conversations_that_fit() {
         let notice = |n: u64| Notice {
             user: UserId::new("bob").unwrap(),
             device: DeviceId::new("phone").unwrap(),
@@ -323,9 +330,9 @@ mod tests {
             event: json!({ "id": "evt" }),
         };
         let shown = (0..400).fold(None, |known, n| Some(Shown::with(known, &notice(n), n)));
-        let note = shown.unwrap().encode();
-        assert!((MAX_NOTE_BYTES - 100..=MAX_NOTE_BYTES).contains(&note.len()));
-        let Shown { badge, mut open, .. } = serde_json::from_slice(&note).unwrap();
+        let record = shown.unwrap().encode();
+        assert!((MAX_NOTE_BYTES - 100..=MAX_NOTE_BYTES).contains(&record.len()));
+        let Shown { badge, mut open, .. } = serde_json::from_slice(&record).unwrap();
         assert_eq!((badge, open.pop()), (399, Some((notice(399).conversation, 398, 399))));
     }
 }

@@ -1,5 +1,5 @@
-//! Push notifications: devices' tokens and members' preferences, what each device is told ([`push`], [`badges`]), and its
-//! delivery by webhooks ([`notify`]) or the built-in [`senders`].
+//! Push notifications: devices' tokens and members' preferences, each notification's content ([`push`], [`badges`]), and
+//! its delivery by webhooks ([`notify`]) or the built-in [`senders`].
 
 pub(crate) mod push;
 pub(crate) mod notify;

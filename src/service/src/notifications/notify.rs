@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::sleep;
 
 use super::badges::{self, Badges};
-use super::push::{self, KINDS, Notice, Notices, RETURN, Style};
+use super::push::{self, KINDS, Notice, Notices, RECONNECT_GRACE, Style};
 use super::{backlog, senders};
 use crate::settings::active;
 use crate::webhooks::batch::Source;
@@ -19,7 +19,7 @@ use crate::webhooks::receiver::Receiver;
 pub(crate) const PIECE: usize = 200;
 
 /// Whether a webhook wants notifications, and nothing else.
-pub(crate) fn is_wanted(settings: &WebhookSettings) -> bool {
+pub(crate) fn wants_only_notifications(settings: &WebhookSettings) -> bool {
     settings.kinds.iter().any(|kind| kind == KINDS[0])
 }
 
@@ -39,21 +39,21 @@ pub(crate) async fn notify(
     let service = to.service;
     let style = style(to).await?.without_large();
     let (mut waiting, mut passed_over) = (Vec::new(), Vec::new());
-    let mut place = Some((hook.taken + 1, None));
-    while let Some((seq, after)) = place {
+    let mut position = Some((hook.taken + 1, None));
+    while let Some((seq, after)) = position {
         let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
-        let look = service
-            .reads
-            .view(move |view| push::look(view, &source, seq, after.as_ref(), style, now_ms));
-        let Notices { found, lowered, next, is_large } = look.await?;
+        let read = service.reads.view(move |view| {
+            push::notices_for_event(view, &source, seq, after.as_ref(), style, now_ms)
+        });
+        let Notices { found, lowered, next, is_large } = read.await?;
         passed_over.extend(is_large.then_some(seq));
         waiting.extend(found);
         lowered.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
-        place = match next {
+        position = match next {
             Some(member) => Some((seq, Some(member))),
             None => (seq < hook.next).then_some((seq + 1, None)),
         };
-        if waiting.len() >= PIECE || place.is_none() && !waiting.is_empty() {
+        if waiting.len() >= PIECE || position.is_none() && !waiting.is_empty() {
             send_notices(to, std::mem::take(&mut waiting)).await?;
         }
     }
@@ -63,10 +63,10 @@ pub(crate) async fn notify(
     }
 }
 
-/// What a webhook's notifications have, once it is time for any.
+/// The style of a webhook's notifications, once any are due.
 pub(crate) async fn style(to: &Receiver<'_>) -> Result<Style, Failure> {
     // After a restart, clients need time to reconnect and acknowledge.
-    sleep(RETURN.saturating_sub(to.service.began.elapsed())).await;
+    sleep(RECONNECT_GRACE.saturating_sub(to.service.began.elapsed())).await;
     Ok(Style::new(&to.settings.kinds, &active::load(to.service)?.policies, to.is_upgraded()))
 }
 
@@ -90,14 +90,14 @@ async fn send(to: &Receiver<'_>, mut events: Vec<Value>) -> Result<(), Failure> 
     let built_in = senders::all(to.service);
     events
         .retain(|event| event["service"].as_str().is_none_or(|name| !built_in.contains_key(name)));
-    let (mut most, mut events) = (PIECE, &events[..]);
+    let (mut max, mut events) = (PIECE, &events[..]);
     while !events.is_empty() {
-        let (piece, rest) = events.split_at(most.min(events.len()));
+        let (piece, rest) = events.split_at(max.min(events.len()));
         match (to.post(&name(piece), piece, false).await, piece) {
             (Ok(_), _) => {}
             (Err(Failure::TooLarge), [event]) => to.drop_event(event).await,
             (Err(Failure::TooLarge), _) => {
-                most = piece.len() / 2;
+                max = piece.len() / 2;
                 continue;
             }
             (Err(why), _) => return Err(why),

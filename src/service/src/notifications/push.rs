@@ -29,7 +29,7 @@ pub(crate) const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
 /// How old a message is before anybody is notified of it.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
 /// Time for clients to reconnect after this node starts.
-pub(crate) const RETURN: Duration = Duration::from_secs(10);
+pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// Members per scan.
 const MEMBERS: usize = 250;
 /// Events per scan for the next one of a large conversation.
@@ -60,15 +60,15 @@ impl PushToken {
         view: &View<'_>,
         policy: PushTokens,
         (user, device): (&UserId, &DeviceId),
-        note: &[u8],
+        record: &[u8],
     ) -> Result<Option<Self>, Fault> {
-        if view.is_push_token_taken(user, device, note)?
+        if view.is_push_token_taken(user, device, record)?
             && (policy == PushTokens::Exclusive
-                || view.push_token_holder(user, note)?.as_ref() != Some(device))
+                || view.push_token_holder(user, record)?.as_ref() != Some(device))
         {
             return Ok(None);
         }
-        Ok(serde_json::from_slice(note).ok())
+        Ok(serde_json::from_slice(record).ok())
     }
 
     /// Makes an event of some fields, for the device that has this token.
@@ -85,7 +85,7 @@ impl PushToken {
     }
 }
 
-/// What a webhook's notifications have, and whom they may reach.
+/// The content and audience of a webhook's notifications.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Style {
     preview: bool,
@@ -151,9 +151,9 @@ pub(crate) struct Notices {
     pub(crate) is_large: bool,
 }
 
-/// The last of the events above `after` that is due, of so many.
-pub(crate) fn due(view: &View<'_>, after: u64, most: usize, now_ms: u64) -> Result<u64, Fault> {
-    let page = view.queue_page(&UserId::feed(), after, most, now_ms)?;
+/// The last of the events above `after` that is due, within a scan limit.
+pub(crate) fn due(view: &View<'_>, after: u64, max: usize, now_ms: u64) -> Result<u64, Fault> {
+    let page = view.queue_page(&UserId::feed(), after, max, now_ms)?;
     let is_due = |item: &&Item| match &item.content {
         ItemContent::Message { message, .. } | ItemContent::Finished { message, .. } => {
             let at_ms = match (&item.content, message.progress()) {
@@ -198,7 +198,7 @@ fn is_large(view: &View<'_>, event: &ItemContent) -> bool {
     }
 }
 
-/// The first such event among the next ones of these; or else, the last one that was looked at.
+/// The first such event among the next ones of these; or else, the last one that was scanned.
 pub(crate) fn next_large(
     view: &View<'_>,
     events: RangeInclusive<u64>,
@@ -206,8 +206,8 @@ pub(crate) fn next_large(
 ) -> Result<Result<u64, u64>, Fault> {
     let (mut after, last) = (events.start().saturating_sub(1), *events.end());
     // Mostly it is the first one.
-    for most in [1, EVENTS] {
-        for item in view.queue_page(&UserId::feed(), after, most, now_ms)?.items {
+    for max in [1, EVENTS] {
+        for item in view.queue_page(&UserId::feed(), after, max, now_ms)?.items {
             if item.seq <= last && is_large(view, &item.content) {
                 return Ok(Ok(item.seq));
             }
@@ -217,8 +217,8 @@ pub(crate) fn next_large(
     Ok(Err(if after < *events.start() { last } else { after }))
 }
 
-/// What an event means for devices, for some of its conversation's members; `seq` is the event's place in the feed.
-pub(crate) fn look(
+/// The notifications that an event causes for some of its conversation's members. `seq` is its feed position.
+pub(crate) fn notices_for_event(
     view: &View<'_>,
     source: &Source,
     seq: u64,
@@ -228,29 +228,29 @@ pub(crate) fn look(
 ) -> Result<Notices, Fault> {
     let Some(item) = event(view, seq, now_ms)? else { return Ok(Notices::default()) };
     let id = source.event_id(seq);
-    let mut look = Look { view, id: &id, style, notices: Notices::default() };
+    let mut context = EventContext { view, id: &id, style, notices: Notices::default() };
     let is_skipped = style.skips_large && is_large(view, &item.content);
-    look.notices.is_large = is_skipped;
+    context.notices.is_large = is_skipped;
     let notifies = notifies(&item.content);
     let lowered = match item.content {
         ItemContent::Message { conversation, message }
         | ItemContent::Finished { conversation, message } => {
             if notifies && !is_skipped {
-                let members = look.members(&conversation, after)?;
+                let members = context.members(&conversation, after)?;
                 // Only members have preferences, so this page covers the page of members.
-                let wishes = view.wishes_of_members(&conversation, after, MEMBERS)?;
+                let preferences = view.wishes_of_members(&conversation, after, MEMBERS)?;
                 let members = members.into_iter().map(|user| {
-                    let own = wishes.binary_search_by(|(member, _)| member.cmp(&user));
-                    (user, own.is_ok_and(|place| wishes[place].1.is_quiet))
+                    let own = preferences.binary_search_by(|(member, _)| member.cmp(&user));
+                    (user, own.is_ok_and(|index| preferences[index].1.is_quiet))
                 });
-                look.message(&conversation, &message, members)?;
+                context.message(&conversation, &message, members)?;
             }
-            // Whoever writes has read all that came before.
+            // Sending marks all earlier messages as read.
             vec![message.sender]
         }
         ItemContent::Read { conversation, user, seq } if !style.has_badges => {
             let fields = json!({ "conversation": conversation, "withdrawn": seq });
-            look.user(&user, (&conversation, seq, false), &fields, || Ok(true))?;
+            context.user(&user, (&conversation, seq, false), &fields, || Ok(true))?;
             Vec::new()
         }
         ItemContent::Member { change: MemberChange::Joined, .. } => Vec::new(),
@@ -259,16 +259,16 @@ pub(crate) fn look(
         | ItemContent::Conversation { conversation, .. }
             if !is_skipped =>
         {
-            look.members(&conversation, after)?
+            context.members(&conversation, after)?
         }
         _ => Vec::new(),
     };
-    look.notices.lowered.extend(lowered.into_iter().map(|user| (user, now_ms)));
-    Ok(look.notices)
+    context.notices.lowered.extend(lowered.into_iter().map(|user| (user, now_ms)));
+    Ok(context.notices)
 }
 
 /// The notifications of an event for one user's devices, as far as they are still wanted.
-pub(crate) fn look_at(
+pub(crate) fn notices_for_user(
     view: &View<'_>,
     source: &Source,
     seq: u64,
@@ -277,16 +277,16 @@ pub(crate) fn look_at(
     now_ms: u64,
 ) -> Result<Vec<Notice>, Fault> {
     let id = source.event_id(seq);
-    let mut look = Look { view, id: &id, style, notices: Notices::default() };
+    let mut context = EventContext { view, id: &id, style, notices: Notices::default() };
     if let Some(
         ItemContent::Message { conversation, message }
         | ItemContent::Finished { conversation, message },
     ) = event(view, seq, now_ms)?.map(|item| item.content).filter(notifies)
     {
         let member = (user.clone(), view.is_quiet(&conversation, user)?);
-        look.message(&conversation, &message, [member].into_iter())?;
+        context.message(&conversation, &message, [member].into_iter())?;
     }
-    Ok(look.notices.found)
+    Ok(context.notices.found)
 }
 
 /// An event of the feed, unless it was trimmed.
@@ -295,14 +295,14 @@ fn event(view: &View<'_>, seq: u64, now_ms: u64) -> Result<Option<Item>, Fault> 
     Ok(page.items.into_iter().next().filter(|item| item.seq == seq))
 }
 
-struct Look<'a> {
+struct EventContext<'a> {
     view: &'a View<'a>,
     id: &'a str,
     style: Style,
     notices: Notices,
 }
 
-impl Look<'_> {
+impl EventContext<'_> {
     /// The next members of a conversation.
     fn members(
         &mut self,
@@ -335,8 +335,8 @@ impl Look<'_> {
         }
         let mut texts = vec![("preview", beginning(message).filter(|_| style.preview))];
         if style.context {
-            let profile = view.note(&MetadataKey::User(message.sender.clone()))?;
-            let profile = profile.and_then(|note| decode_profile(&note));
+            let profile = view.metadata(&MetadataKey::User(message.sender.clone()))?;
+            let profile = profile.and_then(|metadata| decode_profile(&metadata));
             fields["conversation_kind"] = json!(conversation_kind_out(record.kind));
             texts.extend([
                 ("sender_name", profile.and_then(|profile| profile.name).map(String::from)),
@@ -389,13 +389,13 @@ impl Look<'_> {
         is_wanted: impl FnOnce() -> Result<bool, Fault>,
     ) -> Result<bool, Fault> {
         let (view, before) = (self.view, self.notices.found.len());
-        let notes = view.notes_of_devices(user)?;
-        if notes.is_empty() || !is_wanted()? {
+        let records = view.device_metadata(user)?;
+        if records.is_empty() || !is_wanted()? {
             return Ok(false);
         }
         let awaits = if was_streaming { View::awaits_change } else { View::awaits };
-        for (device, note) in notes {
-            if let Some(token) = PushToken::read(view, self.style.tokens, (user, &device), &note)?
+        for (device, record) in records {
+            if let Some(token) = PushToken::read(view, self.style.tokens, (user, &device), &record)?
                 && awaits(view, user, &device, conversation, seq)?
             {
                 let id = format!("{}-{}", self.id, name(user, &device));

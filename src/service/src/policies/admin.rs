@@ -3,7 +3,7 @@
 use roost_api::policies::{Policies, Whom};
 use roost_protocol::ErrorBody;
 
-use super::about;
+use super::metadata_key;
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::errors::bad_request;
 use crate::settings::change::change;
@@ -12,8 +12,8 @@ use crate::{Admin, Service, settings};
 impl Service {
     /// The policies.
     pub async fn policies(&self, _: &Admin) -> Result<Tagged<Policies>, ErrorBody> {
-        self.refreshed(false).await?;
-        Ok(Tagged::new(settings::read(self, about()).await?.unwrap_or_default()))
+        self.read_barrier().await?;
+        Ok(Tagged::new(settings::read(self, metadata_key()).await?.unwrap_or_default()))
     }
 
     /// Replaces the policies.
@@ -24,7 +24,7 @@ impl Service {
         request: Policies,
     ) -> Result<Tagged<Policies>, ChangeError> {
         validate(&request)?;
-        change(self, about(), |policies: &mut Option<Policies>| {
+        change(self, metadata_key(), |policies: &mut Option<Policies>| {
             expected.check(&policies.replace(request.clone()).unwrap_or_default())
         })
         .await?;

@@ -1,4 +1,4 @@
-//! What `blocks=strict` keeps from a blocked user: the blocker's typing and read marks.
+//! The `blocks=strict` policy, which hides a blocker's typing and read markers from the blocked user.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use crate::settings;
 
 /// Whether blocks are strict, by the same state that the blocks are read from.
 pub(crate) fn are_blocks_strict(view: &View<'_>) -> Result<bool, Fault> {
-    let set: Option<Policies> = settings::decode(view.note(&super::about())?.as_ref());
+    let set: Option<Policies> = settings::decode(view.metadata(&super::metadata_key())?.as_ref());
     Ok(set.is_some_and(|set| set.blocks == Blocks::Strict))
 }
 
-/// The members who may be told that this one is typing.
+/// The members who may receive this member's typing indicator.
 pub(crate) fn typing_audience(
     view: &View<'_>,
     conversation: &ConversationId,

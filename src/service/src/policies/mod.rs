@@ -27,7 +27,7 @@ pub(crate) use roost_api::policies::{Blocks, Edits, Policies, PushTokens, Whom};
 pub(crate) use self::blocks::{are_blocks_strict, hide_read_marks, typing_audience};
 
 /// The policies' metadata key.
-pub(crate) fn about() -> MetadataKey {
+pub(crate) fn metadata_key() -> MetadataKey {
     MetadataKey::Setting(SettingId::new("policies").expect("a short name"))
 }
 
@@ -41,7 +41,7 @@ pub(crate) enum Policy<'a> {
     Add(&'a AddMembers),
     Edits(&'a Edit),
     Profiles(&'a Profile),
-    /// `blocks`, which refuses nothing, but decides who is told.
+    /// `blocks`, which rejects nothing, but decides who is notified.
     Blocks(&'a MarkRead),
     /// A push sender refuses tokens that it cannot use.
     PushToken(&'a SetPush),
@@ -56,7 +56,7 @@ fn names_sender(request: &SetPush) -> bool {
 }
 
 impl Policy<'_> {
-    /// Whether it also holds for what a backend does.
+    /// Whether it also applies to backends.
     pub(crate) fn governs_backends(self) -> bool {
         match self {
             Self::Blocks(_marker) => true,

@@ -47,11 +47,11 @@ pub(crate) struct Rates {
 
 /// The rate limiters of this node's users.
 #[derive(Debug, Default)]
-pub(crate) struct Paces {
+pub(crate) struct RateLimiters {
     users: Mutex<HashMap<UserId, Allowances>>,
 }
 
-impl Paces {
+impl RateLimiters {
     /// Counts a write against its user's and its connection's limits.
     ///
     /// # Errors
@@ -75,7 +75,7 @@ impl Paces {
         let Some(rate) = rates.user else { return Ok(()) };
         let mut users = self.users.lock();
         if users.len() >= FEW_USERS && users.len() == users.capacity() {
-            users.retain(|_, pace| !pace.is_idle(now));
+            users.retain(|_, limiter| !limiter.is_idle(now));
         }
         users.entry(user.clone()).or_default().take(is_read, rate, now).map_err(wait)
     }
@@ -84,8 +84,8 @@ impl Paces {
 /// A user's or connection's rate limiters: read marks never use up the allowance for other writes.
 #[derive(Debug, Default)]
 pub(crate) struct Allowances {
-    changes: Pace,
-    reads: Pace,
+    changes: RateLimiter,
+    reads: RateLimiter,
 }
 
 impl Allowances {
@@ -103,9 +103,9 @@ impl Allowances {
 
 /// A rate limiter's state, and the rate that it was computed for.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Pace(Option<(Instant, u32)>);
+pub(crate) struct RateLimiter(Option<(Instant, u32)>);
 
-impl Pace {
+impl RateLimiter {
     /// Admits one request, or returns the retry delay. A changed rate resets the limiter.
     pub(crate) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
         let each = Duration::from_secs(60) / rate;
@@ -131,21 +131,22 @@ mod tests {
 
     #[test]
     fn a_burst_passes_then_so_many_in_a_minute() {
-        let (mut pace, begun) = (Pace::default(), Instant::now());
-        let taken =
-            |pace: &mut Pace, now| (0..1_000).filter(|_| pace.take(60, now).is_ok()).count();
-        assert_eq!(taken(&mut pace, begun), 10);
-        let left = pace.take(60, begun).unwrap_err();
+        let (mut limiter, begun) = (RateLimiter::default(), Instant::now());
+        let taken = |limiter: &mut RateLimiter, now| {
+            (0..1_000).filter(|_| limiter.take(60, now).is_ok()).count()
+        };
+        assert_eq!(taken(&mut limiter, begun), 10);
+        let left = limiter.take(60, begun).unwrap_err();
         assert_eq!(left, Duration::from_secs(1));
-        assert_eq!(taken(&mut pace, begun + left), 1, "who waits as told is let in");
-        assert_eq!(taken(&mut pace, begun + Duration::from_secs(600)), 10);
+        assert_eq!(taken(&mut limiter, begun + left), 1, "who waits as told is let in");
+        assert_eq!(taken(&mut limiter, begun + Duration::from_secs(600)), 10);
     }
 
     #[test]
     fn a_higher_rate_holds_at_once() {
-        let (mut pace, now) = (Pace::default(), Instant::now());
-        while pace.take(1, now).is_ok() {}
-        assert_eq!(pace.take(600, now), Ok(()));
+        let (mut limiter, now) = (RateLimiter::default(), Instant::now());
+        while limiter.take(1, now).is_ok() {}
+        assert_eq!(limiter.take(600, now), Ok(()));
     }
 
     #[test]
@@ -157,8 +158,8 @@ mod tests {
     }
 
     #[test]
-    fn who_is_slow_is_forgotten() {
-        let (paces, rates) = (Paces::default(), Rates { user: Some(60), connection: None });
+    fn slow_senders_are_forgotten() {
+        let (paces, rates) = (RateLimiters::default(), Rates { user: Some(60), connection: None });
         let mut now = Instant::now();
         for n in 0..100_000 {
             now += Duration::from_millis(10);

@@ -17,18 +17,18 @@ use crate::Service;
 use crate::limits::{LAST_SEEN_MS, LAST_SEEN_REFRESH_MS};
 
 /// How long arrivals and departures gather, to share an entry of the log.
-const GATHERING: Duration = Duration::from_secs(1);
+const BATCH_DELAY: Duration = Duration::from_secs(1);
 /// Users who wait to be recorded. While the cluster takes no writes, further ones are not.
 const MAX_WAITING: usize = 200_000;
 
-/// Who came or went here, and was not recorded yet.
+/// Local connects and disconnects that are not yet recorded.
 #[derive(Debug, Default)]
-pub(crate) struct Sightings {
+pub(crate) struct PendingLastSeen {
     users: Mutex<BTreeSet<UserId>>,
     work: Notify,
 }
 
-impl Sightings {
+impl PendingLastSeen {
     pub(crate) fn add(&self, user: &UserId) {
         let mut users = self.users.lock();
         if users.len() < MAX_WAITING {
@@ -42,15 +42,14 @@ pub(crate) fn job() -> Job {
     Job::every("last_seen", Duration::from_millis(LAST_SEEN_REFRESH_MS))
 }
 
-/// Records those who came or went and, in case this node is lost, now and then all who are connected. It never returns.
+/// Records connects and disconnects, and periodically all connected users in case this node fails. Never returns.
 pub(crate) async fn run(service: &Service) {
-    let (sightings, refresh) =
-        (&service.hub.sightings, Duration::from_millis(LAST_SEEN_REFRESH_MS));
+    let (pending, refresh) = (&service.hub.sightings, Duration::from_millis(LAST_SEEN_REFRESH_MS));
     let mut next_refresh = Instant::now() + refresh;
     loop {
-        let _ = jobs::idle(timeout_at(next_refresh, sightings.work.notified())).await;
-        sleep(GATHERING).await;
-        let mut users = std::mem::take(&mut *sightings.users.lock());
+        let _ = jobs::idle(timeout_at(next_refresh, pending.work.notified())).await;
+        sleep(BATCH_DELAY).await;
+        let mut users = std::mem::take(&mut *pending.users.lock());
         if next_refresh <= Instant::now() {
             next_refresh = Instant::now() + refresh;
             users.extend(service.hub.connected());
@@ -69,7 +68,7 @@ async fn record(service: &Service, users: Vec<UserId>) -> Result<(), ErrorBody> 
     let stale = service.reads.view(move |view| {
         let mut stale = Vec::new();
         for user in users {
-            // One without a time has no device any more.
+            // A user without a timestamp has no devices left.
             if view
                 .last_seen_ms(&user)?
                 .is_some_and(|at_ms| now_ms.saturating_sub(at_ms) >= LAST_SEEN_MS)

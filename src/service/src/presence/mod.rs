@@ -2,7 +2,7 @@
 //!
 //! The cost depends on watches, not connections. A node queries its peers only about users that its clients watch
 //! ([`watches`]), and reports only users that a peer recently queried. Polling recovers lost updates and detects dead
-//! nodes. Each round covers some of the watched users, first those that a peer reported, and all within [`TURN_EVERY`] ×
+//! nodes. Each round covers some of the watched users, first those that a peer reported, and all within [`TURN_INTERVAL`] ×
 //! 10.
 
 mod recent;
@@ -28,8 +28,8 @@ use roost_storage::model::UserId;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use self::recheck::Doubts;
-use self::watches::{Crowded, MAX_USERS, Watches};
+use self::recheck::Rechecks;
+use self::watches::{LimitReached, MAX_USERS, Watches};
 use crate::convert::user_ids;
 use crate::devices::device_kind_out;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
@@ -41,18 +41,18 @@ use crate::{Service, policies};
 
 pub(crate) use recent::RecentSet;
 
-/// Most users that one connection may watch.
+/// Maximum users that one connection may watch.
 pub const MAX_WATCHED: usize = 5_000;
-/// How long a node may take to answer.
+/// Peer response timeout.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for a peer that did not answer the last query.
 const SILENT_PEER_TIMEOUT: Duration = Duration::from_millis(200);
 /// A node that is silent for so long has lost its clients.
-const GIVEN_UP: Duration = Duration::from_secs(4);
+const PEER_LOST_AFTER: Duration = Duration::from_secs(4);
 /// Interval between polling rounds.
-const TURN_EVERY: Duration = Duration::from_secs(2);
+const TURN_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum time that a query subscribes a peer to a user.
-const INTEREST: Duration = Duration::from_secs(60);
+const SUBSCRIPTION_TTL: Duration = Duration::from_secs(60);
 
 /// This node's presence state and subscribers.
 #[derive(Debug, Default)]
@@ -60,12 +60,12 @@ pub(crate) struct Presence {
     state: Mutex<State>,
     /// A device of a watched user came or went, or is about to count as gone.
     moved: Notify,
-    /// A device came or went that a peer wants to know of.
-    should_tell: Notify,
-    /// Somebody is watched.
+    /// Signalled when a device that a peer watches connects or disconnects.
+    has_updates: Notify,
+    /// Signalled when a user is watched.
     watched: Notify,
     /// Whose watches the policy may no longer allow.
-    pub(crate) doubts: Doubts,
+    pub(crate) rechecks: Rechecks,
 }
 
 #[derive(Debug, Default)]
@@ -80,9 +80,9 @@ struct State {
 
 #[derive(Debug)]
 struct Peer {
-    /// Whom it asked about.
+    /// The users that it subscribed to.
     wants: RecentSet<UserId>,
-    /// Those of them with a device that came or went here.
+    /// The subscribed users with a local presence change.
     moved: HashSet<UserId>,
     /// When it answered last.
     answered: Option<Instant>,
@@ -92,7 +92,7 @@ struct Peer {
 
 impl Default for Peer {
     fn default() -> Self {
-        let wants = RecentSet::new(INTEREST, MAX_USERS);
+        let wants = RecentSet::new(SUBSCRIPTION_TTL, MAX_USERS);
         Self { wants, moved: HashSet::new(), answered: None, silent: false }
     }
 }
@@ -110,7 +110,7 @@ impl Presence {
         for peer in peers.values_mut() {
             if peer.wants.has(user, now) {
                 peer.moved.insert(user.clone());
-                self.should_tell.notify_one();
+                self.has_updates.notify_one();
             }
         }
     }
@@ -126,7 +126,7 @@ impl Presence {
     }
 
     /// Refreshes these users' local devices.
-    fn look_here(&self, service: &Service, users: &[UserId]) {
+    fn refresh_local(&self, service: &Service, users: &[UserId]) {
         // Under the lock, so that older data cannot overwrite this.
         let mut state = self.state.lock();
         state.watches.changed(None, service.hub.online(users), Instant::now());
@@ -134,7 +134,7 @@ impl Presence {
     }
 
     /// Handles a peer's presence update.
-    pub(crate) fn told(&self, peer: NodeId, online: Vec<OnlineUser>) {
+    pub(crate) fn on_peer_update(&self, peer: NodeId, online: Vec<OnlineUser>) {
         self.state.lock().watches.changed(Some(peer), online, Instant::now());
         self.moved.notify_one();
     }
@@ -156,7 +156,7 @@ impl Presence {
         }
     }
 
-    /// A peer is told nothing more until it asks again.
+    /// Ends a peer's subscriptions until its next query.
     fn forget(&self, peer: NodeId) {
         if let Some(peer) = self.state.lock().peers.get_mut(&peer) {
             let Peer { wants, moved, .. } = Peer::default();
@@ -199,7 +199,10 @@ impl Presence {
         known.silent = online.is_none();
         if online.is_some() {
             known.answered = Some(now);
-        } else if known.answered.is_some_and(|at| now.saturating_duration_since(at) < GIVEN_UP) {
+        } else if known
+            .answered
+            .is_some_and(|at| now.saturating_duration_since(at) < PEER_LOST_AFTER)
+        {
             return;
         }
         state.watches.answered(question, Some(peer), users, online.unwrap_or_default(), now);
@@ -221,21 +224,21 @@ impl Query for QueryPresence {
             presence.unwatch(notifier);
             return Ok(protocol::Presence::default());
         }
-        let round = presence.doubts.round();
+        let round = presence.rechecks.round();
         let settings = active::fresh(service, deadline).await?;
         loop {
             let hidden = presence.state.lock().hidden;
             let users =
                 policies::visible(service, settings.policies.presence, user, requested.clone())
                     .await?;
-            let _asked = ask(service, &users).await.map_err(|Crowded| crowded())?;
+            let _asked = ask(service, &users).await.map_err(|LimitReached| crowded())?;
             // No await from here on, so later changes are pushed after this response.
             let mut state = presence.state.lock();
             if state.hidden == hidden {
                 let answer = watch(&mut state, (user, notifier), &requested, &users);
                 // A recheck that began meanwhile has missed these watches.
-                if presence.doubts.round() != round {
-                    presence.doubts.add(user);
+                if presence.rechecks.round() != round {
+                    presence.rechecks.add(user);
                 }
                 return answer;
             }
@@ -252,7 +255,7 @@ fn watch(
 ) -> Result<protocol::Presence, ErrorBody> {
     let mut online: BTreeMap<CompactString, _> =
         requested.iter().map(|user| (user.clone().into(), Vec::new())).gather();
-    online.extend(online_out(state.watches.look(users, Instant::now())));
+    online.extend(online_out(state.watches.online_devices(users, Instant::now())));
     if presence_bound(&online) > MAX_PAGE_BYTES {
         let message = "these users' online devices do not fit in one frame; request fewer users";
         return Err(error(ErrorCode::TooLarge, message));
@@ -264,7 +267,7 @@ fn watch(
                 state.watches.hide(notifier, user);
             }
         }
-        if !state.watches.has_room(users.len()) {
+        if !state.watches.has_capacity(users.len()) {
             return Err(crowded());
         }
         let new = notifier.mail.watch(watcher, users, MAX_WATCHED).map_err(|Full| too_many())?;
@@ -273,14 +276,16 @@ fn watch(
     Ok(build!(protocol::Presence { users: online }))
 }
 
-/// Which devices of these users are online, at any node, as far as the nodes answer.
+/// These users' online devices, on all nodes that respond.
 pub(crate) async fn online(service: &Service, users: &BTreeSet<UserId>) -> Vec<OnlineUser> {
     let users: Vec<UserId> = users.iter().cloned().collect();
     let mut online = Vec::new();
     for users in users.chunks(MAX_USERS_PER_CALL) {
         // Users count as offline if the watch limit prevents the query.
         if let Ok(_asked) = ask(service, users).await {
-            online.extend(service.hub.presence.state.lock().watches.look(users, Instant::now()));
+            online.extend(
+                service.hub.presence.state.lock().watches.online_devices(users, Instant::now()),
+            );
         }
     }
     online
@@ -321,7 +326,7 @@ struct Question<'a> {
 }
 
 impl<'a> Question<'a> {
-    fn begin(presence: &'a Presence, users: &'a [UserId]) -> Result<Self, Crowded> {
+    fn begin(presence: &'a Presence, users: &'a [UserId]) -> Result<Self, LimitReached> {
         let number = presence.state.lock().watches.ask(users)?;
         presence.watched.notify_one();
         Ok(Self { presence, users, number })
@@ -335,10 +340,10 @@ impl Drop for Question<'_> {
 }
 
 /// Queries all nodes, including this one, and waits until each has responded or timed out.
-async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'a>, Crowded> {
+async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'a>, LimitReached> {
     let presence = &service.hub.presence;
     let question = Question::begin(presence, users)?;
-    presence.look_here(service, users);
+    presence.refresh_local(service, users);
     let peers = service.cluster.peers();
     presence.keep_members(&peers);
     let peers = peers.into_iter().map(async |peer| {
@@ -353,13 +358,14 @@ async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'
 /// Keeps watchers and peers informed.
 pub(crate) fn start(service: &Arc<Service>) {
     service.spawn(Job::on_demand("presence"), |it| follow(it).boxed());
-    service.spawn(Job::every("presence_polls", TURN_EVERY), |it| ask_anew(it).boxed());
+    service.spawn(Job::every("presence_polls", TURN_INTERVAL), |it| poll_watched(it).boxed());
     service.spawn(Job::on_demand("presence_rights").critical(), |it| recheck::run(it).boxed());
-    service.spawn(Job::on_demand("presence_reports").finishes_step(), |it| tell_peers(it).boxed());
+    service
+        .spawn(Job::on_demand("presence_reports").finishes_step(), |it| notify_peers(it).boxed());
     service.spawn(last_seen::job(), |it| last_seen::run(it).boxed());
 }
 
-/// Tells this node's watchers of its own devices, and of all that do not come back.
+/// Notifies local watchers of local presence changes and expired grace periods.
 async fn follow(service: &Service) {
     let presence = &service.hub.presence;
     loop {
@@ -376,14 +382,14 @@ async fn follow(service: &Service) {
         }
         let moved: Vec<UserId> = presence.state.lock().moved.drain().collect();
         for users in moved.chunks(MAX_USERS_PER_CALL) {
-            presence.look_here(service, users);
+            presence.refresh_local(service, users);
         }
         presence.state.lock().watches.leave_due(Instant::now());
     }
 }
 
 /// Polls the watched users in rounds, while there are any.
-async fn ask_anew(service: &Service) {
+async fn poll_watched(service: &Service) {
     let presence = &service.hub.presence;
     loop {
         if presence.state.lock().watches.is_empty() {
@@ -398,26 +404,26 @@ async fn ask_anew(service: &Service) {
     }
 }
 
-/// Tells peers of the devices here that they asked about, until the node stops.
-async fn tell_peers(service: &Service) {
+/// Sends local presence changes to subscribed peers, until the node stops.
+async fn notify_peers(service: &Service) {
     let mut stopping = std::pin::pin!(service.stopping());
     loop {
         tokio::select! {
-            () = jobs::idle(service.hub.presence.should_tell.notified()) => tell_moved(service).await,
+            () = jobs::idle(service.hub.presence.has_updates.notified()) => send_changes(service).await,
             () = &mut stopping => return,
         }
     }
 }
 
 /// Sends peers the local changes since the last update.
-pub(crate) async fn tell_moved(service: &Service) {
+pub(crate) async fn send_changes(service: &Service) {
     let presence = &service.hub.presence;
     let moved: Vec<(NodeId, Vec<UserId>)> = {
         let mut state = presence.state.lock();
         let stirred = state.peers.iter_mut().filter(|(_, peer)| !peer.moved.is_empty());
         stirred.map(|(id, peer)| (*id, peer.moved.drain().collect())).collect()
     };
-    let told = moved.into_iter().map(async |(peer, users)| {
+    let calls = moved.into_iter().map(async |(peer, users)| {
         for users in users.chunks(MAX_USERS_PER_CALL) {
             let online = service.hub.online(users);
             if service.cluster.tell_online(peer, online).await.is_err() {
@@ -427,5 +433,5 @@ pub(crate) async fn tell_moved(service: &Service) {
             }
         }
     });
-    join_all(told).await;
+    join_all(calls).await;
 }

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// What was put in lately: each element stays for one to two periods after it was last put in.
+/// A set whose elements expire one to two periods after their last insertion.
 #[derive(Debug)]
 pub(crate) struct RecentSet<K> {
     period: Duration,
     /// Most elements of one period.
-    most: usize,
+    max: usize,
     /// When the present period ends.
     until: Option<Instant>,
     new: HashSet<K>,
@@ -20,8 +20,8 @@ pub(crate) struct RecentSet<K> {
 
 impl<K: Eq + Hash> RecentSet<K> {
     /// An empty set.
-    pub(crate) fn new(period: Duration, most: usize) -> Self {
-        Self { period, most, until: None, new: HashSet::new(), old: HashSet::new() }
+    pub(crate) fn new(period: Duration, max: usize) -> Self {
+        Self { period, max, until: None, new: HashSet::new(), old: HashSet::new() }
     }
 
     /// Whether this was put in lately.
@@ -33,7 +33,7 @@ impl<K: Eq + Hash> RecentSet<K> {
     /// Inserts or refreshes a key; `false` if the set is full.
     pub(crate) fn put(&mut self, key: K, now: Instant) -> bool {
         self.turn(now);
-        let space = self.new.len() < self.most || self.new.contains(&key);
+        let space = self.new.len() < self.max || self.new.contains(&key);
         if space {
             self.new.insert(key);
         }
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_bounded_and_has_room_again_later() {
+    fn it_is_bounded_and_has_space_again_later() {
         let start = Instant::now();
         let mut lately = RecentSet::new(PERIOD, 2);
         assert!(lately.put(1, start) && lately.put(2, start));

@@ -1,7 +1,7 @@
 //! Ends open watches that the `presence` policy no longer allows.
 //!
-//! The apply path only notes whose contacts or memberships have ended; the store is asked here. A change of the policy,
-//! and a snapshot, which has no effects, put all watches in doubt.
+//! The apply path only records whose contacts or memberships have ended; the store is read here. A change of the policy,
+//! and a snapshot, which has no effects, cause a recheck of all watches.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ const RETRY: Duration = Duration::from_millis(200);
 
 /// The watches that are to be checked again.
 #[derive(Debug, Default)]
-pub(crate) struct Doubts {
+pub(crate) struct Rechecks {
     waiting: Mutex<Waiting>,
     added: Notify,
     round: AtomicU64,
@@ -34,18 +34,18 @@ pub(crate) struct Doubts {
 #[derive(Debug, Default)]
 struct Waiting {
     all: bool,
-    /// Those that these users have, and those of them.
+    /// Watches by or of these users.
     users: BTreeSet<UserId>,
 }
 
-impl Doubts {
-    /// Has the watches that a user has, and the watches of that user, checked again.
+impl Rechecks {
+    /// Schedules a recheck of the watches by and of a user.
     pub(crate) fn add(&self, user: &UserId) {
         self.waiting.lock().users.insert(user.clone());
         self.added.notify_one();
     }
 
-    /// Has all watches checked again.
+    /// Schedules a recheck of all watches.
     pub(crate) fn add_all(&self) {
         self.waiting.lock().all = true;
         self.added.notify_one();
@@ -64,7 +64,7 @@ impl Doubts {
 
 /// Checks watches again whenever they are in doubt; it never returns.
 pub(super) async fn run(service: &Service) {
-    let doubts = &service.hub.presence.doubts;
+    let doubts = &service.hub.presence.rechecks;
     let mut settings = service.hub.settings_changed();
     let mut checked = Whom::Anyone;
     loop {
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn the_deletion_of_a_large_conversation_puts_all_watches_in_doubt() {
         let (hub, user, device) = (Hub::new(), "ann".parse().unwrap(), "phone".parse().unwrap());
-        let _seat = hub.register(
+        let _registration = hub.register(
             &user,
             (&device, DeviceKind::App),
             (hub.arrival(), None),
@@ -141,6 +141,6 @@ mod tests {
             Arc::default(),
         );
         hub.applied(1, &[Effect::AllParted]);
-        assert!(hub.presence.doubts.take().all);
+        assert!(hub.presence.rechecks.take().all);
     }
 }

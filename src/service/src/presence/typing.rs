@@ -30,49 +30,49 @@ const THROTTLE_PERIOD: Duration = Duration::from_millis(500);
 /// Maximum typists forwarded per conversation and period.
 const MAX_TYPISTS: u8 = 4;
 /// Maximum typists forwarded per period in total.
-const MAX_PASSED_ON: usize = 16 * 1024;
+const MAX_FORWARDED: usize = 16 * 1024;
 /// Maximum sessions per node that get one indicator.
-const MAX_TOLD: usize = 256;
+const MAX_RECIPIENTS: usize = 256;
 /// Members looked up per acquisition of the shared lock.
 const MEMBERS_PER_LOCK: usize = 256;
 /// Maximum indicators in flight to peers.
-const MAX_TELLING: usize = 256;
+const MAX_IN_FLIGHT: usize = 256;
 
-/// Whose typing was passed on lately.
+/// Recently forwarded typing indicators, for throttling.
 #[derive(Debug)]
 pub(crate) struct Typists {
     state: Mutex<Passed>,
-    telling: Arc<Semaphore>,
+    in_flight: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
 struct Passed {
     users: RecentSet<(ConversationId, UserId)>,
-    /// Each conversation has a few places for those who type.
-    places: RecentSet<(ConversationId, u8)>,
+    /// Each conversation has a few slots for typing users.
+    slots: RecentSet<(ConversationId, u8)>,
 }
 
 impl Default for Typists {
     fn default() -> Self {
         let passed = Passed {
-            users: RecentSet::new(THROTTLE_PERIOD, MAX_PASSED_ON),
-            places: RecentSet::new(THROTTLE_PERIOD, MAX_PASSED_ON),
+            users: RecentSet::new(THROTTLE_PERIOD, MAX_FORWARDED),
+            slots: RecentSet::new(THROTTLE_PERIOD, MAX_FORWARDED),
         };
-        Self { state: Mutex::new(passed), telling: Arc::new(Semaphore::new(MAX_TELLING)) }
+        Self { state: Mutex::new(passed), in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)) }
     }
 }
 
 impl Typists {
-    fn was_passed_on(&self, typist: &(ConversationId, UserId), now: Instant) -> bool {
+    fn was_forwarded(&self, typist: &(ConversationId, UserId), now: Instant) -> bool {
         self.state.lock().users.has(typist, now)
     }
 
     /// Whether to forward this indicator; if so, records it.
     fn pass(&self, typist: (ConversationId, UserId), now: Instant) -> bool {
-        let Passed { users, places } = &mut *self.state.lock();
-        let mut free = |place| {
-            let place = (typist.0.clone(), place);
-            !places.has(&place, now) && places.put(place, now)
+        let Passed { users, slots } = &mut *self.state.lock();
+        let mut free = |slot| {
+            let slot = (typist.0.clone(), slot);
+            !slots.has(&slot, now) && slots.put(slot, now)
         };
         !users.has(&typist, now) && (0..MAX_TYPISTS).any(&mut free) && users.put(typist, now)
     }
@@ -88,38 +88,39 @@ impl Query for Typing {
         service.reads.wait(seen, deadline).await?;
         let ((conversation, user), now_ms) = (typist.clone(), service.cluster.unix_ms());
         let refused = |why: Rejection| submit_error(&why.into());
-        // Nobody is told again so soon, and the few records that decide the answer were read a moment ago.
-        if service.typists.was_passed_on(&typist, Instant::now()) {
-            let why =
-                service.reads.look(|view| view.why_not_write(&user, &conversation, now_ms))?;
+        // Throttled: no indicator is sent, and the records that decide the response were just read.
+        if service.typists.was_forwarded(&typist, Instant::now()) {
+            let why = service
+                .reads
+                .read_inline(|view| view.why_not_write(&user, &conversation, now_ms))?;
             return why.map_or(ok, |why| Err(refused(why)));
         }
-        let look = move |view: &View<'_>| match view.why_not_write(&user, &conversation, now_ms)? {
+        let read = move |view: &View<'_>| match view.why_not_write(&user, &conversation, now_ms)? {
             Some(why) => Ok(Err(why)),
             None => policies::typing_audience(view, &conversation, &user).map(Ok),
         };
-        let members = service.reads.view(look).await?.map_err(refused)?;
+        let members = service.reads.view(read).await?.map_err(refused)?;
         if service.typists.pass(typist.clone(), Instant::now()) {
             let (conversation, user) = typist;
             show(&service.hub, &conversation, &user, &members);
-            tell_peers(service, conversation, user);
+            notify_peers(service, conversation, user);
         }
         ok
     }
 }
 
-/// Tells the other nodes, unless too much is on its way to them already.
-fn tell_peers(service: &Service, conversation: ConversationId, user: UserId) {
+/// Notifies the other nodes, unless too many indicators are in flight.
+fn notify_peers(service: &Service, conversation: ConversationId, user: UserId) {
     let peers = service.cluster.peers();
     if peers.is_empty() {
         return;
     }
-    let Ok(permit) = Arc::clone(&service.typists.telling).try_acquire_owned() else { return };
+    let Ok(permit) = Arc::clone(&service.typists.in_flight).try_acquire_owned() else { return };
     let cluster = service.cluster.clone();
     host::spawn(async move {
-        let tell = |peer| cluster.tell_typing(peer, conversation.clone(), user.clone());
-        // Best effort: in a moment it is of no use any more.
-        join_all(peers.into_iter().map(tell)).await;
+        let notify = |peer| cluster.tell_typing(peer, conversation.clone(), user.clone());
+        // Best effort: an indicator quickly becomes stale.
+        join_all(peers.into_iter().map(notify)).await;
         drop(permit);
     });
 }
@@ -131,7 +132,7 @@ pub(crate) fn show(hub: &Hub, conversation: &ConversationId, typist: &UserId, me
         user: typist.clone().into(),
     })));
     let others: Vec<&UserId> = members.keys().filter(|member| *member != typist).collect();
-    let mut left = MAX_TOLD;
+    let mut left = MAX_RECIPIENTS;
     for some in others.chunks(MEMBERS_PER_LOCK) {
         for signal in hub.signals(some).into_iter().take(left) {
             signal.put_passing(&push);
@@ -159,7 +160,7 @@ mod tests {
         };
         assert_eq!(passed("a", now), usize::from(MAX_TYPISTS));
         assert_eq!(passed("b", now), usize::from(MAX_TYPISTS));
-        assert!(typists.was_passed_on(&typist("a", 0), now));
+        assert!(typists.was_forwarded(&typist("a", 0), now));
         assert_eq!(passed("a", now + THROTTLE_PERIOD * 2), usize::from(MAX_TYPISTS));
     }
 }

@@ -21,23 +21,23 @@ use tokio::time::Instant;
 use crate::devices::device_kind_out;
 use crate::hub::notifier::Notifier;
 
-/// How long a device that left may take to come back unnoticed.
+/// A device that reconnects within this time is not reported as offline.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
-/// Most users that clients of one node may watch together.
+/// Maximum users that clients of one node may watch together.
 pub(crate) const MAX_USERS: usize = 256 * 1024;
-/// Most watches of one node: a client that watches a user is one.
+/// Maximum watches of one node: a client that watches a user is one.
 const MAX_WATCHES: usize = 2 * 1024 * 1024;
 /// Each user is polled once in this many rounds.
 const TURNS: usize = 10;
-/// Users of one turn, if there are so many.
+/// The maximum users per polling round.
 const TURN_USERS: usize = 1_000;
 
 /// Where a device is connected: another node, or this one.
-pub(crate) type Place = Option<NodeId>;
+pub(crate) type Location = Option<NodeId>;
 
-/// There is no space for more.
+/// The watch limit is reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Crowded;
+pub(crate) struct LimitReached;
 
 /// All watched users.
 #[derive(Debug, Default)]
@@ -57,16 +57,16 @@ pub(crate) struct Watches {
 #[derive(Debug, Default)]
 struct Watched {
     watchers: Vec<Arc<Notifier>>,
-    heard: Vec<Heard>,
-    shown: Vec<Shown>,
+    reports: Vec<NodeReport>,
+    shown: Vec<VisibleDevice>,
     /// Queries in flight for this user.
     questions: u32,
 }
 
 /// A node's latest report.
 #[derive(Debug)]
-struct Heard {
-    place: Place,
+struct NodeReport {
+    location: Location,
     /// The logical time of its query, or of the update's arrival.
     at: u64,
     devices: Vec<OnlineDevice>,
@@ -74,19 +74,18 @@ struct Heard {
 
 /// A device that counts as online.
 #[derive(Debug)]
-struct Shown {
+struct VisibleDevice {
     device: OnlineDevice,
     /// Since when no node has it.
     gone: Option<Instant>,
 }
 
 impl Watches {
-    /// Whether what happens to this user matters to anybody.
+    /// Whether this user is watched or being queried.
     pub(crate) fn has(&self, user: &UserId) -> bool {
         self.users.contains_key(user)
     }
 
-    /// Whether there is nobody.
     pub(crate) fn is_empty(&self) -> bool {
         self.users.is_empty()
     }
@@ -94,11 +93,11 @@ impl Watches {
     /// Begins a query for distinct users, and returns its number. [`Watches::done`] must follow.
     ///
     /// # Errors
-    /// [`Crowded`] if too many are watched already.
-    pub(crate) fn ask(&mut self, users: &[UserId]) -> Result<u64, Crowded> {
+    /// [`LimitReached`] if too many are watched already.
+    pub(crate) fn ask(&mut self, users: &[UserId]) -> Result<u64, LimitReached> {
         let new = users.iter().filter(|user| !self.has(user)).count();
         if self.users.len() + new > MAX_USERS {
-            return Err(Crowded);
+            return Err(LimitReached);
         }
         for user in users {
             self.users.entry(user.clone()).or_default().questions += 1;
@@ -118,8 +117,8 @@ impl Watches {
     }
 
     fn forget_unwanted(&mut self, user: &UserId) {
-        let wanted = |watched: &Watched| watched.questions > 0 || !watched.watchers.is_empty();
-        if !self.users.get(user).is_some_and(wanted) {
+        let matches = |watched: &Watched| watched.questions > 0 || !watched.watchers.is_empty();
+        if !self.users.get(user).is_some_and(matches) {
             self.users.remove(user);
         }
     }
@@ -128,7 +127,7 @@ impl Watches {
     pub(crate) fn answered(
         &mut self,
         question: u64,
-        place: Place,
+        location: Location,
         users: &[UserId],
         online: Vec<OnlineUser>,
         now: Instant,
@@ -137,35 +136,36 @@ impl Watches {
             online.into_iter().map(|online| (online.user, online.devices)).collect();
         for user in users {
             let devices = online.remove(user).unwrap_or_default();
-            self.hear(user, place, devices, Some(question), now);
+            self.record_report(user, location, devices, Some(question), now);
         }
     }
 
     /// Records an unsolicited update: a node's complete list of these users' devices.
-    pub(crate) fn changed(&mut self, place: Place, online: Vec<OnlineUser>, now: Instant) {
+    pub(crate) fn changed(&mut self, location: Location, online: Vec<OnlineUser>, now: Instant) {
         for OnlineUser { user, devices } in online {
-            self.hear(&user, place, devices, None, now);
-            if place.is_some() && self.has(&user) {
+            self.record_report(&user, location, devices, None, now);
+            if location.is_some() && self.has(&user) {
                 self.unsure.insert(user);
             }
         }
     }
 
     /// Drops all devices of a lost node.
-    pub(crate) fn lost(&mut self, place: Place, now: Instant) {
-        let has = |heard: &Heard| heard.place == place && !heard.devices.is_empty();
-        let there = self.users.iter().filter(|(_, watched)| watched.heard.iter().any(has));
+    pub(crate) fn lost(&mut self, location: Location, now: Instant) {
+        let has =
+            |received: &NodeReport| received.location == location && !received.devices.is_empty();
+        let there = self.users.iter().filter(|(_, watched)| watched.reports.iter().any(has));
         let there: Vec<UserId> = there.map(|(user, _)| user.clone()).collect();
         for user in there {
-            self.hear(&user, place, Vec::new(), None, now);
+            self.record_report(&user, location, Vec::new(), None, now);
         }
     }
 
     /// Records a node's report of a user, unless a newer one arrived since `question`.
-    fn hear(
+    fn record_report(
         &mut self,
         user: &UserId,
-        place: Place,
+        location: Location,
         devices: Vec<OnlineDevice>,
         question: Option<u64>,
         now: Instant,
@@ -173,10 +173,10 @@ impl Watches {
         let Some(watched) = self.users.get_mut(user) else { return };
         self.clock += 1;
         let at = question.unwrap_or(self.clock);
-        match watched.heard.iter_mut().find(|heard| heard.place == place) {
-            Some(heard) if heard.at > at => return,
-            Some(heard) => *heard = Heard { place, at, devices },
-            None => watched.heard.push(Heard { place, at, devices }),
+        match watched.reports.iter_mut().find(|received| received.location == location) {
+            Some(received) if received.at > at => return,
+            Some(received) => *received = NodeReport { location, at, devices },
+            None => watched.reports.push(NodeReport { location, at, devices }),
         }
         if watched.settle(user, now, GRACE) {
             self.leaving.push_back((now + GRACE, user.clone()));
@@ -188,7 +188,7 @@ impl Watches {
         self.leaving.front().map(|(at, _)| *at)
     }
 
-    /// Tells of the devices that left and did not come back in time.
+    /// Reports devices as offline once their grace period has expired.
     pub(crate) fn leave_due(&mut self, now: Instant) {
         while self.next_leaving().is_some_and(|at| at <= now) {
             let Some((_, user)) = self.leaving.pop_front() else { return };
@@ -199,7 +199,7 @@ impl Watches {
     }
 
     /// These users' online devices. Ends any grace periods, and notifies the watchers.
-    pub(crate) fn look(&mut self, users: &[UserId], now: Instant) -> Vec<OnlineUser> {
+    pub(crate) fn online_devices(&mut self, users: &[UserId], now: Instant) -> Vec<OnlineUser> {
         let online = users.iter().map(|user| {
             let devices = self.users.get_mut(user).map(|watched| {
                 watched.settle(user, now, Duration::ZERO);
@@ -210,13 +210,12 @@ impl Watches {
         online.collect()
     }
 
-    /// Whether there is space for so many more watches.
-    pub(crate) fn has_room(&self, watches: usize) -> bool {
+    /// Whether there is space for this many more watches.
+    pub(crate) fn has_capacity(&self, watches: usize) -> bool {
         self.watches + watches <= MAX_WATCHES
     }
 
-    /// Lets a session know of changes from now on. It does not watch any of these users yet, and a
-    /// question about them is under way.
+    /// Subscribes a session to these users. It must not watch any of them yet, and a query for them must be in flight.
     pub(crate) fn watch(&mut self, notifier: &Arc<Notifier>, users: &[UserId]) {
         self.watches += users.len();
         for user in users {
@@ -234,9 +233,9 @@ impl Watches {
     ) {
         for user in users {
             let Some(watched) = self.users.get_mut(user) else { continue };
-            let place = watched.watchers.iter().position(|watcher| Arc::ptr_eq(watcher, notifier));
-            if let Some(place) = place {
-                watched.watchers.swap_remove(place);
+            let index = watched.watchers.iter().position(|watcher| Arc::ptr_eq(watcher, notifier));
+            if let Some(index) = index {
+                watched.watchers.swap_remove(index);
                 self.watches -= 1;
                 self.forget_unwanted(user);
             }
@@ -246,7 +245,7 @@ impl Watches {
     /// Ends a session's watch of a user, and tells it that all of its devices are gone.
     pub(crate) fn hide(&mut self, notifier: &Arc<Notifier>, user: &UserId) {
         for shown in self.users.get(user).into_iter().flat_map(|watched| &watched.shown) {
-            tell(&[Arc::clone(notifier)], user, &shown.device, false);
+            notify(&[Arc::clone(notifier)], user, &shown.device, false);
         }
         self.unwatch(notifier, [user]);
     }
@@ -280,11 +279,11 @@ impl Watches {
 }
 
 impl Watched {
-    /// Tells the watchers what is different from what they know; whether a device has just left that
-    /// may still come back within `grace`.
+    /// Notifies the watchers of changes. Returns whether a device has just disconnected and may still return within
+    /// `grace`.
     fn settle(&mut self, user: &UserId, now: Instant, grace: Duration) -> bool {
-        let Self { watchers, heard, shown, .. } = self;
-        let online = || heard.iter().flat_map(|heard| &heard.devices);
+        let Self { watchers, reports, shown, .. } = self;
+        let online = || reports.iter().flat_map(|reports| &reports.devices);
         for device in online() {
             match shown.iter_mut().find(|shown| shown.device.device == device.device) {
                 Some(known) => {
@@ -292,8 +291,8 @@ impl Watched {
                     known.device.since_ms = known.device.since_ms.max(device.since_ms);
                 }
                 None => {
-                    shown.push(Shown { device: device.clone(), gone: None });
-                    tell(watchers, user, device, true);
+                    shown.push(VisibleDevice { device: device.clone(), gone: None });
+                    notify(watchers, user, device, true);
                 }
             }
         }
@@ -306,7 +305,7 @@ impl Watched {
             let gone = *shown.gone.get_or_insert(now);
             let stays = now.saturating_duration_since(gone) < grace;
             if !stays {
-                tell(watchers, user, &shown.device, false);
+                notify(watchers, user, &shown.device, false);
             }
             stays
         });
@@ -314,7 +313,7 @@ impl Watched {
     }
 }
 
-fn tell(watchers: &[Arc<Notifier>], user: &UserId, device: &OnlineDevice, online: bool) {
+fn notify(watchers: &[Arc<Notifier>], user: &UserId, device: &OnlineDevice, online: bool) {
     if watchers.is_empty() {
         return;
     }
@@ -359,8 +358,8 @@ mod tests {
         (watches, notifier, Instant::now())
     }
 
-    /// What the watcher is told: devices that came (`+`) and went (`-`).
-    fn told(notifier: &Notifier) -> Vec<String> {
+    /// The watcher's notifications: connects (`+`) and disconnects (`-`).
+    fn notifications(notifier: &Notifier) -> Vec<String> {
         let shown = |push: &Arc<Push>| match &**push {
             Push::Presence(push) => {
                 format!("{}{}", if push.online { '+' } else { '-' }, push.device)
@@ -374,15 +373,15 @@ mod tests {
     fn a_device_that_moves_between_nodes_does_not_flicker() {
         let (mut watches, notifier, now) = watched();
         watches.changed(Some(1), bob(&["phone"]), now);
-        assert_eq!(told(&notifier), ["+phone"]);
+        assert_eq!(notifications(&notifier), ["+phone"]);
         watches.changed(Some(2), bob(&["phone"]), now);
         watches.changed(Some(1), bob(&[]), now);
         watches.leave_due(now + GRACE);
-        assert!(told(&notifier).is_empty());
+        assert!(notifications(&notifier).is_empty());
         watches.changed(Some(2), bob(&[]), now);
         watches.changed(None, bob(&["phone"]), now + GRACE / 2);
         watches.leave_due(now + GRACE * 9);
-        assert!(told(&notifier).is_empty(), "it came back in time");
+        assert!(notifications(&notifier).is_empty(), "it came back in time");
     }
 
     #[test]
@@ -390,15 +389,15 @@ mod tests {
         let (mut watches, notifier, now) = watched();
         watches.changed(None, bob(&["phone", "web"]), now);
         watches.changed(None, bob(&["phone"]), now);
-        assert_eq!(told(&notifier), ["+phone", "+web"]);
+        assert_eq!(notifications(&notifier), ["+phone", "+web"]);
         let due = watches.next_leaving().expect("one is leaving");
         watches.leave_due(due);
-        assert_eq!(told(&notifier), ["-web"]);
+        assert_eq!(notifications(&notifier), ["-web"]);
         watches.changed(None, bob(&[]), now);
-        assert_eq!(watches.look(&[user("bob")], now), bob(&[]));
-        assert_eq!(told(&notifier), ["-phone"]);
+        assert_eq!(watches.online_devices(&[user("bob")], now), bob(&[]));
+        assert_eq!(notifications(&notifier), ["-phone"]);
         watches.leave_due(now + GRACE * 9);
-        assert!(told(&notifier).is_empty() && watches.next_leaving().is_none());
+        assert!(notifications(&notifier).is_empty() && watches.next_leaving().is_none());
     }
 
     #[test]
@@ -406,24 +405,24 @@ mod tests {
         let (mut watches, notifier, now) = watched();
         watches.changed(Some(1), bob(&["phone"]), now);
         watches.changed(Some(2), bob(&["web"]), now);
-        assert_eq!(told(&notifier), ["+phone", "+web"]);
+        assert_eq!(notifications(&notifier), ["+phone", "+web"]);
         watches.lost(Some(2), now);
         watches.leave_due(now + GRACE);
-        assert_eq!(told(&notifier), ["-web"]);
+        assert_eq!(notifications(&notifier), ["-web"]);
     }
 
     #[test]
-    fn an_answer_does_not_undo_what_was_heard_after_the_question() {
+    fn a_response_does_not_override_a_newer_report() {
         let (mut watches, notifier, now) = watched();
         let bobs = [user("bob")];
         let question = watches.ask(&bobs).unwrap();
         watches.changed(Some(1), bob(&[]), now);
         watches.answered(question, Some(1), &bobs, bob(&["phone"]), now);
         watches.answered(question, Some(2), &bobs, bob(&["web"]), now);
-        assert_eq!(told(&notifier), ["+web"]);
+        assert_eq!(notifications(&notifier), ["+web"]);
         let question = watches.ask(&bobs).unwrap();
         watches.answered(question, Some(1), &bobs, bob(&["phone"]), now);
-        assert_eq!(told(&notifier), ["+phone"]);
+        assert_eq!(notifications(&notifier), ["+phone"]);
     }
 
     #[test]
@@ -438,12 +437,12 @@ mod tests {
                 watches.answered(question, Some(1), &bobs, devices, now);
             }
             watches.leave_due(now + GRACE);
-            assert_eq!(told(&notifier), ["+phone"], "{later_first}");
+            assert_eq!(notifications(&notifier), ["+phone"], "{later_first}");
         }
     }
 
     #[test]
-    fn whom_a_node_told_of_by_itself_is_asked_about_next() {
+    fn a_user_that_a_peer_reported_unasked_is_queried_next() {
         let (mut watches, _signal, now) = watched();
         watches.ask(&[user("alice"), user("zoe")]).unwrap();
         let users: Vec<UserId> = (0..25_000).map(|n| user(&format!("u{n}"))).collect();

@@ -61,15 +61,15 @@ impl Query for QueryProfiles {
 }
 
 impl Reads {
-    /// What users show of themselves.
+    /// Reads users' profiles.
     pub(crate) async fn profiles(&self, request: &QueryProfiles) -> Result<Profiles, ErrorBody> {
         check_count("users", request.users.len(), MAX_PROFILES)?;
         let users = user_ids(&request.users)?;
         let found = self.view(move |view| {
             let mut found = BTreeMap::<CompactString, _>::new();
             for user in users {
-                let note = view.note(&MetadataKey::User(user.clone()))?;
-                let profile = note.and_then(|note| decode_profile(&note));
+                let record = view.metadata(&MetadataKey::User(user.clone()))?;
+                let profile = record.and_then(|record| decode_profile(&record));
                 found.extend(profile.map(|profile| (user.into(), profile)));
             }
             Ok(found)

@@ -1,7 +1,8 @@
-//! The stored form of a profile, also of one whose JSON does not fit in a note, although each field is within its limit.
+//! The stored form of a profile, also of one whose JSON does not fit in a metadata record, although each field is within
+//! its limit.
 //!
 //! JSON takes up to six bytes for one, and six more for each entry of a map. A value whose JSON fits is stored as JSON,
-//! which every release reads. Releases that do not know the other forms treat such a note as absent.
+//! which every release reads. Releases that do not know the other forms treat such a record as absent.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +14,12 @@ use roost_storage::limits::MAX_NOTE_BYTES;
 /// The first byte of a packed profile, which is also its version. No JSON begins with it.
 const PACKED: char = '\u{1}';
 
-/// A profile as a note: JSON if that fits, else packed.
+/// Encodes a profile: JSON if that fits, else packed.
 ///
 /// The packed form is UTF-8, in which a number is the character with that code. After [`PACKED`] come the name and the
-/// picture, each as its length plus one (0 if absent) and its bytes. Then come the entries of `data`, grouped by size: the
-/// length of the keys, the length of the values, their count, and their bytes. There can be over 1,000 entries, but fewer
-/// than 200 sizes.
+/// picture, each as its length plus one (0 if absent) and its bytes. Then come the entries of `data`, grouped by size:
+/// the length of the keys, the length of the values, their count, and their bytes. There can be over 1,000 entries, but
+/// fewer than 200 sizes.
 pub(crate) fn encode_profile(profile: &Profile) -> Bytes {
     let json = serde_json::to_vec(profile).expect("a profile has only text keys");
     if json.len() <= MAX_NOTE_BYTES {
@@ -29,27 +30,27 @@ pub(crate) fn encode_profile(profile: &Profile) -> Bytes {
 }
 
 /// Reads a profile in either form.
-pub(crate) fn decode_profile(note: &[u8]) -> Option<Profile> {
-    let text = std::str::from_utf8(note).ok()?;
+pub(crate) fn decode_profile(record: &[u8]) -> Option<Profile> {
+    let text = std::str::from_utf8(record).ok()?;
     text.strip_prefix(PACKED).map_or_else(|| serde_json::from_str(text).ok(), unpack)
 }
 
 fn pack(Profile { name, picture, data, .. }: &Profile) -> Option<String> {
     let number = |value: usize| char::from_u32(value.try_into().ok()?);
-    let mut note = String::from(PACKED);
+    let mut record = String::from(PACKED);
     for text in [name, picture] {
-        note.push(number(text.as_ref().map_or(0, |text| text.len() + 1))?);
-        note.push_str(text.as_deref().unwrap_or_default());
+        record.push(number(text.as_ref().map_or(0, |text| text.len() + 1))?);
+        record.push_str(text.as_deref().unwrap_or_default());
     }
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for (key, value) in data {
         groups.entry((key.len(), value.len())).or_default().push([key.as_str(), value.as_str()]);
     }
     for ((key_bytes, value_bytes), entries) in groups {
-        note.extend([number(key_bytes)?, number(value_bytes)?, number(entries.len())?]);
-        note.extend(entries.into_iter().flatten());
+        record.extend([number(key_bytes)?, number(value_bytes)?, number(entries.len())?]);
+        record.extend(entries.into_iter().flatten());
     }
-    Some(note)
+    Some(record)
 }
 
 fn unpack(mut rest: &str) -> Option<Profile> {
@@ -106,8 +107,8 @@ mod tests {
         for (key_bytes, value_bytes) in sizes {
             let Some(rest) = left.checked_sub(key_bytes + value_bytes) else { break };
             let key = |number: u32| -> CompactString {
-                let digit = |place| number.checked_shr(7 * place as u32).unwrap_or(0) as u8 & 127;
-                (0..key_bytes).map(|place| char::from(digit(place))).collect()
+                let digit = |index| number.checked_shr(7 * index as u32).unwrap_or(0) as u8 & 127;
+                (0..key_bytes).map(|index| char::from(digit(index))).collect()
             };
             if let Some(key) = (0..1_100).map(key).find(|key| !data.contains_key(key)) {
                 data.insert(key, escapes(value_bytes));
@@ -118,15 +119,15 @@ mod tests {
     }
 
     #[test]
-    fn every_profile_within_its_limits_fits_in_a_note() {
+    fn every_profile_within_its_limits_fits_in_a_metadata_record() {
         let most_entries = full([(0, 0)].into_iter().chain([(1, 0); 128]).chain([(2, 0); 960]));
         assert_eq!(most_entries.data.len(), 1_089);
         let most_sizes = full((0..).flat_map(|sum| (0..=sum).map(move |key| (key, sum - key))));
         assert!(most_sizes.data.len() > 150);
         for profile in [most_entries, most_sizes, full([(1, MAX_DATA_BYTES - 1)].into_iter())] {
-            let note = encode_profile(&profile);
-            assert!(note.len() <= MAX_NOTE_BYTES, "{}", note.len());
-            assert_eq!(decode_profile(&note), Some(profile));
+            let record = encode_profile(&profile);
+            assert!(record.len() <= MAX_NOTE_BYTES, "{}", record.len());
+            assert_eq!(decode_profile(&record), Some(profile));
         }
         let texts = MAX_ID_BYTES + MAX_NAME_BYTES + MAX_PICTURE_BYTES + MAX_DATA_BYTES;
         assert!(PROFILES_THAT_FIT * (6 * (texts + 1_089) + 64) <= MAX_PAGE_BYTES);
@@ -142,18 +143,18 @@ mod tests {
         assert_eq!(pack(&profile).unwrap(), packed);
         assert_eq!(decode_profile(packed.as_bytes()), Some(profile));
         assert_eq!(decode_profile(&packed.as_bytes()[..packed.len() - 1]), None);
-        // What released nodes do with it.
+        // Released nodes cannot parse it.
         assert!(serde_json::from_str::<Profile>(packed).is_err());
     }
 
     #[test]
-    fn every_push_registration_within_its_limits_fits_in_a_note() {
+    fn every_push_registration_within_its_limits_fits_in_a_metadata_record() {
         for quotes in 0..=MAX_PUSH_TOKEN_BYTES {
             let token = "\"".repeat(quotes) + &"x".repeat(MAX_PUSH_TOKEN_BYTES - quotes);
             let push = PushToken { token: token.into(), service: Some(escapes(MAX_ID_BYTES)) };
-            let note = serde_json::to_vec(&push).unwrap();
-            assert!(note.len() <= MAX_NOTE_BYTES, "{quotes}: {}", note.len());
-            assert_eq!(serde_json::from_slice::<PushToken>(&note).unwrap(), push);
+            let record = serde_json::to_vec(&push).unwrap();
+            assert!(record.len() <= MAX_NOTE_BYTES, "{quotes}: {}", record.len());
+            assert_eq!(serde_json::from_slice::<PushToken>(&record).unwrap(), push);
         }
         let push = PushToken { token: "hi".into(), service: None };
         assert_eq!(serde_json::to_string(&push).unwrap(), r#"{"token":"hi"}"#);

@@ -18,7 +18,7 @@ use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::hub::notifier::Notifier;
 use crate::presence::MAX_WATCHED;
 
-/// Most watches of all of a node's sessions.
+/// Maximum watches of all of a node's sessions.
 const MAX_WATCHES: usize = 2_000_000;
 /// Profiles that are read at a time.
 const STEP: usize = 256;
@@ -44,7 +44,7 @@ struct State {
 }
 
 impl ProfileWatches {
-    /// Has a session told of these users too.
+    /// Adds these users to a session's watches.
     ///
     /// # Errors
     /// `too_large` if it would watch too many, `overloaded` if all sessions would. Then nothing is added.
@@ -126,18 +126,19 @@ pub(crate) async fn run(service: &Service) {
             continue;
         }
         let asked = users.clone();
-        let notes = service.reads.view(move |view| {
+        let records = service.reads.view(move |view| {
             asked
                 .into_iter()
-                .map(|user| view.note(&MetadataKey::User(user)))
+                .map(|user| view.metadata(&MetadataKey::User(user)))
                 .collect::<Result<Vec<_>, _>>()
         });
-        match notes.await {
-            Ok(notes) => {
-                for (user, note) in users.iter().zip(notes) {
+        match records.await {
+            Ok(records) => {
+                for (user, record) in users.iter().zip(records) {
                     let mut push = ProfilePush::default();
                     push.user = user.clone().into();
-                    push.profile = note.and_then(|note| decode_profile(&note)).unwrap_or_default();
+                    push.profile =
+                        record.and_then(|record| decode_profile(&record)).unwrap_or_default();
                     let push = Arc::new(Push::Profile(push));
                     let watchers = watches.state.lock().watchers.get(user).cloned();
                     watchers.into_iter().flatten().for_each(|(_, notifier)| notifier.put(&push));

@@ -22,8 +22,8 @@ use crate::relations::relation_out;
 use crate::requests::query::{Query, Reader};
 use crate::{Backend, Service};
 
-/// How far below the tail a page may begin to be read in place.
-const NEAR: u64 = 64;
+/// Pages that start within this distance of the tail are read inline.
+const MAX_INLINE_DISTANCE: u64 = 64;
 
 /// A page of the queue, ready for clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,8 +68,7 @@ impl Service {
 }
 
 impl Reads {
-    /// The answer to a client's read, if it can be given in place: a pull near the queue's tail that
-    /// has to wait for nothing.
+    /// Answers a read inline, if it is a pull near the queue's tail that need not wait.
     pub fn answer_now(
         &self,
         user: &UserId,
@@ -89,7 +88,7 @@ impl Reads {
         Some(found.map(|(piece, applied)| piece.into_page(applied).into()))
     }
 
-    /// A page for pushing, if it can be read in place.
+    /// A page for pushing, if it can be read inline.
     pub fn push_page_now(
         &self,
         user: &UserId,
@@ -155,7 +154,7 @@ impl Reads {
         let store = self.cluster.store();
         let applied = self.cluster.applied();
         let found = store.try_view(|view| {
-            let near = view.queue_bounds(user)?.tail.saturating_sub(after) <= NEAR;
+            let near = view.queue_bounds(user)?.tail.saturating_sub(after) <= MAX_INLINE_DISTANCE;
             near.then(|| queue_piece(view, self.cluster.unix_ms(), user, after, limit)).transpose()
         });
         match found? {
@@ -166,7 +165,7 @@ impl Reads {
 
     /// Where a user's queue begins and ends.
     pub(crate) fn queue_bounds(&self, user: &UserId) -> Result<QueueBounds, ErrorBody> {
-        self.look(|view| view.queue_bounds(user))
+        self.read_inline(|view| view.queue_bounds(user))
     }
 
     /// A queue's bounds, with the matching resume token.
@@ -174,7 +173,7 @@ impl Reads {
         &self,
         user: &UserId,
     ) -> Result<(QueueBounds, Option<CompactString>), ErrorBody> {
-        self.look(|view| Ok((view.queue_bounds(user)?, view.mark().map(mark_out))))
+        self.read_inline(|view| Ok((view.queue_bounds(user)?, view.mark().map(mark_out))))
     }
 }
 

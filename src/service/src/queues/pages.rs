@@ -1,4 +1,4 @@
-//! Pages of a queue as they fit into a frame: gathered in small pieces, so that little is held at a time.
+//! Builds queue pages that fit into a frame, reading in small pieces to bound memory.
 
 use roost_protocol::current::{Item, ItemContent, QueuePage};
 use roost_protocol::size::MAX_PAGE_BYTES;
@@ -42,8 +42,8 @@ impl QueuePiece {
     }
 }
 
-/// What still fits into a page of items. Nearly every page is far below a frame's length, so texts
-/// are looked at only where the rough bounds of all items pass it.
+/// The remaining space in a page of items. Most pages are far below the frame limit, so texts are measured only if the
+/// items' rough upper bounds exceed it.
 enum ItemSpace {
     Rough(PageSpace),
     Exact(PageSpace),

@@ -17,7 +17,7 @@ use crate::errors::submit_error;
 pub(super) const MAX_RENUMBERED: usize = 64 * 1024;
 
 impl Reads {
-    /// Waits until this node shows what a client saw at another one, or all that there is.
+    /// Waits until this node has applied what a client saw at another node, or everything committed.
     pub(crate) async fn catch_up(
         &self,
         applied: Option<u64>,
@@ -38,7 +38,7 @@ impl Reads {
     /// Whether this node recognizes a resume token. If so, it has applied all that the client had seen by then.
     pub(crate) fn knows(&self, mark: &str) -> Result<bool, ErrorBody> {
         match mark_in(mark) {
-            Some(mark) => self.look(|view| Ok(view.gave(mark))),
+            Some(mark) => self.read_inline(|view| Ok(view.gave(mark))),
             None => Ok(false),
         }
     }
@@ -53,12 +53,12 @@ impl Reads {
     }
 
     /// The sequence offset that this node assigned to a device after a restore.
-    pub(crate) fn given_numbers(&self, user: &UserId, device: &DeviceId) -> Numbers {
+    pub(crate) fn seq_offset(&self, user: &UserId, device: &DeviceId) -> Numbers {
         self.renumbered.get(&(user.clone(), device.clone())).unwrap_or_default()
     }
 
     /// Records a device's sequence offset.
-    pub(crate) fn give_numbers(&self, user: &UserId, device: &DeviceId, numbers: Numbers) {
+    pub(crate) fn set_seq_offset(&self, user: &UserId, device: &DeviceId, numbers: Numbers) {
         self.renumbered.insert((user.clone(), device.clone()), numbers);
     }
 }

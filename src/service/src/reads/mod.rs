@@ -66,29 +66,34 @@ impl Reads {
         user: &UserId,
         device: &DeviceId,
     ) -> Result<Option<DeviceRecord>, ErrorBody> {
-        self.look(|view| view.device(user, device))
+        self.read_inline(|view| view.device(user, device))
     }
 
     /// Reads a metadata record.
-    pub fn note(&self, about: &MetadataKey) -> Result<Option<Bytes>, ErrorBody> {
-        self.look(|view| view.note(about))
+    pub fn metadata(&self, key: &MetadataKey) -> Result<Option<Bytes>, ErrorBody> {
+        self.read_inline(|view| view.metadata(key))
+    }
+
+    /// The released name of [`Self::metadata`].
+    pub fn note(&self, key: &MetadataKey) -> Result<Option<Bytes>, ErrorBody> {
+        self.metadata(key)
     }
 
     /// Whether a registered device was removed. At the user's device limit, a missing device is assumed to have been
     /// evicted instead.
     pub(crate) fn was_removed(&self, user: &UserId, device: &DeviceId) -> Result<bool, ErrorBody> {
-        self.look(|view| {
+        self.read_inline(|view| {
             let is_known = view.device(user, device)?.is_some();
             Ok(!is_known && view.devices(user)?.len() < MAX_DEVICES_PER_USER)
         })
     }
 
     /// Reads a few records inline.
-    pub(crate) fn look<T>(
+    pub(crate) fn read_inline<T>(
         &self,
-        look: impl FnOnce(&View<'_>) -> Result<T, Fault>,
+        read: impl FnOnce(&View<'_>) -> Result<T, Fault>,
     ) -> Result<T, ErrorBody> {
-        outcome(self.cluster.store().try_view(look))
+        outcome(self.cluster.store().try_view(read))
     }
 
     /// Makes a query on a thread that may block.
@@ -106,7 +111,7 @@ impl Reads {
     ) -> Result<T, ErrorBody> {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
         let store = Arc::clone(self.cluster.store());
-        let asked = host::apart(move || {
+        let asked = host::run_blocking(move || {
             // Hold the permit until the thread finishes, even if the caller is gone.
             let _permit = permit;
             ask(&store)

@@ -1,11 +1,11 @@
-//! Cutting pages to what fits into a frame.
+//! Limits pages to the frame size.
 
 use roost_protocol::size::MAX_PAGE_BYTES;
 
 /// Elements of one piece of a page.
 pub(crate) const PIECE: usize = 64;
 
-/// What still fits into a page.
+/// The remaining bytes of a page.
 pub(crate) struct PageSpace(pub(crate) usize);
 
 impl PageSpace {

@@ -69,7 +69,7 @@ impl Service {
         let response = if request.kind().is_write() {
             self.execute(Origin::backend(user, false), request).await?
         } else {
-            self.refreshed(false).await?;
+            self.read_barrier().await?;
             let notifier = Arc::default();
             table::answer(
                 request,

@@ -32,10 +32,10 @@ const MIN_COMMANDS: usize = 256;
 const USER_REFERENCES: usize = MAX_FAN_OUT;
 /// Maximum references in flight for all users of this node: about a tenth of a second of work.
 const MAX_REFERENCES: usize = 10 * MAX_FAN_OUT;
-/// What a command takes in memory besides its bytes.
+/// Memory overhead per command.
 const COMMAND_BYTES: usize = 256;
 
-/// The commands of one node that are under way.
+/// Limits a node's commands in flight.
 #[derive(Debug)]
 pub(crate) struct Budget {
     max_commands: usize,
@@ -52,7 +52,7 @@ struct State {
     acks: usize,
     bytes: usize,
     references: usize,
-    /// Those of each user who has any.
+    /// The nonzero counts by user.
     users: HashMap<UserId, usize>,
     limit: usize,
     is_crowded: bool,
@@ -121,7 +121,7 @@ impl Budget {
         }
         if references > 0 {
             let own = state.users.get(user).copied().unwrap_or(0);
-            let is_over = |taken: usize, most: usize| taken > 0 && taken + references > most;
+            let is_over = |taken: usize, max: usize| taken > 0 && taken + references > max;
             if is_over(own, USER_REFERENCES) {
                 return Err(SubmitError::RateLimited);
             }
@@ -133,12 +133,12 @@ impl Budget {
         }
         *state.count(is_ack) += 1;
         state.bytes += bytes;
-        self.note_crowding(&mut state);
+        self.record_crowding(&mut state);
         let references = (references > 0).then(|| (user.clone(), references));
         Ok(Ticket { budget: Arc::clone(self), taken: now, bytes, is_ack, references })
     }
 
-    fn note_crowding(&self, state: &mut State) {
+    fn record_crowding(&self, state: &mut State) {
         let is_crowded =
             2 * state.commands > state.limit.max(MIN_COMMANDS) || 2 * state.bytes > self.max_bytes;
         if std::mem::replace(&mut state.is_crowded, is_crowded) != is_crowded {
@@ -156,10 +156,10 @@ impl Budget {
         }
         // Commands admitted before the last decrease must not cause another.
         if state.lowered.is_none_or(|at| taken >= at) {
-            let under_way = state.commands.min(state.limit);
+            let in_progress = state.commands.min(state.limit);
             // So many would have been on time, if the rest of the cluster's work stays as it is.
             let share = (self.target.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
-            let timely = (under_way as f64 * share) as usize;
+            let timely = (in_progress as f64 * share) as usize;
             state.limit = MIN_COMMANDS.max(timely).min(self.max_commands);
             state.lowered = Some(now);
         }
@@ -186,7 +186,7 @@ impl Drop for Ticket {
         let mut state = self.budget.state.lock();
         *state.count(self.is_ack) -= 1;
         state.bytes -= self.bytes;
-        self.budget.note_crowding(&mut state);
+        self.budget.record_crowding(&mut state);
         if let Some((user, references)) = self.references.take() {
             state.references -= references;
             let own = state.users.get_mut(&user).map(|own| {
@@ -242,9 +242,9 @@ mod tests {
     #[test]
     fn commands_and_their_bytes_are_bounded_and_given_back() {
         let (budget, now) = (new(), Instant::now());
-        let places = MAX_BYTES / (send(65_536).encoded_len() + COMMAND_BYTES);
-        for (body, places) in [(10, MAX_COMMANDS), (65_536, places)] {
-            assert_eq!(fill(&budget, body, now).len(), places);
+        let slots = MAX_BYTES / (send(65_536).encoded_len() + COMMAND_BYTES);
+        for (body, slots) in [(10, MAX_COMMANDS), (65_536, slots)] {
+            assert_eq!(fill(&budget, body, now).len(), slots);
         }
         assert_eq!(fill(&budget, 0, now).len(), MAX_COMMANDS);
     }
@@ -285,16 +285,16 @@ mod tests {
     fn late_outcomes_lower_the_bound_once_a_round_down_to_a_floor() {
         let budget = new();
         let mut now = Instant::now();
-        let mut places = vec![fill(&budget, 0, now).len()];
+        let mut slots = vec![fill(&budget, 0, now).len()];
         for _ in 0..20 {
             let taken = fill(&budget, 0, now);
             now += TARGET * 2;
             taken.into_iter().for_each(|ticket| ticket.done(now));
-            places.push(fill(&budget, 0, now).len());
+            slots.push(fill(&budget, 0, now).len());
         }
         // Twice as late as it may be: half as many.
-        assert!(places.windows(2).all(|two| two[1] == MIN_COMMANDS.max(two[0] / 2)), "{places:?}");
-        assert_eq!(places.last(), Some(&MIN_COMMANDS));
+        assert!(slots.windows(2).all(|two| two[1] == MIN_COMMANDS.max(two[0] / 2)), "{slots:?}");
+        assert_eq!(slots.last(), Some(&MIN_COMMANDS));
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Where a write comes from, and which checks apply to it for that reason.
+//! The callers of a write, and the checks that apply to each.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use roost_storage::command::Attempt;
 use roost_storage::model::{DeviceId, UserId};
 
 use crate::devices::session::DeviceSession;
-use crate::filter::By;
+use crate::filter::Author;
 
 /// The interface that a write came by.
 #[derive(Debug, Clone)]
@@ -26,8 +26,8 @@ pub(crate) enum Caller {
 pub(crate) struct Checks<'a> {
     /// The device whose token, rate limits and policies are checked.
     pub(crate) device: Option<&'a DeviceSession>,
-    /// Whose content it is to the filter; `None` if that is never asked.
-    pub(crate) filter: Option<By>,
+    /// Its author kind for the filter; `None` if it is never filtered.
+    pub(crate) filter: Option<Author>,
 }
 
 impl Caller {
@@ -35,17 +35,17 @@ impl Caller {
     /// and bans that `apply` enforces.
     pub(crate) fn checks(&self) -> Checks<'_> {
         let (device, filter) = match self {
-            Self::Device(device) => (Some(&**device), Some(By::User)),
-            Self::Backend { .. } => (None, Some(By::Backend)),
-            Self::Bridge { is_event: false } => (None, Some(By::User)),
-            // The backend must hear of events, above all of an unsubscription.
+            Self::Device(device) => (Some(&**device), Some(Author::User)),
+            Self::Backend { .. } => (None, Some(Author::Backend)),
+            Self::Bridge { is_event: false } => (None, Some(Author::User)),
+            // The backend must receive events, above all of an unsubscription.
             Self::Bot | Self::Bridge { is_event: true } => (None, None),
         };
         Checks { device, filter }
     }
 }
 
-/// Who makes a write, and in whose name.
+/// A write's caller and acting user.
 #[derive(Debug)]
 pub struct Origin {
     pub(crate) caller: Caller,

@@ -15,13 +15,13 @@ pub(crate) trait Query: Operation {
     async fn answer(self, by: Reader<'_>) -> Result<Self::Response, ErrorBody>;
 }
 
-/// Who asks, and how fresh the response must be.
+/// A query's caller and freshness requirement.
 pub struct Reader<'a> {
     pub service: &'a Service,
     pub user: UserId,
     /// `None` for a backend that asks in the user's name.
     pub device: Option<DeviceId>,
-    /// Where its session is told of later changes.
+    /// Notifies its session of later changes.
     pub notifier: Arc<Notifier>,
     /// The log index of its connection's own writes.
     pub seen: u64,

@@ -32,7 +32,7 @@ pub(crate) fn cost(bytes: usize, references: usize) -> usize {
     COMMAND_COST + bytes + REFERENCE_COST * references
 }
 
-/// Who has a share.
+/// The owner of a share.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Sender {
     User(UserId),
@@ -41,7 +41,7 @@ pub(crate) enum Sender {
     Import,
 }
 
-/// What each sender of a node has in flight.
+/// The in-flight cost of each sender on a node.
 #[derive(Debug)]
 pub(crate) struct Shares(Mutex<State>);
 
@@ -49,7 +49,7 @@ pub(crate) struct Shares(Mutex<State>);
 struct State {
     accounts: HashMap<Sender, Account>,
     share: usize,
-    most: usize,
+    max: usize,
     /// Whether the node's budget is half used. The rest is then kept for light senders.
     is_crowded: bool,
     /// How long a command takes without a heavy sender.
@@ -87,14 +87,14 @@ pub(crate) struct Charge {
 }
 
 impl Shares {
-    /// For a node whose budget has so many bytes.
+    /// For a node with a budget of `budget_bytes`.
     pub(crate) fn new(budget_bytes: usize) -> Arc<Self> {
-        let most = (budget_bytes / 8).clamp(MIN_SHARE, MAX_SHARE);
+        let max = (budget_bytes / 8).clamp(MIN_SHARE, MAX_SHARE);
         let (accounts, round) = (HashMap::new(), Round::from(Instant::now()));
         Arc::new(Self(Mutex::new(State {
             accounts,
-            share: FIRST_SHARE.min(most),
-            most,
+            share: FIRST_SHARE.min(max),
+            max,
             is_crowded: false,
             base: Duration::MAX,
             round,
@@ -199,7 +199,7 @@ impl State {
             let step = if delay > tolerated / 2 { self.share / 8 } else { self.share / 2 };
             (self.share + step).min(FIRST_SHARE.max(2 * peak))
         };
-        self.share = share.clamp(MIN_SHARE, self.most);
+        self.share = share.clamp(MIN_SHARE, self.max);
     }
 }
 
@@ -237,8 +237,8 @@ mod tests {
 
     use super::*;
 
-    /// Floods a path that takes `floor_ms`, behind a queue that serves so many bytes a millisecond. Returns the mean time in
-    /// milliseconds, and the part of the capacity that was used, after the share has settled.
+    /// Floods a path that takes `floor_ms`, behind a queue that serves a fixed number of bytes a millisecond. Returns
+    /// the mean time in milliseconds, and the part of the capacity that was used, after the share has settled.
     fn flood(
         shares: &Arc<Shares>,
         now: &mut Instant,

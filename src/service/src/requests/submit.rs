@@ -1,10 +1,10 @@
-//! The one path of a write to the log, for every [`Caller`]: token, rate limit, policies, filter and budget.
+//! The write path of every [`Caller`]: token, rate limit, policies, filter and budget.
 //!
-//! The usual write needs no check by this node's copy of the settings, and is submitted at once on the condition that
-//! the copy is current. So is a send that the copy's policies and filter allow. Any other write, and one
-//! that the log refuses as stale, is checked against fresh settings and then
-//! submitted once, on the condition that the facts for which a policy allowed it still hold, and that its user's name has
-//! not gone to somebody else. A command keeps its [turn](crate::devices::turns) as long as it may have to be submitted again.
+//! If this node's cached settings require no check, the write is submitted at once, conditional on their version. So is
+//! a send that the cached policies and filter allow. Any other write, or one rejected as stale, is checked against fresh
+//! settings and submitted once. Its conditions are that the facts on which the policy relied still hold, and that the
+//! user's name was not reused. A command keeps its [turn](crate::devices::turns) in the connection's order while it may
+//! need resubmitting.
 
 mod check;
 
@@ -177,8 +177,7 @@ impl Service {
         let passes = is_admitted
             && restricting(checks, &row, &known).is_none()
             && filter::concerned(&known, checks.filter, row.content).is_none();
-        let Some(version) = known.version.filter(|version| passes && turns.lets_go(*version))
-        else {
+        let Some(version) = known.version.filter(|version| passes && turns.admits(*version)) else {
             let is_optimistic = passes || is_admitted && matches!(request, Request::Send(_));
             if let Some(version) = known.version.filter(|_| is_optimistic) {
                 let (turn, slot) = turns.next_on(version);
@@ -343,11 +342,14 @@ impl Service {
             rewrite,
         })?;
         // The cluster refuses a command until its own version is active.
-        debug_assert!(command.rules() >= row.since, "a command is older than its operation");
+        debug_assert!(
+            command.required_version() >= row.since,
+            "a command is older than its operation"
+        );
         Ok(command)
     }
 
-    /// Asks the filter, if it wants to see a write; returns what is to be stored instead.
+    /// Calls the filter if it applies to a write. Returns its rewrite, if any.
     async fn ask_filter(
         &self,
         checks: Checks<'_>,
@@ -378,10 +380,10 @@ impl Service {
         row: &Row<'_>,
         now: Instant,
     ) -> Result<(), ErrorBody> {
-        self.paces.take(rates, &device.user, &device.pace, row.allowance, now)
+        self.rate_limiters.take(rates, &device.user, &device.pace, row.allowance, now)
     }
 
-    /// What a command takes of its sender's share.
+    /// A command's cost against its sender's share.
     pub(crate) fn cost(&self, command: &Command) -> usize {
         shares::cost(command.encoded_len(), self.cluster.fan_out(command))
     }
@@ -404,7 +406,7 @@ impl Service {
         Ok([own, shares.wait(Sender::Backend, cost / 2, deadline).await?])
     }
 
-    /// Reserves a command's place in the node's budget.
+    /// Reserves capacity for a command in the node's budget.
     fn ticket(
         &self,
         user: &UserId,

@@ -1,4 +1,4 @@
-//! What the service derives from the protocol's table of operations: the checks of each write, and the handler of each query.
+//! Dispatch derived from the protocol's table of operations: each write's checks, and each query's handler.
 //!
 //! A row whose operation lacks its handler, or names a check that does not fit it, does not compile.
 
@@ -65,7 +65,7 @@ macro_rules! dispatch {
     ($($variant:ident($fields:ident) = $name:literal => $response:ident
         { effect: $effect:ident, policy: $policy:ident, filter: $filter:ident, budget: $budget:ident, since: $since:ident }
     )*) => {
-        // The same rows declare `Request`, so nothing reaches the wildcards that `non_exhaustive` requires.
+        // These rows also declare `Request`, so the wildcards that `non_exhaustive` requires are unreachable.
         pub(super) fn row(request: &Request) -> Result<Row<'_>, ErrorBody> {
             let row = match request {
                 $(Request::$variant(fields) => row!(fields $effect $policy $filter $budget $since),)*
@@ -97,7 +97,7 @@ fn misrouted() -> ErrorBody {
     error(ErrorCode::Internal, "the operation reached the wrong handler")
 }
 
-/// How much longer a query may take than it may wait for the cluster, whose error says more and so comes first.
+/// A query's extra time beyond its cluster deadline, so that the cluster's more specific error comes first.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// Answers a query.

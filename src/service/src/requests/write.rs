@@ -18,7 +18,7 @@ pub(crate) trait Write: Sync {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody>;
 }
 
-/// What a write's command depends on besides its fields.
+/// The context for encoding a write as a command.
 pub(crate) struct Encoder<'a> {
     pub(crate) user: &'a UserId,
     pub(crate) device: Option<&'a DeviceId>,
@@ -28,7 +28,7 @@ pub(crate) struct Encoder<'a> {
     /// The active state machine version.
     pub(crate) version: u32,
     pub(crate) policies: &'a Policies,
-    /// What the filter wants stored instead.
+    /// The filter's replacement content.
     pub(crate) rewrite: Option<&'a Rewrite>,
 }
 

@@ -12,7 +12,7 @@ use crate::settings::change::change;
 use crate::{Admin, Service};
 
 impl Service {
-    /// How far this node has erased. It needs no leader.
+    /// This node's erasure progress. It needs no leader.
     pub async fn erasure_status(&self, _: &Admin) -> Result<ErasureStatus, ErrorBody> {
         let (own, mut status) = (self.cluster.erasure(), ErasureStatus::default());
         status.node = self.node_id();
@@ -29,9 +29,9 @@ impl Service {
     pub async fn set_erasure(
         &self,
         by: &Admin,
-        wanted: ErasureSettings,
+        request: ErasureSettings,
     ) -> Result<ErasureStatus, ErrorBody> {
-        let deadline_ms = wanted.deadline_ms;
+        let deadline_ms = request.deadline_ms;
         if !(MIN_DEADLINE_MS..=MAX_DEADLINE_MS).contains(&deadline_ms) {
             return Err(bad_request("deadline_ms: must be between 10 minutes and 365 days"));
         }
@@ -40,7 +40,7 @@ impl Service {
         self.erasure_status(by).await
     }
 
-    /// Has every node begin a pass, also one that is down now.
+    /// Requests an erasure pass on every node, including those that are down.
     pub async fn request_erasure(&self, by: &Admin) -> Result<ErasureStatus, ErrorBody> {
         let now_ms = self.cluster.unix_ms();
         // It must differ from the previous one, but not follow a clock that was far ahead.

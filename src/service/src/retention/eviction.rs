@@ -13,7 +13,7 @@ use crate::errors::{bad_request, error};
 use crate::{Admin, Service};
 
 impl Service {
-    /// What happens when a node's disk is nearly full.
+    /// The policy for nearly full disks.
     pub async fn disk_settings(&self, _: &Admin) -> Result<DiskSettings, ErrorBody> {
         let (Oldest { goes, before_ms }, Eviction { min_age_ms, .. }) = read(self).await?;
         let when_full = if goes { WhenFull::LetGo } else { WhenFull::Refuse };
@@ -42,7 +42,7 @@ impl Service {
         self.disk_settings(by).await
     }
 
-    /// What this node would evict now after this change.
+    /// A dry run of eviction on this node with this change.
     pub async fn dry_run_disk(
         &self,
         _: &Admin,
@@ -72,7 +72,7 @@ impl Service {
 }
 
 async fn read(service: &Service) -> Result<(Oldest, Eviction), ErrorBody> {
-    service.refreshed(false).await?;
+    service.read_barrier().await?;
     service.reads.view(|view| Ok((view.oldest()?, view.eviction()?))).await
 }
 

@@ -1,4 +1,4 @@
-//! How long messages are kept: by their conversation, by the limits of queues, and when disk space runs out.
+//! Message retention: conversation settings, queue limits and eviction.
 
 pub(crate) mod erasure;
 pub(crate) mod eviction;
@@ -16,7 +16,7 @@ use crate::errors::bad_request;
 use crate::requests::write::{Encoder, Write};
 use crate::{Backend, Service};
 
-/// How long a conversation that keeps messages until they are delivered waits for who never comes back: 30 days.
+/// The longest that until-delivered retention waits for an absent member: 30 days.
 const MAX_UNDELIVERED_MS: u64 = 30 * 24 * 60 * 60 * 1_000;
 
 impl Write for SetRetention {

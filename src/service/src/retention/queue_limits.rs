@@ -12,7 +12,7 @@ use roost_storage::store::{MetadataKey, TrimSearch};
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error};
-use crate::settings::change::change_note;
+use crate::settings::change::change_metadata;
 use crate::{Admin, Backend, Service};
 
 impl Service {
@@ -23,12 +23,12 @@ impl Service {
         user: Option<&str>,
     ) -> Result<Tagged<QueueLimits>, ErrorBody> {
         let user = user.map(user_id).transpose()?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let kept = self.reads.view(move |view| match &user {
             Some(user) => view.kept(user),
             None => Ok(view
-                .note(&MetadataKey::Queues)?
-                .map(|note| Kept::read(&note))
+                .metadata(&MetadataKey::Queues)?
+                .map(|record| Kept::read(&record))
                 .unwrap_or_default()),
         });
         Ok(Tagged::new(limits(kept.await?)))
@@ -44,12 +44,12 @@ impl Service {
     ) -> Result<Tagged<QueueLimits>, ChangeError> {
         let about = user.map(user_id).transpose()?.map_or(MetadataKey::Queues, MetadataKey::Queue);
         let kept = validate(request)?;
-        change_note(self, about.clone(), |own| {
+        change_metadata(self, about.clone(), |own| {
             // A user without limits of its own has the default.
             let known = own
                 .cloned()
-                .map_or_else(|| self.reads.note(&MetadataKey::Queues), |own| Ok(Some(own)))?;
-            expected.check(&limits(known.map(|note| Kept::read(&note)).unwrap_or_default()))?;
+                .map_or_else(|| self.reads.metadata(&MetadataKey::Queues), |own| Ok(Some(own)))?;
+            expected.check(&limits(known.map(|record| Kept::read(&record)).unwrap_or_default()))?;
             Ok::<_, ChangeError>((Some(kept.note()), ()))
         })
         .await?;
@@ -64,14 +64,14 @@ impl Service {
         Ok(Removed { deleted: true })
     }
 
-    /// What limits would delete from all queues that have none of their own.
+    /// A dry run of default queue limits.
     pub async fn dry_run_queues(
         &self,
         _: &Admin,
         request: QueueLimits,
     ) -> Result<TrimForecast, ErrorBody> {
         let kept = validate(request)?;
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let now_ms = self.cluster.unix_ms();
         let (mut search, mut forecast) = (TrimSearch::default(), TrimForecast::default());
         while !search.has_ended() {
@@ -85,7 +85,7 @@ impl Service {
         Ok(forecast)
     }
 
-    /// What limits would delete from a user's queue.
+    /// A dry run of limits on a user's queue.
     pub async fn dry_run_queue(
         &self,
         _: &Admin,
@@ -93,13 +93,13 @@ impl Service {
         request: QueueLimits,
     ) -> Result<TrimForecast, ErrorBody> {
         let (user, kept) = (user_id(user)?, validate(request)?);
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let now_ms = self.cluster.unix_ms();
         let items = self.reads.view(move |view| view.would_trim(&user, kept, now_ms)).await?;
         Ok(with_queue(TrimForecast::default(), items))
     }
 
-    /// What a retention would delete from a conversation.
+    /// A dry run of a conversation's retention.
     pub async fn dry_run_retention(
         &self,
         _: &Backend,
@@ -107,7 +107,7 @@ impl Service {
         RetentionDryRun { retention }: RetentionDryRun,
     ) -> Result<RetentionForecast, ErrorBody> {
         let (id, retention) = (conversation_id(conversation)?, super::retention(retention)?);
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let now_ms = self.cluster.unix_ms();
         let waits = matches!(retention, Retention::UntilDelivered { .. });
         let count = self.reads.view(move |view| {
@@ -135,7 +135,7 @@ fn limits(Kept { items, ms }: Kept) -> QueueLimits {
     QueueLimits { items, ms }
 }
 
-/// Counts one more queue, which would lose so many items.
+/// Counts one more queue, which would lose this many items.
 fn with_queue(sum: TrimForecast, items: u64) -> TrimForecast {
     TrimForecast { items: sum.items + items, queues: sum.queues + u64::from(items > 0) }
 }

@@ -19,34 +19,34 @@ impl Service {
         request: SearchRequest,
     ) -> Result<SearchPage, ErrorBody> {
         let user = field("user", request.user.as_deref().map(user_id).transpose())?;
-        let mut wanted = Search::new(request.text);
-        (wanted.conversation, wanted.sender) = (request.conversation, request.sender);
-        (wanted.from_ms, wanted.to_ms) = (request.from_ms, request.to_ms);
-        (wanted.after, wanted.limit, wanted.applied) =
+        let mut params = Search::new(request.text);
+        (params.conversation, params.sender) = (request.conversation, request.sender);
+        (params.from_ms, params.to_ms) = (request.from_ms, request.to_ms);
+        (params.after, params.limit, params.applied) =
             (request.after, request.limit, request.applied);
         let deadline = self.deadline();
-        self.refreshed(request.local).await?;
+        self.read_barrier_unless(request.local).await?;
         let seen = if request.local { 0 } else { self.cluster.applied() };
-        search(self, Searcher::Backend(user), wanted, seen, deadline).await
+        search(self, Searcher::Backend(user), params, seen, deadline).await
     }
 
     /// Turns search on or off for all nodes.
     pub async fn set_search(
         &self,
         by: &Admin,
-        wanted: SearchSettings,
+        request: SearchSettings,
     ) -> Result<SearchSettings, ErrorBody> {
-        change(self, crate::search::about(), |setting: &mut Option<SearchSettings>| {
-            *setting = Some(wanted);
+        change(self, crate::search::metadata_key(), |setting: &mut Option<SearchSettings>| {
+            *setting = Some(request);
             Ok::<_, ErrorBody>(())
         })
         .await?;
         tracing::info!(
             by = by.user.as_str(),
-            enabled = wanted.enabled,
+            enabled = request.enabled,
             "changed the search setting"
         );
-        Ok(wanted)
+        Ok(request)
     }
 
     /// The state of this node's index. It needs no leader.
@@ -70,7 +70,7 @@ impl Service {
         Ok(status)
     }
 
-    /// Has this node discard its index and build it again.
+    /// Discards and rebuilds this node's index.
     pub async fn rebuild_search(&self, by: &Admin) -> Result<SearchStatus, ErrorBody> {
         check_enabled(self).await?;
         self.hub.search_index().rebuild();

@@ -1,5 +1,4 @@
-//! How many searches a user may make, and how many a node runs. They have their own permits, so that they never delay
-//! other reads.
+//! Rate and concurrency limits for searches. They have their own permits, so they never delay other reads.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -19,8 +18,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub(super) struct Admission {
     /// When each user's searches of the last minute began, the oldest first.
     users: Mutex<HashMap<UserId, VecDeque<Instant>>>,
-    /// Each user's one place among the admitted searches.
-    places: Mutex<HashMap<UserId, Arc<Semaphore>>>,
+    /// Each user's single slot among the admitted searches.
+    slots: Mutex<HashMap<UserId, Arc<Semaphore>>>,
     admitted: Arc<Semaphore>,
     running: Arc<Semaphore>,
 }
@@ -29,7 +28,7 @@ impl Default for Admission {
     fn default() -> Self {
         Self {
             users: Mutex::default(),
-            places: Mutex::default(),
+            slots: Mutex::default(),
             admitted: Arc::new(Semaphore::new(MAX_RUNNING_SEARCHES + MAX_WAITING_SEARCHES)),
             running: Arc::new(Semaphore::new(MAX_RUNNING_SEARCHES)),
         }
@@ -54,20 +53,20 @@ impl Admission {
         Ok(())
     }
 
-    /// Waits for a user's earlier searches to end, so that nobody takes more than one of the node's places.
-    pub(super) async fn place(
+    /// Waits for a user's earlier searches, so that each user occupies at most one of the node's slots.
+    pub(super) async fn acquire_slot(
         &self,
         user: &UserId,
         deadline: Instant,
     ) -> Result<OwnedSemaphorePermit, ErrorBody> {
-        let place = {
-            let mut places = self.places.lock();
-            if places.len() == places.capacity() {
-                places.retain(|_, place| Arc::strong_count(place) > 1);
+        let slot = {
+            let mut slots = self.slots.lock();
+            if slots.len() == slots.capacity() {
+                slots.retain(|_, slot| Arc::strong_count(slot) > 1);
             }
-            Arc::clone(places.entry(user.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))))
+            Arc::clone(slots.entry(user.clone()).or_insert_with(|| Arc::new(Semaphore::new(1))))
         };
-        timeout_at(deadline, place.acquire_owned()).await.ok().and_then(Result::ok).ok_or_else(
+        timeout_at(deadline, slot.acquire_owned()).await.ok().and_then(Result::ok).ok_or_else(
             || {
                 let message = "too many concurrent searches of this user";
                 error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS)
@@ -75,7 +74,7 @@ impl Admission {
         )
     }
 
-    /// Lets a search wait or run for as long as the permit lives.
+    /// Admits a search for the lifetime of the permit.
     pub(super) fn admit(&self) -> Result<OwnedSemaphorePermit, ErrorBody> {
         Arc::clone(&self.admitted).try_acquire_owned().map_err(|_| {
             let message = "too many concurrent searches on this node";

@@ -36,9 +36,9 @@ impl query::Query for Search {
 }
 
 /// Maximum poll interval while waiting for the index.
-const LONGEST_PAUSE: Duration = Duration::from_millis(20);
+const MAX_PAUSE: Duration = Duration::from_millis(20);
 
-/// Who searches.
+/// The caller of a search.
 pub(crate) enum Searcher {
     /// A user's device, which is rate limited.
     Device(UserId),
@@ -50,37 +50,37 @@ pub(crate) enum Searcher {
 pub(crate) async fn search(
     service: &Service,
     searcher: Searcher,
-    wanted: Search,
+    params: Search,
     seen: u64,
     deadline: Instant,
 ) -> Result<SearchPage, ErrorBody> {
     let (began, admission) = (Instant::now(), &service.searches.admission);
-    let mut request = validate(&wanted)?;
+    let mut request = validate(&params)?;
     request.reader = match searcher {
         Searcher::Device(user) => admission.count(&user, began).map(|()| Some(user))?,
         Searcher::Backend(user) => user,
     };
     service.reads.wait(seen, deadline).await?;
-    service.reads.catch_up(wanted.applied, deadline).await?;
+    service.reads.catch_up(params.applied, deadline).await?;
     check_enabled(service).await?;
     if let Some(id) = &request.conversation {
-        service.reads.look(|view| check_reader(view, id, request.reader.as_ref()))??;
+        service.reads.read_inline(|view| check_reader(view, id, request.reader.as_ref()))??;
     }
     let patient_until = deadline.min(Instant::now() + MAX_LAG);
-    let place = match &request.reader {
-        Some(user) => Some(admission.place(user, deadline).await?),
+    let slot = match &request.reader {
+        Some(user) => Some(admission.acquire_slot(user, deadline).await?),
         None => None,
     };
     let admitted = admission.admit()?;
     let (index, applied) = (Arc::clone(service.hub.search_index()), service.cluster.applied());
     // An `applied` from before a restore may be ahead of this cluster.
-    let required = seen.max(wanted.applied.unwrap_or(0)).min(applied);
+    let required = seen.max(params.applied.unwrap_or(0)).min(applied);
     wait_for(&index, required, patient_until).await;
     let turn = admission.turn().await;
     let (store, clock_ms) = (Arc::clone(service.cluster.store()), service.cluster.unix_ms());
-    let found = host::apart(move || {
+    let found = host::run_blocking(move || {
         // The caller may be gone by now; the search counts until it is done.
-        let _permits = (turn, admitted, place);
+        let _permits = (turn, admitted, slot);
         // Before and after: a build may end during the search, or begin.
         let was_complete = index.is_complete(required);
         let mut page = find(&index, &store, request, clock_ms)?;
@@ -93,31 +93,31 @@ pub(crate) async fn search(
     Ok(page)
 }
 
-fn validate(wanted: &Search) -> Result<Request, ErrorBody> {
-    check_bytes("text", wanted.text.len(), MAX_SEARCH_BYTES)?;
-    let query = Query::parse(&wanted.text).map_err(|why| refusal(why.into()))?;
-    let limit = wanted.limit.map_or(DEFAULT_SEARCH_HITS, |limit| limit as usize);
+fn validate(params: &Search) -> Result<Request, ErrorBody> {
+    check_bytes("text", params.text.len(), MAX_SEARCH_BYTES)?;
+    let query = Query::parse(&params.text).map_err(|why| refusal(why.into()))?;
+    let limit = params.limit.map_or(DEFAULT_SEARCH_HITS, |limit| limit as usize);
     if !(1..=MAX_SEARCH_HITS).contains(&limit) {
         return Err(bad_request(format!("`limit` must be between 1 and {MAX_SEARCH_HITS}")));
     }
     let mut request = Request::new(query, limit, 0);
-    request.times = wanted.from_ms.unwrap_or(0)..=wanted.to_ms.unwrap_or(u64::MAX);
+    request.times = params.from_ms.unwrap_or(0)..=params.to_ms.unwrap_or(u64::MAX);
     if request.times.is_empty() {
         return Err(bad_request("`from_ms` must not be after `to_ms`"));
     }
-    let after = wanted.after.as_deref().map(str::parse).transpose();
+    let after = params.after.as_deref().map(str::parse).transpose();
     request.after =
         after.map_err(|()| bad_request("`after` must be the `next` value of a previous page"))?;
     request.conversation =
-        field("conversation", wanted.conversation.as_deref().map(conversation_id).transpose())?;
-    request.sender = field("sender", wanted.sender.as_deref().map(user_id).transpose())?;
+        field("conversation", params.conversation.as_deref().map(conversation_id).transpose())?;
+    request.sender = field("sender", params.sender.as_deref().map(user_id).transpose())?;
     Ok(request)
 }
 
 /// Refuses unless search is on. It may have been turned on at another node a moment ago.
 pub(crate) async fn check_enabled(service: &Service) -> Result<(), ErrorBody> {
     if !super::is_enabled(service)? {
-        service.refreshed(false).await?;
+        service.read_barrier().await?;
         if !super::is_enabled(service)? {
             let message = "search is off in this cluster; an administrator turns it on with `roost search enable`";
             return Err(error(ErrorCode::Forbidden, message));
@@ -131,7 +131,7 @@ async fn wait_for(index: &Index, required: u64, until: Instant) {
     let mut pause = Duration::from_millis(1);
     while !index.is_complete(required) && Instant::now() + pause < until && index.hurry() {
         sleep(pause).await;
-        pause = LONGEST_PAUSE.min(2 * pause);
+        pause = MAX_PAUSE.min(2 * pause);
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) struct Searches {
     maintainer: Mutex<Maintainer>,
 }
 
-/// What maintains the index.
+/// The index's maintenance worker.
 #[derive(Default)]
 enum Maintainer {
     #[default]
@@ -55,13 +55,13 @@ enum Maintainer {
 }
 
 /// The setting's metadata key.
-pub(crate) fn about() -> MetadataKey {
+pub(crate) fn metadata_key() -> MetadataKey {
     MetadataKey::Setting(SettingId::new("search").expect("a short name"))
 }
 
 /// The setting, as this node has it; `None` if it was never set.
 pub(crate) fn setting(service: &Service) -> Result<Option<SearchSettings>, ErrorBody> {
-    settings::stored(service, &about())
+    settings::stored(service, &metadata_key())
 }
 
 pub(crate) fn is_enabled(service: &Service) -> Result<bool, ErrorBody> {
@@ -81,17 +81,17 @@ async fn follow(service: &Arc<Service>) {
     let Some(data) = &service.options.data else { return };
     let (mut every, mut is_on) = (POLL_INTERVAL, None);
     while jobs::tick_after(every).await {
-        let wanted = is_enabled(service).ok();
-        if wanted == Some(true) {
+        let requested = is_enabled(service).ok();
+        if requested == Some(true) {
             let space = service.cluster.status().room.map_or(Space::Ample, space);
             service.hub.search_index().set_space(space);
         }
-        if let Some(on) = wanted.filter(|_| wanted != is_on) {
+        if let Some(on) = requested.filter(|_| requested != is_on) {
             let (service, folder) = (Arc::clone(service), data.join(roost_search::FOLDER));
             is_on = jobs::report(host::blocking(move || switch(&service, &folder, on)).await)
-                .and(wanted);
+                .and(requested);
         }
-        every = if wanted == Some(false) && is_on == wanted {
+        every = if requested == Some(false) && is_on == requested {
             DISABLED_POLL_INTERVAL
         } else {
             POLL_INTERVAL
@@ -99,10 +99,10 @@ async fn follow(service: &Arc<Service>) {
     }
 }
 
-fn space(room: DiskSpace) -> Space {
-    if room.used >= room.most / 100 * PAUSE_FROM {
+fn space(space: DiskSpace) -> Space {
+    if space.used >= space.most / 100 * PAUSE_FROM {
         Space::NearlyFull
-    } else if room.is_scarce() {
+    } else if space.is_scarce() {
         Space::Scarce
     } else {
         Space::Ample
@@ -135,7 +135,8 @@ impl Service {
     /// comparison of the two.
     pub async fn close_search(self: Arc<Self>) {
         // Fails only if the runtime ends.
-        let _ = host::apart(move || *self.searches.maintainer.lock() = Maintainer::Closed).await;
+        let _ =
+            host::run_blocking(move || *self.searches.maintainer.lock() = Maintainer::Closed).await;
     }
 }
 

@@ -52,16 +52,16 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
         return Ok(known);
     }
     let _loading = cache.loading.lock();
-    // Both before the notes, which are then at least as new.
+    // Read both before the settings, which are then at least as new.
     let applied = store.applied_state().applied.map(|position| position.index);
     let version = store.settings_version();
     let known = cache.get();
     if known.version == version && (version.is_some() || known.applied == applied) {
         return Ok(known);
     }
-    let policies = stored(service, &crate::policies::about())?.unwrap_or_default();
-    let filter = stored(service, &filter::Settings::about())?;
-    signers::take_up(service)?;
+    let policies = stored(service, &crate::policies::metadata_key())?.unwrap_or_default();
+    let filter = stored(service, &filter::Settings::metadata_key())?;
+    signers::load_keys(service)?;
     if filter != known.filter {
         service.filter.reset();
     }

@@ -1,4 +1,4 @@
-//! Changing settings by compare-and-set: read, decide, write if it is still what was read, otherwise again.
+//! Changes settings by compare-and-set, retrying on conflict.
 
 use bytes::Bytes;
 use roost_cluster::SubmitError;
@@ -6,7 +6,7 @@ use roost_protocol::ErrorBody;
 use roost_storage::command::{Command, Condition, Rejection};
 use roost_storage::feed::WebhookSettings;
 use roost_storage::model::WebhookId;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout_at;
@@ -15,7 +15,7 @@ use super::{active, decode};
 use crate::Service;
 use crate::errors::{bad_request, submit_error};
 
-/// A command, and what was read to decide on it; `None` if nothing is to change.
+/// A command and its precondition; `None` if nothing changes.
 pub(crate) type Write = Option<(Command, Condition)>;
 
 /// Calls `plan` on a fresh state and submits its write, until no concurrent change gets in between.
@@ -45,7 +45,7 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
             // A command that is repeated after a change of leader may conflict with its own first attempt.
             Err(SubmitError::DeadlineExceeded)
                 if service.cluster.read_barrier(deadline).await.is_ok()
-                    && is_in_place(service, &command) =>
+                    && is_applied(service, &command) =>
             {
                 return Ok(answer);
             }
@@ -62,10 +62,12 @@ pub(crate) fn guarded(service: &Service, command: Command, condition: Condition)
     }
 }
 
-/// Whether the state is what a command would make it.
-fn is_in_place(service: &Service, command: &Command) -> bool {
+/// Whether the state already reflects a command.
+fn is_applied(service: &Service, command: &Command) -> bool {
     match command {
-        Command::Note { about, value } => service.reads.note(about).is_ok_and(|now| now == *value),
+        Command::Note { about, value } => {
+            service.reads.metadata(about).is_ok_and(|now| now == *value)
+        }
         Command::SetWebhook { id, settings, after: None } => {
             webhook(service, id).as_ref() == Some(settings)
         }
@@ -75,34 +77,34 @@ fn is_in_place(service: &Service, command: &Command) -> bool {
 }
 
 /// Replaces a metadata record with the result of `change`; `None` means absent.
-pub(crate) async fn change_note<R, E: From<ErrorBody>>(
+pub(crate) async fn change_metadata<R, E: From<ErrorBody>>(
     service: &Service,
-    about: About,
+    key: MetadataKey,
     mut change: impl FnMut(Option<&Bytes>) -> Result<(Option<Bytes>, R), E>,
 ) -> Result<R, E> {
     update(service, || {
-        let old = service.reads.note(&about)?;
+        let old = service.reads.metadata(&key)?;
         let (new, answer) = change(old.as_ref())?;
-        Ok((swap(&about, old, new), answer))
+        Ok((swap(&key, old, new), answer))
     })
     .await
 }
 
 /// The compare-and-swap of a metadata record from `old` to `new`.
-pub(crate) fn swap(about: &About, old: Option<Bytes>, new: Option<Bytes>) -> Write {
+pub(crate) fn swap(key: &MetadataKey, old: Option<Bytes>, new: Option<Bytes>) -> Write {
     (old != new).then(|| {
-        let command = Command::Note { about: about.clone(), value: new };
-        (command, Condition::Note { about: about.clone(), value: old })
+        let command = Command::Note { about: key.clone(), value: new };
+        (command, Condition::Note { about: key.clone(), value: old })
     })
 }
 
 /// Changes a setting that is stored as JSON, in place; `None` is no setting.
 pub(crate) async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody>>(
     service: &Service,
-    about: About,
+    key: MetadataKey,
     mut change: impl FnMut(&mut Option<T>) -> Result<R, E>,
 ) -> Result<R, E> {
-    change_note(service, about, |old| {
+    change_metadata(service, key, |old| {
         let mut value = decode(old);
         let answer = change(&mut value)?;
         Ok((value.as_ref().map(encode).transpose()?, answer))

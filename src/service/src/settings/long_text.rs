@@ -1,4 +1,5 @@
-//! For `#[serde(with)]` on the one long text of a note: a string, or `{"base64": …}` if escapes make that too long.
+//! For `#[serde(with)]` on the one long text of a metadata record: a string, or `{"base64": …}` if escapes make that too
+//! long.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -6,7 +7,7 @@ use roost_storage::limits::MAX_NOTE_BYTES;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// What is left of a note for its other fields.
+/// Bytes of a metadata record reserved for its other fields.
 const OTHER_FIELDS_BYTES: usize = 448;
 
 #[derive(Serialize, Deserialize)]

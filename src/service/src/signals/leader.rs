@@ -14,10 +14,10 @@ use crate::Service;
 use crate::errors::error;
 use crate::hub::registry::Hub;
 
-/// Between two attempts to reach the leader.
+/// Retry delay for reaching the leader.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// Has the leader [`answer`]. Until all nodes are upgraded, this node does.
+/// Calls [`answer`] on the leader, or locally until all nodes are upgraded.
 pub(super) async fn ask(
     service: &Service,
     key: &Key,
@@ -41,7 +41,7 @@ pub(super) async fn ask(
 }
 
 /// Records a new term. Returns the cluster's time at which the present one was first noted here.
-pub(super) fn note_term(service: &Service) -> u64 {
+pub(super) fn record_term(service: &Service) -> u64 {
     if !service.cluster.knows_time() {
         return u64::MAX;
     }
@@ -50,7 +50,7 @@ pub(super) fn note_term(service: &Service) -> u64 {
     known.get_or_insert_with(|| (term, service.cluster.unix_ms())).1
 }
 
-/// `None` if the message is not streaming, or if a piece follows a gap, has no room or may no longer be written.
+/// `None` if the message is not streaming, or if a piece follows a gap, exceeds a limit or may no longer be written.
 pub(crate) fn answer(
     hub: &Hub,
     view: &View<'_>,

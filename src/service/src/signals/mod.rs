@@ -1,9 +1,9 @@
-//! What connected members are told and nobody stores: signals, and the pieces of streaming messages.
+//! Ephemeral events for connected members: signals, and the pieces of streaming messages.
 //!
 //! The sender's node checks a request, and its [`relay`] hands it to every node, itself included. Each looks up the
 //! recipients in its own store. All nodes keep the [`texts`] of streaming messages in memory, so a reader catches up at
-//! any of them, and the leader can store what there is when a sender [falls silent](silence::run). The [`leader`] orders the
-//! pieces, and a write that ends or reports a message gets its [`shown`] text from there.
+//! any of them, and the leader can store the text so far when a sender [falls silent](silence::run). The [`leader`]
+//! orders the pieces, and a write that ends or reports a message gets its [`shown`] text from there.
 
 mod relay;
 mod streaming;
@@ -33,7 +33,7 @@ use crate::errors::{error, field, submit_error};
 use crate::hub::registry::Hub;
 use crate::limits::{MAX_SIGNAL_MEMBERS, SIGNALS_PER_MINUTE};
 use crate::policies;
-use crate::policies::rates::Pace;
+use crate::policies::rates::RateLimiter;
 use crate::requests::query::{Query, Reader};
 
 /// Number of rate-limited users above which idle ones are evicted.
@@ -46,16 +46,16 @@ const CLOCK_LAG_MS: u64 = 2_000;
 pub(crate) struct Live {
     relay: Relay,
     texts: Mutex<Texts>,
-    /// The cluster's time at the last [look](silence::run). That of the log stands still while nobody writes.
+    /// The cluster's time at the last [poll](silence::run). Log time does not advance without writes.
     clock_ms: AtomicU64,
     /// The newest term that this node has noticed, and the cluster's time when it did.
     term: Mutex<Option<(u64, u64)>>,
-    paces: Mutex<HashMap<UserId, Pace>>,
+    rate_limiters: Mutex<HashMap<UserId, RateLimiter>>,
 }
 
 impl Live {
     fn pace(&self, user: &UserId) -> Result<(), ErrorBody> {
-        let (mut paces, now) = (self.paces.lock(), Instant::now());
+        let (mut paces, now) = (self.rate_limiters.lock(), Instant::now());
         if paces.len() >= FEW_USERS && paces.len() == paces.capacity() {
             paces.retain(|_, pace| !pace.is_idle(now));
         }
@@ -146,7 +146,7 @@ pub(crate) fn deliver(
                 let mut push = SignalPush::default();
                 (push.conversation, push.user) = (conversation.into(), user.clone().into());
                 (push.device, push.kind, push.data) = (device.clone().map(Into::into), kind, data);
-                tell(hub, &recipients, from, Push::Signal(push));
+                notify(hub, &recipients, from, Push::Signal(push));
             }
             LiveContent::Piece { seq, offset, text } => {
                 let has = deliver_piece(hub, view, (&conversation, seq), from, (offset, &text))?;
@@ -183,8 +183,8 @@ fn signal_recipients(
     Ok(recipients)
 }
 
-/// Takes in a piece, and pushes what this node's sessions have not been told. Returns how much of the text it has then,
-/// unless the message is no longer streaming or there is no space for it.
+/// Appends a piece, and pushes undelivered text to local sessions. Returns the text's length, unless the message is no
+/// longer streaming or a limit is reached.
 fn deliver_piece(
     hub: &Hub,
     view: &View<'_>,
@@ -197,12 +197,12 @@ fn deliver_piece(
     let (Some(message), Some(record)) = (message, view.conversation(conversation)?) else {
         return Ok(None);
     };
-    let (has, is_told) = {
+    let (has, is_notified) = {
         let mut texts = hub.live.texts.lock();
         let Ok(has) = texts.append(conversation, &message, piece) else { return Ok(None) };
-        (has, texts.is_told(&key))
+        (has, texts.is_delivered(&key))
     };
-    if is_told {
+    if is_notified {
         return Ok(Some(has));
     }
     let mut members = view.company(conversation)?.keys().cloned().collect();
@@ -215,15 +215,15 @@ fn deliver_piece(
     }
     // Under the lock, so that pieces from several nodes are pushed in order.
     let mut texts = hub.live.texts.lock();
-    let Some((offset, body)) = texts.take_untold(&key) else { return Ok(Some(has)) };
+    let Some((offset, body)) = texts.take_undelivered(&key) else { return Ok(Some(has)) };
     let mut push = Append::default();
     push.conversation = CompactString::from(conversation.clone());
     (push.seq, push.offset, push.body) = (seq, offset, body);
-    tell(hub, &recipients, from, Push::Piece(push));
+    notify(hub, &recipients, from, Push::Piece(push));
     Ok(Some(has))
 }
 
-fn tell(hub: &Hub, recipients: &[UserId], from: (&UserId, Option<&DeviceId>), push: Push) {
+fn notify(hub: &Hub, recipients: &[UserId], from: (&UserId, Option<&DeviceId>), push: Push) {
     let push = Arc::new(push);
     hub.signals_except(recipients, from).iter().for_each(|signal| signal.put_passing(&push));
 }

@@ -1,7 +1,6 @@
-//! Hands signals and pieces to every node, in order: one call to each at a time, with all that has gathered meanwhile.
+//! Relays signals and streamed pieces to every node in order, batched, with one call in flight per node.
 //!
-//! A node that does not respond delays no other. It loses its signals, and asks for what it lacks of a text when the next
-//! piece reaches it.
+//! An unresponsive node delays no other. It loses its signals, and fetches missing text when the next piece reaches it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -21,14 +20,14 @@ use crate::reads::Reads;
 
 /// Signals that wait for one node.
 const MAX_WAITING: usize = 1_024;
-/// Signals of one call. A session's mailbox has room for twice as many.
+/// Maximum signals per call. A session's mailbox holds twice as many.
 const SIGNALS_PER_CALL: usize = 32;
 /// Pieces of one call, and the bytes after which it takes no further one.
 const PIECES_PER_CALL: (usize, usize) = (256, 512 * 1024);
 /// Pieces gather for this long after a call that had some, so that readers get few frames however small they are.
-const GATHERING: Duration = Duration::from_millis(40);
+const BATCH_DELAY: Duration = Duration::from_millis(40);
 
-/// The nodes that something waits for, or is on its way to. Each has a task.
+/// The nodes with queued or in-flight events. Each has a task.
 #[derive(Debug, Default)]
 pub(super) struct Relay(Mutex<BTreeMap<NodeId, Waiting>>);
 
@@ -41,7 +40,7 @@ struct Waiting {
     turns: VecDeque<Key>,
 }
 
-/// Who added to a text, and from where on a node may lack it.
+/// The writer of a text, and the offset from which a node may lack it.
 #[derive(Debug, Clone)]
 pub(super) struct Grown {
     pub(super) user: UserId,
@@ -150,7 +149,7 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
             }
         }
         if is_all && !writers.is_empty() {
-            sleep(GATHERING).await;
+            sleep(BATCH_DELAY).await;
         }
     }
 }

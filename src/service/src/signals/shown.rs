@@ -66,7 +66,7 @@ pub(crate) fn is_needed(service: &Service, command: &Command) -> bool {
     })
 }
 
-/// The command with what it needs of the shown text. One that `apply` will refuse stays as it is.
+/// Adds the text streamed so far to a command that needs it. A command that `apply` will reject is unchanged.
 pub(crate) async fn complete(
     service: &Service,
     device: Option<&DeviceSession>,
@@ -147,8 +147,9 @@ async fn texts(
     let own = service.hub.live.texts.lock().text(key).map(str::to_owned);
     let leaders = leader::ask(service, key, request, deadline).await?;
     let mut texts = Vec::from_iter(own.into_iter().chain(leaders));
-    let (wanted, since_ms) = (key.clone(), leader::note_term(service));
-    let message = service.reads.view(move |view| streaming_message(view, &wanted, view.shown_ms()));
+    let (requested, since_ms) = (key.clone(), leader::record_term(service));
+    let message =
+        service.reads.view(move |view| streaming_message(view, &requested, view.shown_ms()));
     if service.version() >= version::STOPS && message.await?.is_some_and(|it| it.at_ms <= since_ms)
     {
         let ask = |peer| service.cluster.ask_shown(peer, key.clone());
@@ -165,7 +166,7 @@ fn newest(texts: &[String]) -> Option<&str> {
         .reduce(|own, other| if other.starts_with(own) { other } else { own })
 }
 
-/// What is stored of a text so far: nothing if the filter refuses it as a finished one.
+/// The streamed text to store: nothing if the filter rejects it as a final text.
 async fn filtered(
     service: &Service,
     key: &Key,

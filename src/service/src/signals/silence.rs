@@ -1,4 +1,4 @@
-//! The end of streaming messages whose sender has fallen silent.
+//! Interrupts streaming messages whose sender has timed out.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,7 +23,7 @@ use crate::settings::active;
 
 /// Poll interval for ended and abandoned messages.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Messages that the leader looks at in one step.
+/// Messages that the leader checks per step.
 const STEP: usize = 256;
 
 pub(crate) fn start(service: &Arc<Service>) {
@@ -37,7 +37,7 @@ pub(crate) fn start(service: &Arc<Service>) {
 async fn clean_up(service: &Service) {
     loop {
         service.hub.live.clock_ms.store(service.cluster.unix_ms(), Ordering::Relaxed);
-        leader::note_term(service);
+        leader::record_term(service);
         jobs::tick().await;
         // Whatever fails is tried again in the next step.
         let _ = drop_ended(service).await;
@@ -88,8 +88,8 @@ async fn interrupt_silent(
         let mut silent = Vec::new();
         for Streaming { conversation, seq, at_ms } in &open {
             let (key, age) = ((conversation.clone(), *seq), clock_ms.abs_diff(*at_ms));
-            let heard = hub.live.texts.lock().heard(&key);
-            let quiet = heard.map_or(Duration::from_millis(age), |at| at.elapsed());
+            let received = hub.live.texts.lock().last_piece_at(&key);
+            let quiet = received.map_or(Duration::from_millis(age), |at| at.elapsed());
             if quiet >= silence || age >= MAX_STREAMING_MS {
                 silent.extend(
                     streaming_message(view, &key, shown_ms(view, clock_ms))?.map(|it| (key, it)),

@@ -11,7 +11,7 @@ use tokio::time::sleep_until;
 
 use super::leader;
 use super::relay::{self, Grown};
-use super::texts::{Key, NoRoom, beyond};
+use super::texts::{Key, LimitReached, beyond};
 use crate::convert::conversation_id;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::filter;
@@ -54,7 +54,7 @@ async fn own_streaming(by: &Reader<'_>, key: &Key) -> Result<Message, ErrorBody>
     found.await?
 }
 
-fn no_room(_: NoRoom) -> ErrorBody {
+fn limit_error(_: LimitReached) -> ErrorBody {
     let message = "too much text is streaming at once; finish the message with `edit`";
     error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS)
 }
@@ -86,7 +86,7 @@ async fn extend(
         }
     }
     active::fresh(service, by.deadline).await?;
-    own_streaming(by, key).await.and(Err(no_room(NoRoom)))
+    own_streaming(by, key).await.and(Err(limit_error(LimitReached)))
 }
 
 impl Query for Append {
@@ -111,7 +111,7 @@ impl Query for Append {
         }
         let show = |from: usize, piece: &str| {
             let offset =
-                texts.lock().append(&key.0, &message, (from as u64, piece)).map_err(no_room)?;
+                texts.lock().append(&key.0, &message, (from as u64, piece)).map_err(limit_error)?;
             let grown =
                 Grown { user: by.user.clone(), device: by.device.clone(), offset: from as u64 };
             relay::grew(by.service, &key, &grown);

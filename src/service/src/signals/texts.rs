@@ -1,4 +1,4 @@
-//! The texts that streaming messages have so far, in this node's memory and within its bounds.
+//! A bounded in-memory store of streaming messages' partial texts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::limits::{STREAMING_BYTES, STREAMING_BYTES_PER_USER};
 
-/// What a text takes besides its bytes.
+/// Memory overhead per text.
 const OVERHEAD_BYTES: usize = 512;
 
 /// A message, by its conversation and sequence.
@@ -17,21 +17,21 @@ pub(super) type Key = (ConversationId, u64);
 
 /// The sender, or all together, have too much text streaming.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct NoRoom;
+pub(super) struct LimitReached;
 
 #[derive(Debug)]
 struct Text {
     sender: UserId,
     text: String,
-    /// How much of it this node's sessions were told.
-    told: usize,
+    /// Bytes already delivered to this node's sessions.
+    delivered: usize,
     /// When a piece came last, even an empty one.
-    heard: Option<Instant>,
+    last_piece_at: Option<Instant>,
     /// When it was last read for a command that ends the message.
     held: Option<Instant>,
 }
 
-/// All of them.
+/// The texts of all streaming messages.
 #[derive(Debug, Default)]
 pub(super) struct Texts {
     texts: BTreeMap<Key, Text>,
@@ -53,9 +53,9 @@ impl Texts {
         conversation: &ConversationId,
         message: &Message,
         piece: (u64, &str),
-    ) -> Result<u64, NoRoom> {
+    ) -> Result<u64, LimitReached> {
         let known = self.open(conversation, message)?;
-        known.heard = Some(Instant::now());
+        known.last_piece_at = Some(Instant::now());
         let new = beyond(known.text.len(), piece);
         let new =
             if known.text.ends_with(&piece.1[..piece.1.len() - new.len()]) { new } else { "" };
@@ -70,13 +70,16 @@ impl Texts {
         &mut self,
         conversation: &ConversationId,
         message: &Message,
-    ) -> Result<&mut Text, NoRoom> {
+    ) -> Result<&mut Text, LimitReached> {
         let key = (conversation.clone(), message.seq);
         if !self.texts.contains_key(&key) {
             let text = String::from_utf8_lossy(&message.body).into_owned();
             self.reserve(&message.sender, OVERHEAD_BYTES + text.len())?;
-            let (sender, told) = (message.sender.clone(), text.len());
-            self.texts.insert(key.clone(), Text { sender, text, told, heard: None, held: None });
+            let (sender, delivered) = (message.sender.clone(), text.len());
+            self.texts.insert(
+                key.clone(),
+                Text { sender, text, delivered, last_piece_at: None, held: None },
+            );
         }
         Ok(self.texts.get_mut(&key).expect("inserted above"))
     }
@@ -86,7 +89,7 @@ impl Texts {
         &mut self,
         conversation: &ConversationId,
         message: &Message,
-    ) -> Result<(), NoRoom> {
+    ) -> Result<(), LimitReached> {
         self.open(conversation, message).map(|known| known.held = Some(Instant::now()))
     }
 
@@ -96,10 +99,10 @@ impl Texts {
         held.is_some_and(|at| at.elapsed() < Duration::from_millis(STREAMING_SILENCE_MS))
     }
 
-    fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), NoRoom> {
+    fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), LimitReached> {
         let own = self.bytes_by_sender.get(sender).copied().unwrap_or(0) + bytes;
         if own > STREAMING_BYTES_PER_USER || self.bytes + bytes > STREAMING_BYTES {
-            return Err(NoRoom);
+            return Err(LimitReached);
         }
         self.bytes += bytes;
         self.bytes_by_sender.insert(sender.clone(), own);
@@ -112,19 +115,19 @@ impl Texts {
     }
 
     /// When one came last.
-    pub(super) fn heard(&self, key: &Key) -> Option<Instant> {
-        self.texts.get(key)?.heard
+    pub(super) fn last_piece_at(&self, key: &Key) -> Option<Instant> {
+        self.texts.get(key)?.last_piece_at
     }
 
-    /// Whether sessions have been told all of a text.
-    pub(super) fn is_told(&self, key: &Key) -> bool {
-        self.texts.get(key).is_none_or(|known| known.told == known.text.len())
+    /// Whether all of a text was delivered to sessions.
+    pub(super) fn is_delivered(&self, key: &Key) -> bool {
+        self.texts.get(key).is_none_or(|known| known.delivered == known.text.len())
     }
 
-    /// What sessions have not been told of a text, with its offset. It counts as told from now on.
-    pub(super) fn take_untold(&mut self, key: &Key) -> Option<(u64, String)> {
-        let known = self.texts.get_mut(key).filter(|known| known.told < known.text.len())?;
-        let offset = std::mem::replace(&mut known.told, known.text.len());
+    /// Takes a text's undelivered suffix and its offset, and marks it as delivered.
+    pub(super) fn take_undelivered(&mut self, key: &Key) -> Option<(u64, String)> {
+        let known = self.texts.get_mut(key).filter(|known| known.delivered < known.text.len())?;
+        let offset = std::mem::replace(&mut known.delivered, known.text.len());
         Some((offset as u64, known.text[offset..].to_owned()))
     }
 
@@ -168,8 +171,8 @@ mod tests {
         let pieces = [(2, "好"), (2, "好!"), (0, "a "), (9, "late"), (5, "é"), (u64::MAX, "x")];
         let lengths = pieces.map(|piece| texts.append(&key.0, &message("bot", 1, "a "), piece));
         assert_eq!(lengths, [5, 6, 6, 6, 6, 6].map(Ok));
-        assert_eq!(texts.take_untold(&key), Some((2, "好!".to_owned())));
-        assert_eq!((texts.take_untold(&key), texts.text(&key)), (None, Some("a 好!")));
+        assert_eq!(texts.take_undelivered(&key), Some((2, "好!".to_owned())));
+        assert_eq!((texts.take_undelivered(&key), texts.text(&key)), (None, Some("a 好!")));
     }
 
     #[test]

@@ -24,7 +24,7 @@ pub(crate) struct Validity {
     chain: Chain,
 }
 
-/// What follows the first certificate.
+/// The certificates after the leaf.
 #[derive(Debug, Clone, Copy)]
 enum Chain {
     /// Nothing is needed.
@@ -76,12 +76,12 @@ impl Validity {
         names.iter().all(|name| self.names.iter().any(|own| matches(own, name)))
     }
 
-    /// Why it must not replace `old`, if so. `wanted` are the names to serve; where the settings give none, any
+    /// Why it must not replace `old`, if so. `expected` are the names to serve; where the settings give none, any
     /// name of the old certificate will do.
     pub(super) fn may_replace(
         &self,
         old: &Self,
-        wanted: &[String],
+        expected: &[String],
         now_ms: u64,
     ) -> Result<(), String> {
         self.check(now_ms)?;
@@ -98,7 +98,7 @@ impl Validity {
                 .to_owned());
         }
         let (own, theirs) = (self.listed(), old.listed());
-        if wanted.is_empty() {
+        if expected.is_empty() {
             let is_shared = |name: &String| {
                 self.names.iter().any(|own| matches(own, name) || matches(name, own))
             };
@@ -107,8 +107,8 @@ impl Validity {
                     "it is for {own}, and the one in use for {theirs}; restart the node to change the name"
                 ));
             }
-        } else if old.covers(wanted) && !self.covers(wanted) {
-            return Err(format!("it is for {own}, and this node serves {}", wanted.join(", ")));
+        } else if old.covers(expected) && !self.covers(expected) {
+            return Err(format!("it is for {own}, and this node serves {}", expected.join(", ")));
         }
         Ok(())
     }
@@ -205,8 +205,8 @@ mod tests {
         };
         let alone = || Validity::of(&[leaf("chat.a.org")]).unwrap();
         let old = issued("chat.a.org", &ours);
-        for wanted in [vec![], vec!["chat.a.org".to_owned()]] {
-            let verdict = |new: Validity| new.may_replace(&old, &wanted, NOW_MS);
+        for expected in [vec![], vec!["chat.a.org".to_owned()]] {
+            let verdict = |new: Validity| new.may_replace(&old, &expected, NOW_MS);
             assert_eq!(verdict(issued("Chat.A.org", &ours)), Ok(()));
             assert_eq!(verdict(issued("*.a.org", &ours)), Ok(()));
             assert!(verdict(issued("*.org", &ours)).unwrap_err().contains("is for *.org"));
@@ -214,7 +214,7 @@ mod tests {
             for wrong in [issued("chat.a.org", &other), issued("chat.a.org", &namesake), alone()] {
                 assert!(verdict(wrong).unwrap_err().contains("its issuer"));
             }
-            assert_eq!(alone().may_replace(&alone(), &wanted, NOW_MS), Ok(()));
+            assert_eq!(alone().may_replace(&alone(), &expected, NOW_MS), Ok(()));
         }
         assert_eq!(issued("b.org", &ours).may_replace(&old, &["b.org".to_owned()], NOW_MS), Ok(()));
     }

@@ -84,8 +84,8 @@ impl HttpClient for Collector {
         if let (0, Some(why)) = (failures, &problem) {
             tracing::warn!("cannot export traces to otlp_endpoint: {why}");
         }
-        let least = answer.as_ref().ok().and_then(|it| it.retry_after()).unwrap_or_default();
-        let paused = (failures + 1, Instant::now() + BACKOFF.pause(failures, least));
+        let min = answer.as_ref().ok().and_then(|it| it.retry_after()).unwrap_or_default();
+        let paused = (failures + 1, Instant::now() + BACKOFF.pause(failures, min));
         *self.pause.lock() = if problem.is_some() { paused } else { (0, at) };
         self.monitor.request("", problem);
         Ok(Response::from(answer?.head).map(|_| Bytes::new()))

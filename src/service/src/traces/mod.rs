@@ -1,8 +1,8 @@
-//! OpenTelemetry traces: one span for a request, from its frame to its answer, and below it what each node did with its
-//! entry of the log ([`Cluster::trace`]).
+//! OpenTelemetry traces: a span for each request, with child spans for each node's work on its log entry
+//! ([`Cluster::trace`]).
 //!
-//! The edge begins and ends the spans; [`export`] brings them to the collector. They hold kinds, codes and
-//! numbers: no bodies, tokens or names of users.
+//! The edge starts and ends the spans, and [`export`] sends them to the collector. They contain kinds, codes and
+//! numbers, but no bodies, tokens or user names.
 
 mod export;
 
@@ -20,19 +20,18 @@ use roost_config::Otlp;
 use roost_outbound::{Health, Network};
 use tokio::time::Instant;
 
-use crate::policies::rates::Pace;
+use crate::policies::rates::RateLimiter;
 
-/// How long a node that stops waits for its last spans to be taken.
-const LAST_EXPORT: Duration = Duration::from_secs(1);
+/// Timeout for exporting the last spans at shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node's tracer and sampler.
 pub struct Traces {
     provider: SdkTracerProvider,
-    /// What starts spans.
     pub tracer: SdkTracer,
-    /// Traces that it begins in a minute, at most.
+    /// Maximum traces started per minute.
     rate: u32,
-    pace: Mutex<Pace>,
+    pace: Mutex<RateLimiter>,
 }
 
 impl Traces {
@@ -45,8 +44,8 @@ impl Traces {
     ) -> Result<Self, String> {
         let provider = export::provider(&otlp.url, cluster.node_id(), network, health)?;
         let tracer = provider.tracer("roost");
-        let of_steps = tracer.clone();
-        cluster.report_steps(Box::new(move |step| report(&of_steps, &step)));
+        let step_tracer = tracer.clone();
+        cluster.report_steps(Box::new(move |step| report(&step_tracer, &step)));
         Ok(Self { provider, tracer, rate: otlp.rate, pace: Mutex::default() })
     }
 
@@ -55,11 +54,11 @@ impl Traces {
         self.rate > 0 && self.pace.lock().take(self.rate, now).is_ok()
     }
 
-    /// Sends what is left.
+    /// Flushes the remaining spans.
     pub(crate) async fn stop(&self) {
         let provider = self.provider.clone();
         let flush =
-            move || provider.shutdown_with_timeout(LAST_EXPORT).map_err(std::io::Error::other);
+            move || provider.shutdown_with_timeout(SHUTDOWN_TIMEOUT).map_err(std::io::Error::other);
         if let Err(why) = host::blocking(flush).await {
             tracing::debug!(%why, "the last spans were not sent");
         }
@@ -81,7 +80,7 @@ pub(crate) fn follow_request(cluster: &Cluster, index: u64) {
     let _ = REQUEST.try_with(|span| follow(cluster, span, index));
 }
 
-/// Has all nodes add their steps with an entry to a request's span.
+/// Asks all nodes to add their steps for an entry to a request's span.
 pub(crate) fn follow(cluster: &Cluster, request: &SpanContext, index: u64) {
     let (trace, span) = (request.trace_id().to_bytes(), request.span_id().to_bytes());
     cluster.trace(Traced { trace, span, index });

@@ -55,7 +55,7 @@ impl Service {
         freshness: Freshness,
     ) -> Result<Suspension, ErrorBody> {
         let id = user_id(user)?;
-        self.refreshed(freshness.local).await?;
+        self.read_barrier_unless(freshness.local).await?;
         let since_ms = self.reads.view(move |view| view.access(&id)).await?.suspended_at_ms;
         Ok(Suspension { user: user.to_owned(), suspended: since_ms.is_some(), since_ms })
     }

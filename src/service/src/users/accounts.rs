@@ -61,7 +61,7 @@ impl Service {
         user: &str,
         freshness: Freshness,
     ) -> Result<Deletion, ErrorBody> {
-        self.refreshed(freshness.local).await?;
+        self.read_barrier_unless(freshness.local).await?;
         let user = user_id(user)?;
         let found = self.reads.view(move |view| view.deletion(&user)).await?;
         let (deletion, left) =
@@ -99,7 +99,7 @@ impl Service {
         user: &str,
     ) -> Result<Export, ErrorBody> {
         let (service, user) = (Arc::clone(self), user_id(user)?);
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         Ok(Box::pin(try_unfold(Some((Part::Begin, 1_u64)), move |state| {
             let (service, user) = (Arc::clone(&service), user.clone());
             async move {
@@ -120,7 +120,7 @@ async fn read(
     count: u64,
 ) -> Result<(Vec<ExportLine>, Option<Part>), ErrorBody> {
     Ok(match part {
-        Part::Begin => (about(service, user).await?, Some(Part::Relations(None))),
+        Part::Begin => (user_lines(service, user).await?, Some(Part::Relations(None))),
         Part::Relations(after) => {
             let page = service.reads.relations(user, build!(Relations { after })).await?;
             let next =
@@ -130,8 +130,8 @@ async fn read(
             (lines.collect(), Some(next))
         }
         Part::Conversations(after) => {
-            let wanted = build!(Conversations { after });
-            let page = service.reads.conversations(user, wanted).await?;
+            let requested = build!(Conversations { after });
+            let page = service.reads.conversations(user, requested).await?;
             let next = match page.next {
                 Some(next) => Part::Conversations(Some(next)),
                 None => Part::Written(Reading::default()),
@@ -145,17 +145,17 @@ async fn read(
         }
         Part::Written(mut reading) => {
             let clock_ms = service.cluster.unix_ms();
-            let look = service.reads.view(move |view| {
+            let read = service.reads.view(move |view| {
                 let found = view.writings(&user, &mut reading, shown_ms(view, clock_ms))?;
                 Ok((found, reading))
             });
-            match look.await? {
+            match read.await? {
                 (Some(found), reading) => (written(found), Some(Part::Written(reading))),
                 (None, _) => (Vec::new(), Some(Part::Reports)),
             }
         }
         Part::Reports => {
-            let look = service.reads.view(move |view| {
+            let read = service.reads.view(move |view| {
                 let mut lines = Vec::new();
                 for id in view.reports_by(&user)? {
                     // The message is another user's.
@@ -165,18 +165,19 @@ async fn read(
                 }
                 Ok(lines)
             });
-            (look.await?, Some(Part::End))
+            (read.await?, Some(Part::End))
         }
         Part::End => (vec![ExportLine::End { lines: count }], None),
     })
 }
 
 /// The user's own line, and its devices.
-async fn about(service: &Service, user: UserId) -> Result<Vec<ExportLine>, ErrorBody> {
+async fn user_lines(service: &Service, user: UserId) -> Result<Vec<ExportLine>, ErrorBody> {
     let now = (active::load(service)?.policies.blocks, service.cluster.unix_ms());
-    let look = service.reads.view(move |view| {
-        let profile =
-            view.note(&MetadataKey::User(user.clone()))?.and_then(|note| decode_profile(&note));
+    let read = service.reads.view(move |view| {
+        let profile = view
+            .metadata(&MetadataKey::User(user.clone()))?
+            .and_then(|record| decode_profile(&record));
         let (bounds, accounts) = (view.queue_bounds(&user)?, Account::all(view)?);
         let mut lines = vec![ExportLine::User {
             user: user.clone().into(),
@@ -187,7 +188,7 @@ async fn about(service: &Service, user: UserId) -> Result<Vec<ExportLine>, Error
         }];
         for (id, device) in view.devices(&user)? {
             let push = decode::<PushToken>(
-                view.note(&MetadataKey::Device(user.clone(), id.clone()))?.as_ref(),
+                view.metadata(&MetadataKey::Device(user.clone(), id.clone()))?.as_ref(),
             );
             let link = view.link(&id)?.filter(|link| link.user.as_ref() == Some(&user));
             let account = accounts.iter().find(|account| account.openid(&id).is_some());
@@ -205,7 +206,7 @@ async fn about(service: &Service, user: UserId) -> Result<Vec<ExportLine>, Error
         }
         Ok(lines)
     });
-    look.await
+    read.await
 }
 
 fn written(Writings { conversation, messages, reactions }: Writings) -> Vec<ExportLine> {

@@ -36,7 +36,7 @@ impl Service {
 impl Reads {
     /// Why a token is refused, if it is that of a user who was deleted.
     pub(crate) fn deleted_token(&self, token: &Identity) -> Result<Option<ErrorBody>, ErrorBody> {
-        let deleted_to_ms = self.look(|view| view.deleted_to_ms(&token.user))?;
+        let deleted_to_ms = self.read_inline(|view| view.deleted_to_ms(&token.user))?;
         let message = match (deleted_to_ms, token.issued_at_ms) {
             (None, _) => return Ok(None),
             (Some(u64::MAX), _) => "this user was deleted",
@@ -61,7 +61,7 @@ impl Reads {
         device: Option<&DeviceId>,
         issued_at_ms: Option<u64>,
     ) -> Result<(), ErrorBody> {
-        let (access, of_device) = self.look(|view| {
+        let (access, of_device) = self.read_inline(|view| {
             // In this order: a sign-out of all devices is noted before those of single ones are forgotten.
             let of_device = device.map(|device| view.signed_out_ms(user, device)).transpose()?;
             Ok((view.access(user)?, of_device.flatten()))
@@ -92,7 +92,7 @@ impl Reads {
         let Some(issued_at_ms) = issued_at_ms.filter(|_| is_users && token.device.is_none()) else {
             return Ok(());
         };
-        let signed_out_ms = self.look(|view| view.access(user))?.device_signed_out_ms;
+        let signed_out_ms = self.read_inline(|view| view.access(user))?.device_signed_out_ms;
         if signed_out_ms.is_some_and(|to_ms| issued_at_ms <= to_ms)
             && device.map(|device| self.device(user, device)).transpose()?.flatten().is_none()
         {

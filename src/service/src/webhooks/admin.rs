@@ -28,7 +28,7 @@ use crate::{Admin, Service, settings, webhooks};
 const SECRETS: usize = 2;
 
 impl Service {
-    /// Sets how much of the feed is kept; there is a feed from then on.
+    /// Sets the feed's retention, creating the feed if needed.
     pub async fn keep_feed(
         &self,
         _: &Admin,
@@ -47,10 +47,10 @@ impl Service {
 
     /// The webhooks, without their secrets. Only the node that calls them knows how the calls go.
     pub async fn list_webhooks(&self, _: &Admin) -> Result<Webhooks, ErrorBody> {
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         let mut webhooks = Vec::new();
         for (id, hook) in webhooks::delivery::all(self.cluster.store()) {
-            let standing = self.webhooks.of(&id).unwrap_or_default();
+            let call_status = self.webhooks.of(&id).unwrap_or_default();
             let lag = lag(self.cluster.store(), &id, &hook);
             let WebhookSettings { url, user, kinds, paused, secrets: _ } = hook.settings;
             webhooks.push(Webhook {
@@ -61,9 +61,9 @@ impl Service {
                 paused,
                 created_at_ms: hook.created_at_ms,
                 lag,
-                calls: WebhookCalls { taken: standing.taken, failed: standing.failed },
-                last_error: standing.error,
-                next_try_ms: standing.next_try_ms,
+                calls: WebhookCalls { taken: call_status.taken, failed: call_status.failed },
+                last_error: call_status.error,
+                next_try_ms: call_status.next_try_ms,
                 max_bot_chain: Options::of(self, &id).await?.max_bot_chain,
                 dropped: drops(self, &id).await?,
             });
@@ -89,7 +89,7 @@ impl Service {
             WebhookSettings { user, url: url.clone(), secrets: Vec::new(), kinds, paused };
         let options = max_bot_chain.map(|max_bot_chain| Options { max_bot_chain });
         if options.is_some() {
-            self.refreshed(false).await?;
+            self.read_barrier().await?;
             if self.version() < version::BOT_REPLIES {
                 return Err(submit_error(&Rejection::NotYet(7).into()));
             }
@@ -161,7 +161,7 @@ impl Service {
         change_webhook(self, &webhook_id(&name)?, |known| {
             let settings = known.filter(|it| !is_sender(it)).ok_or_else(missing)?;
             let after = match (&after, &settings.user) {
-                (Some(place), None) => FeedPosition::of(place)?.seq_in(self)?,
+                (Some(position), None) => FeedPosition::of(position)?.seq_in(self)?,
                 (Some(_), Some(_)) => {
                     let why = "`after` is a feed cursor, but this webhook delivers a user's queue";
                     return Err(bad_request(why));

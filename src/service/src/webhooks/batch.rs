@@ -14,7 +14,7 @@ use crate::reports::report_out;
 
 /// Items that are read at a time.
 const PIECE: usize = 50;
-/// Bodies of one answer come to about so many bytes at most.
+/// Approximate limit on the body bytes in one batch.
 const MAX_BYTES: usize = 512 * 1024;
 /// Maximum events scanned per batch when few match.
 const MAX_SCANNED: u64 = 2_000;
@@ -28,17 +28,21 @@ pub(crate) enum Source {
     Queue {
         user: UserId,
         life: u64,
-        /// Tells this webhook's events from those of others. There is none while older nodes may repeat a call.
+        /// Distinguishes this webhook's events from those of others. There is none while older nodes may repeat a call.
         salt: Option<u64>,
     },
 }
 
 impl Source {
-    /// What a webhook reads.
-    pub(crate) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus, rules: u32) -> Self {
+    /// The queue that a webhook reads.
+    pub(crate) fn of(id: &WebhookId, hook: &Webhook, status: FeedStatus, version: u32) -> Self {
         let Some(user) = hook.settings.user.clone() else { return Self::Feed(status) };
         let salt = digest(&[id.as_str(), user.as_str(), &hook.created_at_ms.to_string()]);
-        Self::Queue { user, life: hook.life, salt: (rules >= version::BOT_REPLIES).then_some(salt) }
+        Self::Queue {
+            user,
+            life: hook.life,
+            salt: (version >= version::BOT_REPLIES).then_some(salt),
+        }
     }
 
     pub(crate) fn is_feed(&self) -> bool {
@@ -92,7 +96,7 @@ impl Source {
         event_id(salt ^ digest(&[&subject]), item.seq)
     }
 
-    fn tells(&self, item: &Item) -> bool {
+    fn is_event(&self, item: &Item) -> bool {
         // In a user's queue this is from an import, which calls no webhook.
         if let ItemContent::Conversation { change: ConversationChange::Created, .. } = item.content
         {
@@ -147,7 +151,7 @@ pub(crate) fn batch(
         let space = if is_given { PIECE } else { PIECE.min(limit - batch.events.len()) };
         let page = view.queue_page(&owner, batch.last, space, now_ms)?;
         let Some(newest) = page.items.last().map(|item| item.seq) else { break };
-        for item in page.items.into_iter().filter(|item| item.seq <= end && source.tells(item)) {
+        for item in page.items.into_iter().filter(|item| item.seq <= end && source.is_event(item)) {
             bytes += message_bytes(&item);
             let event = event(view, source.item_id(&item), item)?;
             let copy = event.report.as_ref().and_then(|report| report.message.as_ref());
@@ -169,7 +173,7 @@ fn message_bytes(item: &Item) -> usize {
     }
 }
 
-/// An item as clients see it, with an id of its own in the place of its number.
+/// An item as clients see it, with an id of its own instead of its sequence.
 fn event(view: &View<'_>, id: String, item: Item) -> Result<Event, Fault> {
     let new = |kind| Event::new(id, kind);
     Ok(match item.content {
@@ -251,6 +255,6 @@ impl Filter {
             self.kinds.is_empty() || self.kinds.iter().any(|kind| kind == event.kind.as_str());
         let conversation = self.conversation.as_ref();
         kind && conversation
-            .is_none_or(|wanted| event.conversation.as_deref() == Some(wanted.as_str()))
+            .is_none_or(|requested| event.conversation.as_deref() == Some(requested.as_str()))
     }
 }

@@ -16,7 +16,7 @@ use sha2::Sha256;
 use crate::limits::MAX_RECEIVER_RESPONSE_BYTES;
 use crate::{EdgeOptions, outbound};
 
-/// What a secret begins with, before its base64.
+/// The prefix of a secret, before its base64.
 const SECRET: &str = "whsec_";
 /// Timeout for a stalled transfer.
 const STALL: Duration = Duration::from_secs(20);
@@ -56,7 +56,7 @@ pub(crate) enum Caller {
 pub type LocalReceiver =
     Arc<dyn Fn(&str, &str, &str) -> BoxFuture<'static, Result<Vec<u8>, u16>> + Send + Sync>;
 
-/// What is sent.
+/// An outgoing webhook request.
 pub(crate) struct Call<'a> {
     pub(crate) url: &'a str,
     pub(crate) secrets: &'a [String],
@@ -114,7 +114,7 @@ impl Caller {
         Ok(Self::Http(Arc::new(Client::new(network, profile)?)))
     }
 
-    /// Calls a webhook; returns what it answered, if it was asked.
+    /// Calls a webhook. Returns the response body, if one is expected.
     pub(crate) async fn attempt(&self, call: Call<'_>) -> Result<Vec<u8>, Failure> {
         let http = match self {
             Self::Http(http) => http,

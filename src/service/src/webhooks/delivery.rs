@@ -46,7 +46,7 @@ const ANSWERED_BATCH: usize = MAX_ANSWERS / 4;
 const CALLS_TO_GROW: u32 = 32;
 /// Poll interval for webhooks and leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Between two attempts to submit a bot's replies.
+/// Retry delay for submitting a bot's replies.
 const REPLY_PAUSE: Duration = Duration::from_millis(100);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
 
@@ -133,10 +133,10 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
                 let next_try_ms = service.cluster.unix_ms()
                     + u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
                 service.metrics.webhook_called(&id, "failed");
-                service.webhooks.note(&id, |standing| {
-                    standing.failed += 1;
-                    standing.error = Some(why.to_string());
-                    standing.next_try_ms = Some(next_try_ms);
+                service.webhooks.note(&id, |call_status| {
+                    call_status.failed += 1;
+                    call_status.error = Some(why.to_string());
+                    call_status.next_try_ms = Some(next_try_ms);
                 });
                 jobs::idle(wait(&service, &id, delay)).await;
                 failures += 1;
@@ -146,7 +146,7 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
     service.health.forget(WEBHOOK, id.as_str());
 }
 
-/// What came of one step that did not fail.
+/// The outcome of a successful step.
 enum Step {
     Done,
     /// There is nothing to do, or it could not be done now.
@@ -189,11 +189,11 @@ impl Turn<'_> {
     /// Makes the call that the log has as pending, or commits the next call's range.
     async fn take(mut self) -> Result<Step, Failure> {
         let Webhook { taken, next, .. } = *self.hook;
-        let is_push = notify::is_wanted(self.to.settings);
+        let is_push = notify::wants_only_notifications(self.to.settings);
         let mut idle = Step::Nothing;
         if is_push {
             notify::update_badges(&self.to, &mut self.memory.badges).await?;
-            if backlog::work_off(&self.to, &self.source, &mut self.memory.badges).await? {
+            if backlog::send_next(&self.to, &self.source, &mut self.memory.badges).await? {
                 idle = Step::Done;
             }
         }
@@ -207,19 +207,19 @@ impl Turn<'_> {
             return self.call().await;
         }
         notify::notify(&self.to, &self.source, self.hook, &mut self.memory.badges).await?;
-        Ok(self.go_on(Vec::new()).await)
+        Ok(self.advance(Vec::new()).await)
     }
 
     /// The last event of the call that begins after this one.
     async fn end_of_call(&self, after: u64) -> Option<u64> {
         let service = self.to.service;
-        if notify::is_wanted(self.to.settings) {
+        if notify::wants_only_notifications(self.to.settings) {
             let now_ms = service.cluster.unix_ms();
             let due = service.reads.view(move |view| push::due(view, after, BATCH, now_ms));
             return due.await.ok();
         }
         let end = self.read(after, u64::MAX, Filter::default()).await?.last;
-        let shortened = self.memory.shortened.map(|(most, _)| after.saturating_add(most));
+        let shortened = self.memory.shortened.map(|(max, _)| after.saturating_add(max));
         // In a replay, no call mixes events that have their replies with events that have none.
         let borders = self.answered().await?.into_iter().flat_map(<[u64; 2]>::from);
         Some(borders.filter(|border| *border > after).chain(shortened).fold(end, u64::min))
@@ -235,10 +235,9 @@ impl Turn<'_> {
     async fn read(&self, after: u64, last: u64, filter: Filter) -> Option<Batch> {
         let (service, source) = (self.to.service, self.source.clone());
         let now_ms = service.cluster.unix_ms();
-        let most = if source.is_feed() { BATCH } else { ANSWERED_BATCH };
-        let read = service
-            .reads
-            .view(move |view| batch(view, &source, after, last, most, &filter, now_ms));
+        let max = if source.is_feed() { BATCH } else { ANSWERED_BATCH };
+        let read =
+            service.reads.view(move |view| batch(view, &source, after, last, max, &filter, now_ms));
         read.await.ok()
     }
 
@@ -250,36 +249,36 @@ impl Turn<'_> {
             return Ok(Step::Nothing);
         };
         if events.is_empty() && !missed {
-            return Ok(self.go_on(Vec::new()).await);
+            return Ok(self.advance(Vec::new()).await);
         }
         // With sorted keys, so that a retry has the same bytes on nodes of every release.
         let events: Vec<Value> = events.iter().map(|event| serde_json::json!(event)).collect();
         let name = format!("{}-{next:x}", self.source.event_id(taken + 1).replace("evt_", "msg_"));
         match (self.to.post(&name, &events, missed).await, &events[..]) {
             (Ok(answer), _) => {
-                if let Some((most, calls)) = &mut self.memory.shortened {
+                if let Some((max, calls)) = &mut self.memory.shortened {
                     *calls = (*calls + 1) % CALLS_TO_GROW;
-                    *most = most.saturating_mul(if *calls == 0 { 2 } else { 1 });
+                    *max = max.saturating_mul(if *calls == 0 { 2 } else { 1 });
                 }
                 let Some(replies) = self.replies(&events, &answer).await else {
                     return Ok(Step::Nothing);
                 };
-                return Ok(self.go_on(replies).await);
+                return Ok(self.advance(replies).await);
             }
             (Err(why @ Failure::LongAnswer), _) => self.to.record(vec![why.to_string()]).await,
             (Err(Failure::TooLarge), [event]) => self.to.drop_event(event).await,
             (Err(Failure::TooLarge), [_, _, ..]) if self.to.is_upgraded() => {
-                let most = (next - taken) / 2;
-                self.memory.shortened = Some((most, 0));
+                let max = (next - taken) / 2;
+                self.memory.shortened = Some((max, 0));
                 let command =
-                    Command::ShortenCall { id: self.to.id.clone(), next, to: taken + most };
+                    Command::ShortenCall { id: self.to.id.clone(), next, to: taken + max };
                 let service = self.to.service;
                 let done = service.cluster.submit(command, service.deadline()).await;
                 return Ok(self.settle(done.ok()).await);
             }
             (Err(why), _) => return Err(why),
         }
-        Ok(self.go_on(Vec::new()).await)
+        Ok(self.advance(Vec::new()).await)
     }
 
     /// The replies in a bot's answer that are to be sent; `None` if the store cannot be read now.
@@ -295,7 +294,7 @@ impl Turn<'_> {
         let bots = hooks.iter().filter_map(|(_, hook)| hook.settings.user.as_ref());
         let link = chains.lock().link(events, |user| bots.clone().any(|it| it.as_str() == user));
         let Answered { replies: sends, mut unusable } =
-            replies::read(answer, |place| link.client_id(id, next, place));
+            replies::read(answer, |index| link.client_id(id, next, index));
         let mut replies = Vec::new();
         for send in sends {
             match service
@@ -326,7 +325,7 @@ impl Turn<'_> {
     }
 
     /// Commits the call's success and the next call's range.
-    async fn go_on(&self, replies: Vec<FullAnswer>) -> Step {
+    async fn advance(&self, replies: Vec<FullAnswer>) -> Step {
         let taken = self.hook.next;
         self.deliver(taken, self.end_of_call(taken).await.unwrap_or(taken), replies).await
     }
@@ -365,8 +364,8 @@ impl Turn<'_> {
     }
 }
 
-/// Submits a bot's replies within the node's budget, waiting for a place there, as long as this node calls the
-/// webhook and that belongs to the same user.
+/// Submits a bot's replies within the node's budget, waiting for capacity, as long as this node calls the webhook and
+/// that belongs to the same user.
 async fn reply(
     service: &Service,
     id: &WebhookId,
@@ -389,11 +388,11 @@ async fn reply(
             },
             Err(why) => {
                 let why = Some(format!("its replies are waiting: {why}"));
-                service.webhooks.note(id, |standing| standing.error = why);
+                service.webhooks.note(id, |status| status.error = why);
             }
         }
         sleep(REPLY_PAUSE).await;
-        service.webhooks.note(id, |standing| standing.error = None);
+        service.webhooks.note(id, |status| status.error = None);
     }
 }
 
@@ -414,7 +413,11 @@ async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
 pub(crate) fn lag(store: &Store, id: &WebhookId, hook: &Webhook) -> Option<u64> {
     let lag = store.try_view(|view| {
         let tail = view.queue_bounds(&hook.settings.queue())?.tail;
-        let waiting = if notify::is_wanted(&hook.settings) { backlog::len(view, id)? } else { 0 };
+        let waiting = if notify::wants_only_notifications(&hook.settings) {
+            backlog::len(view, id)?
+        } else {
+            0
+        };
         Ok(tail.saturating_sub(hook.taken) + waiting)
     });
     lag?.ok()

@@ -77,14 +77,14 @@ pub struct Filter {
     pub conversation: Option<ConversationId>,
 }
 
-/// What a backend asks for.
+/// A backend's feed query.
 #[derive(Debug, Clone)]
 pub struct Question {
     /// The cursor to read after; `None` for the end of the feed.
     pub after: Option<FeedPosition>,
-    /// Which events it wants.
+    /// The event filter.
     pub filter: Filter,
-    /// Most events of one answer.
+    /// Maximum events per response.
     pub limit: usize,
 }
 
@@ -128,8 +128,10 @@ pub async fn next(
 }
 
 /// A page as the API shows it.
-pub(crate) fn shown(Page { batch: Batch { events, more, .. }, place }: Page) -> EventsPage {
-    EventsPage { events, next: place.to_text(), more }
+pub(crate) fn shown(
+    Page { batch: Batch { events, more, .. }, place: position }: Page,
+) -> EventsPage {
+    EventsPage { events, next: position.to_text(), more }
 }
 
 /// A hash of some texts that is the same at every node, for ids.
@@ -140,19 +142,9 @@ pub(crate) fn digest(parts: &[&str]) -> u64 {
     hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-/// Runs a read barrier.
-pub(crate) async fn refresh(service: &Service) -> Result<(), ErrorBody> {
-    service
-        .cluster
-        .read_barrier(service.deadline())
-        .await
-        .map(drop)
-        .map_err(|why| submit_error(&why))
-}
-
 /// Enables the feed if needed, and returns its end.
 async fn begin(service: &Service) -> Result<Page, ErrorBody> {
-    refresh(service).await?;
+    service.read_barrier().await?;
     if service.cluster.store().feed().kept.is_none() {
         // An administrator may be setting other bounds right now.
         update(service, || {
@@ -161,7 +153,7 @@ async fn begin(service: &Service) -> Result<Page, ErrorBody> {
         })
         .await?;
         // An earlier cursor would be accepted by nodes that have no feed yet.
-        refresh(service).await?;
+        service.read_barrier().await?;
     }
     let found =
         service.reads.view(|view| Ok((view.queue_bounds(&UserId::feed())?.tail, mark(view))));
@@ -170,7 +162,7 @@ async fn begin(service: &Service) -> Result<Page, ErrorBody> {
     Ok(Page { batch, place: FeedPosition { mark, seq } })
 }
 
-/// The place before the oldest event that a queue has.
+/// The cursor before the oldest event that a queue has.
 pub fn oldest(service: &Service, queue: &UserId) -> Result<u64, ErrorBody> {
     Ok(service.reads.queue_bounds(queue)?.head - 1)
 }
@@ -186,7 +178,7 @@ async fn read(
     filter: Filter,
     limit: usize,
 ) -> Result<Page, ErrorBody> {
-    let look = || {
+    let read = || {
         let (filter, clock_ms) = (filter.clone(), service.cluster.unix_ms());
         service.reads.view(move |view| {
             let status = view.feed();
@@ -194,11 +186,11 @@ async fn read(
             Ok((gave, is_kept, page(view, &Source::Feed(status), after, &filter, limit, clock_ms)?))
         })
     };
-    let mut found = look().await?;
+    let mut found = read().await?;
     if !found.0 {
         // This node may be behind the one that issued the cursor.
-        refresh(service).await?;
-        found = look().await?;
+        service.read_barrier().await?;
+        found = read().await?;
     }
     match found {
         (false, ..) => Err(gone(RESTORED)),
@@ -223,10 +215,10 @@ fn page(
     clock_ms: u64,
 ) -> Result<Page, Fault> {
     let batch = batch(view, feed, after.seq, u64::MAX, limit, filter, shown_ms(view, clock_ms))?;
-    // A place that was given in the middle of an entry has the mark of the entry before. A node that has applied only
-    // that one accepts the mark, and must not lead back to the end of its own feed.
-    let place = FeedPosition { mark: mark(view), seq: batch.last.max(after.seq) };
-    Ok(Page { batch, place })
+    // A cursor issued in the middle of an entry has the mark of the entry before. A node that has applied only that one
+    // accepts the mark, and must not lead back to the end of its own feed.
+    let position = FeedPosition { mark: mark(view), seq: batch.last.max(after.seq) };
+    Ok(Page { batch, place: position })
 }
 
 #[cfg(test)]
@@ -234,10 +226,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_is_known_again_and_nothing_else_is_one() {
-        let place = FeedPosition { mark: Mark { life: u64::MAX, at: 7 }, seq: 300 };
-        assert_eq!(FeedPosition::of(&place.to_text()), Ok(place));
-        for wrong in ["", "7", "AAAA", &format!("{}A", place.to_text())] {
+    fn cursors_round_trip_and_other_input_is_rejected() {
+        let position = FeedPosition { mark: Mark { life: u64::MAX, at: 7 }, seq: 300 };
+        assert_eq!(FeedPosition::of(&position.to_text()), Ok(position));
+        for wrong in ["", "7", "AAAA", &format!("{}A", position.to_text())] {
             assert!(FeedPosition::of(wrong).is_err(), "{wrong}");
         }
     }

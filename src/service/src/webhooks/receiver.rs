@@ -1,4 +1,4 @@
-//! One webhook's receiver: calling it, and recording for the operator what it took and what was dropped.
+//! Calls a webhook's receiver, and records accepted and dropped events for the operator.
 
 use roost_api::webhooks::WebhookDrops;
 use roost_config::quote::remote_error;
@@ -18,7 +18,7 @@ use crate::{Service, settings};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Options {
-    /// Where a [chain](super::chain) of bots' replies ends; 0 for never.
+    /// The maximum length of a [chain](super::chain) of bot replies; 0 is unlimited.
     pub max_bot_chain: u32,
 }
 
@@ -104,12 +104,12 @@ impl Receiver<'_> {
         let Ok(known) = drops(service, id).await else { return };
         let count = count + known.map_or(0, |known| known.count);
         let drops = WebhookDrops { count, last, at_ms: service.cluster.unix_ms() };
-        if let Ok(note) =
+        if let Ok(record) =
             crate::settings::note(MetadataKey::WebhookDrops((*id).clone()), Some(&drops))
             && self.is_upgraded()
         {
             // Delivery goes on without it; the log has the reason too.
-            let _ = service.cluster.submit(note, service.deadline()).await;
+            let _ = service.cluster.submit(record, service.deadline()).await;
         }
     }
 }

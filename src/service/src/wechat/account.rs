@@ -8,8 +8,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::command::Command;
 use roost_storage::model::{DeviceId, SettingId, UserId};
-use roost_storage::note::About;
-use roost_storage::store::View;
+use roost_storage::store::{MetadataKey, View};
 use serde::{Deserialize, Serialize};
 
 use super::envelope;
@@ -17,15 +16,15 @@ use crate::convert::user_id;
 use crate::errors::{bad_request, error, field};
 use crate::{EdgeOptions, Service, outbound, settings};
 
-/// What the names of these settings begin with.
+/// The name prefix of these settings.
 const SETTING: &str = "wechat/";
-/// What the IDs of followers' devices and users begin with.
+/// The ID prefix of followers' devices and users.
 pub(super) const FOLLOWERS: &str = "wx-";
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Account {
     pub(crate) name: String,
-    /// Whom followers talk to.
+    /// The user that followers talk to.
     pub(crate) user: UserId,
     pub(crate) app_id: String,
     pub(super) secret: String,
@@ -46,41 +45,41 @@ impl Account {
     pub(crate) fn new(
         options: &EdgeOptions,
         name: &str,
-        wanted: &NewWeChatAccount,
+        request: &NewWeChatAccount,
     ) -> Result<Self, ErrorBody> {
-        let word = |name: &str, text: &str, least: usize, most: usize| {
+        let word = |name: &str, text: &str, min: usize, max: usize| {
             let text = text.trim();
             let is_word =
                 text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
             let wrong =
-                || bad_request(format!("`{name}` must be {least} to {most} letters or digits"));
-            (is_word && (least..=most).contains(&text.len()))
+                || bad_request(format!("`{name}` must be {min} to {max} letters or digits"));
+            (is_word && (min..=max).contains(&text.len()))
                 .then(|| text.to_owned())
                 .ok_or_else(wrong)
         };
-        let app_id = word("app_id", &wanted.app_id, 3, 32)?;
+        let app_id = word("app_id", &request.app_id, 3, 32)?;
         if !app_id.starts_with("wx") {
             return Err(bad_request("`app_id` must be the AppID, which begins with `wx`"));
         }
-        let aes_key = wanted.aes_key.as_deref().map(str::trim);
+        let aes_key = request.aes_key.as_deref().map(str::trim);
         if aes_key.is_some_and(|key| envelope::key(key).is_none()) {
             return Err(bad_request("`aes_key` must be the EncodingAESKey: 43 letters or digits"));
         }
-        if aes_key.is_none() && !wanted.allow_plain {
+        if aes_key.is_none() && !request.allow_plain {
             return Err(bad_request(
                 "`aes_key` is missing: choose the safe mode in WeChat's console, or set `allow_plain`",
             ));
         }
         Ok(Self {
             name: name.to_owned(),
-            user: field("user", user_id(&wanted.user))?,
+            user: field("user", user_id(&request.user))?,
             app_id,
-            secret: word("secret", &wanted.secret, 1, 64)?,
-            token: word("token", &wanted.token, 3, 32)?,
+            secret: word("secret", &request.secret, 1, 64)?,
+            token: word("token", &request.token, 3, 32)?,
             aes_key: aes_key.map(str::to_owned),
             previous_key: None,
-            allow_plain: wanted.allow_plain,
-            url: wanted
+            allow_plain: request.allow_plain,
+            url: request
                 .url
                 .as_deref()
                 .map(|url| outbound::base_url(options, "url", url))
@@ -89,22 +88,22 @@ impl Account {
         })
     }
 
-    /// Where the cluster keeps the account with this name.
-    pub(crate) fn about(name: &str) -> Result<About, ErrorBody> {
-        SettingId::new(format!("{SETTING}{name}")).map(About::Setting).map_err(|_| missing())
+    /// An account's metadata key.
+    pub(crate) fn metadata_key(name: &str) -> Result<MetadataKey, ErrorBody> {
+        SettingId::new(format!("{SETTING}{name}")).map(MetadataKey::Setting).map_err(|_| missing())
     }
 
     /// An account, as this node has it.
     pub(crate) fn read(service: &Service, name: &str) -> Result<Self, ErrorBody> {
-        settings::stored(service, &Self::about(name)?)?.ok_or_else(missing)
+        settings::stored(service, &Self::metadata_key(name)?)?.ok_or_else(missing)
     }
 
     pub(crate) fn all(view: &View<'_>) -> Result<Vec<Self>, Fault> {
         let own = view.settings()?.into_iter().filter(|(id, _)| id.as_str().starts_with(SETTING));
-        Ok(own.filter_map(|(_, note)| settings::decode(Some(&note))).collect())
+        Ok(own.filter_map(|(_, record)| settings::decode(Some(&record))).collect())
     }
 
-    /// What the IDs of its followers begin with. No account's is the start of another's.
+    /// The ID prefix of its followers. No account's prefix is a prefix of another's.
     pub(crate) fn prefix(&self) -> String {
         format!("{FOLLOWERS}{}-", self.name)
     }
@@ -115,8 +114,8 @@ impl Account {
             && openid.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
         let id = format!("{}{openid}", self.prefix());
         id.parse().ok().zip(id.parse().ok()).filter(|_| is_plain).ok_or_else(|| {
-            let most = MAX_ID_BYTES - self.prefix().len();
-            bad_request(format!("an OpenID has 1 to {most} letters, digits, `-` or `_`"))
+            let max = MAX_ID_BYTES - self.prefix().len();
+            bad_request(format!("an OpenID has 1 to {max} letters, digits, `-` or `_`"))
         })
     }
 
@@ -137,9 +136,8 @@ pub(crate) fn missing() -> ErrorBody {
 pub fn pause_all(view: &View<'_>, why: &str) -> Result<Vec<Command>, Fault> {
     let active = Account::all(view)?.into_iter().filter(|account| account.paused.is_none());
     let pause = |account: Account| {
-        let about = Account::about(&account.name).ok()?;
-        crate::settings::note(about, Some(&Account { paused: Some(why.to_owned()), ..account }))
-            .ok()
+        let key = Account::metadata_key(&account.name).ok()?;
+        crate::settings::note(key, Some(&Account { paused: Some(why.to_owned()), ..account })).ok()
     };
     Ok(active.filter_map(pause).collect())
 }

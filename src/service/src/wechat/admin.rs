@@ -35,10 +35,10 @@ impl Service {
             }
         }
         update(self, || {
-            self.require_version(wechat::RULES)?;
+            self.require_version(wechat::REQUIRED_VERSION)?;
             // Before the others are read, so that none can be added unseen.
             let version = self.cluster.store().settings_version().unwrap_or(0);
-            let mut others = self.reads.look(Account::all)?;
+            let mut others = self.reads.read_inline(Account::all)?;
             let known = others.iter().find(|it| it.name == name && it.app_id == account.app_id);
             let previous_key = known.and_then(|it| {
                 if it.aes_key == account.aes_key { &it.previous_key } else { &it.aes_key }.clone()
@@ -61,11 +61,14 @@ impl Service {
                     other.name
                 )));
             }
-            if self.reads.look(|view| view.deletion(&account.user))?.is_some() {
+            if self.reads.read_inline(|view| view.deletion(&account.user))?.is_some() {
                 return Err(error(ErrorCode::NotFound, "`user`: this user was deleted"));
             }
             Ok((
-                Some((note(Account::about(&name)?, Some(&account))?, Condition::Settings(version))),
+                Some((
+                    note(Account::metadata_key(&name)?, Some(&account))?,
+                    Condition::Settings(version),
+                )),
                 (),
             ))
         })
@@ -80,7 +83,7 @@ impl Service {
         name: &str,
         pause: Pause,
     ) -> Result<Pause, ErrorBody> {
-        change(self, Account::about(name)?, |account: &mut Option<Account>| {
+        change(self, Account::metadata_key(name)?, |account: &mut Option<Account>| {
             account.as_mut().ok_or_else(missing)?.paused = pause.paused.then(|| PAUSED.to_owned());
             Ok(pause)
         })
@@ -89,7 +92,7 @@ impl Service {
 
     /// Removes a bridge with its credentials. Its followers and their bindings stay.
     pub async fn remove_wechat_account(&self, _: &Admin, name: &str) -> Result<Removed, ErrorBody> {
-        change(self, Account::about(name)?, |account: &mut Option<Account>| {
+        change(self, Account::metadata_key(name)?, |account: &mut Option<Account>| {
             account.take().ok_or_else(missing)
         })
         .await?;
@@ -98,8 +101,9 @@ impl Service {
 
     /// The bridges, without their secrets.
     pub async fn list_wechat_accounts(&self, _: &Admin) -> Result<WeChatAccounts, ErrorBody> {
-        self.refreshed(false).await?;
-        let (callbacks, replies) = (&self.metrics.outlets.callbacks, &self.metrics.outlets.wechat);
+        self.read_barrier().await?;
+        let (callbacks, replies) =
+            (&self.metrics.outbound.callbacks, &self.metrics.outbound.wechat);
         let accounts = self.reads.view(Account::all).await?.into_iter().map(|account| {
             let Account { name, user, app_id, allow_plain, paused, .. } = account;
             let health = self.health.get(crate::outbound::WECHAT, &name);

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::account::Account;
 use super::fields::Fields;
-use super::follower::{Follower, Occasion};
+use super::follower::{Follower, ReplyTrigger};
 use super::media::Source;
 use super::{compose, envelope};
 use crate::Service;
@@ -41,7 +41,7 @@ use crate::settings::active::{self, Active};
 const CONTENT_TYPE: &str = "application/vnd.wechat+json";
 /// WeChat retries a callback that has no response after five seconds, and no other.
 const RETRIED_AFTER: Duration = Duration::from_millis(5_500);
-/// How long a callback that the cluster turns away is submitted again.
+/// How long to retry a callback that the cluster rejects.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_millis(200);
 /// How long media may take while it cannot follow its message. It spans WeChat's retries, and ends before the last one is given up.
@@ -101,11 +101,11 @@ impl Callback {
         self.event == "unsubscribe"
     }
 
-    fn occasion(&self) -> Option<Occasion> {
+    fn occasion(&self) -> Option<ReplyTrigger> {
         match self.event.as_str() {
-            "" => Some(Occasion::Message),
+            "" => Some(ReplyTrigger::Message),
             "subscribe" | "scan" | "click" | "scancode_push" | "scancode_waitmsg" => {
-                Some(Occasion::Event)
+                Some(ReplyTrigger::Event)
             }
             _ => None,
         }
@@ -177,19 +177,19 @@ impl Service {
         query: &WeChatQuery,
         body: &[u8],
     ) -> Result<(), ErrorBody> {
-        let (began, counts) = (Instant::now(), &self.metrics.outlets.callbacks);
+        let (began, counts) = (Instant::now(), &self.metrics.outbound.callbacks);
         let open = |account: &Account| {
             Callback::of(account, envelope::open(account, query, body, self.cluster.unix_ms())?)
         };
         let result = match self.verified(name, open).await {
             Ok(callback) => {
                 // A task, since WeChat may close this request first.
-                let (service, name, (tell, told)) =
+                let (service, name, (sender, receiver)) =
                     (Arc::clone(self), name.to_owned(), oneshot::channel());
                 host::spawn(
-                    async move { drop(tell.send(store(&service, &name, &callback).await)) },
+                    async move { drop(sender.send(store(&service, &name, &callback).await)) },
                 );
-                told.await.unwrap_or_else(|_| Err(submit_error(&SubmitError::Stopped)))
+                receiver.await.unwrap_or_else(|_| Err(submit_error(&SubmitError::Stopped)))
             }
             Err(why) if why.retry => Err(why),
             Err(why) => {
@@ -218,12 +218,12 @@ impl Service {
         if let Ok(passed) = Account::read(self, name).and_then(|account| check(&account)) {
             return Ok(passed);
         }
-        self.refreshed(false).await?;
+        self.read_barrier().await?;
         check(&Account::read(self, name)?)
     }
 }
 
-/// Stores a callback, and counts what came of it.
+/// Stores a callback, and counts the outcome.
 async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Result<(), ErrorBody> {
     let mut storing =
         Storing { service, name, callback, is_fresh: false, message: None, file: None };
@@ -241,14 +241,14 @@ async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Resul
             }
             Err(why) => break Err(why),
         }
-        if let Err(why) = service.refreshed(false).await {
+        if let Err(why) = service.read_barrier().await {
             break Err(why);
         }
         storing.is_fresh = true;
     };
     // Prometheus sees no increase in a series that begins with one.
-    service.metrics.outlets.callbacks.add(name, "uncommitted", 0);
-    service.metrics.outlets.callbacks.add(
+    service.metrics.outbound.callbacks.add(name, "uncommitted", 0);
+    service.metrics.outbound.callbacks.add(
         name,
         result.as_ref().map_or("uncommitted", |outcome| outcome),
         1,
@@ -307,7 +307,7 @@ impl Storing<'_> {
         let account = Account::read(service, self.name)?;
         let (device, own, now_ms) =
             (callback.device.clone(), callback.own.clone(), service.cluster.unix_ms());
-        let look = service.reads.view(move |view| {
+        let read = service.reads.view(move |view| {
             let link = view.link(&device)?;
             let user = link.as_ref().and_then(|link| link.user.clone());
             let is_deleted = user.is_none() && view.deletion(&own)?.is_some();
@@ -316,7 +316,7 @@ impl Storing<'_> {
             let sender = user.unwrap_or(own);
             Ok((link, is_deleted, cursor, view.access(&sender)?.suspended_at_ms.is_some(), sender))
         });
-        let (expected, is_deleted, cursor, is_suspended, sender) = look.await?;
+        let (expected, is_deleted, cursor, is_suspended, sender) = read.await?;
         if Follower::of(expected.as_ref()).knows(callback.short_id()) {
             return Ok(Some("repeated"));
         }

@@ -1,24 +1,23 @@
-//! What a follower is sent: the messages in its device's queue, as WeChat's texts and pictures.
+//! Converts the messages in a follower's queue to WeChat texts and pictures.
 
 use roost_storage::Fault;
 use roost_storage::model::{
     Attachment, ConversationId, ConversationKind, ItemContent, Message, Progress, UserId,
 };
-use roost_storage::note::About;
-use roost_storage::store::View;
+use roost_storage::store::{MetadataKey, View};
 use sha2::{Digest as _, Sha256};
 
 use crate::limits::MAX_WECHAT_REPLY_BYTES;
 use crate::policies::Blocks;
 use crate::profiles::stored::decode_profile;
 
-/// Items of a queue that are looked at in one go.
+/// Queue items read at a time.
 const PAGE: usize = 100;
 /// The pictures that WeChat takes.
 const FORMATS: [&str; 3] = ["image/jpeg", "image/png", "image/gif"];
 const MAX_PICTURE_BYTES: u64 = 10 * 1024 * 1024;
 
-/// What one reply can carry.
+/// The content of one reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Piece {
     Text(String),
@@ -39,7 +38,7 @@ struct Waiting {
 pub(super) type Partial = (u64, usize, u32);
 
 impl Waiting {
-    /// What is recorded once so many of its pieces are sent.
+    /// The progress record after `done` pieces are sent.
     fn partial(&self, done: usize) -> Partial {
         let mut hash = Sha256::new();
         for piece in self.pieces.iter().take(done) {
@@ -60,7 +59,7 @@ impl Waiting {
 #[derive(Debug)]
 pub(crate) struct Backlog {
     waiting: Vec<Waiting>,
-    /// The last item that was looked at.
+    /// The last item scanned.
     pub(super) last: u64,
     pub(super) more: bool,
 }
@@ -112,8 +111,8 @@ impl Backlog {
             let mut label = String::new();
             if record.kind != ConversationKind::Direct || message.sender != *account {
                 let profile = view
-                    .note(&About::User(message.sender.clone()))?
-                    .and_then(|note| decode_profile(&note));
+                    .metadata(&MetadataKey::User(message.sender.clone()))?
+                    .and_then(|metadata| decode_profile(&metadata));
                 let sender = profile
                     .and_then(|it| it.name)
                     .map_or_else(|| message.sender.to_string(), String::from);
@@ -162,7 +161,7 @@ impl Backlog {
     }
 }
 
-/// What stands for a file that is not sent.
+/// The placeholder text for a file that is not sent.
 pub(super) fn placeholder(file: &Attachment) -> String {
     // Also the account's user may forward a file that somebody else has named.
     inert(&format!("[{}]", if file.name.is_empty() { &file.content_type } else { &file.name }))
@@ -199,16 +198,16 @@ fn pieces(id: &ConversationId, message: &Message, label: &str, is_own: bool) -> 
 /// A text in pieces that WeChat takes, cut between characters.
 fn split(mut rest: &str) -> impl Iterator<Item = &str> {
     let pieces = std::iter::from_fn(move || {
-        let most = rest.len().min(MAX_WECHAT_REPLY_BYTES);
+        let max = rest.len().min(MAX_WECHAT_REPLY_BYTES);
         let piece;
-        (piece, rest) = (1..=most).rev().find_map(|end| rest.split_at_checked(end))?;
+        (piece, rest) = (1..=max).rev().find_map(|end| rest.split_at_checked(end))?;
         Some(piece)
     });
     pieces.filter(|piece| !piece.trim().is_empty())
 }
 
-/// Where a new device of a follower's own user begins. Replies that were written before the follower's first message wait
-/// for it. One who has written had a device before, which may have been sent any of them.
+/// The initial cursor of a follower's new device. Replies written before the follower's first message are delivered. A
+/// follower who has written before had a device, which may already have received them.
 pub(super) fn first_cursor(view: &View<'_>, user: &UserId, now_ms: u64) -> Result<u64, Fault> {
     let bounds = view.queue_bounds(user)?;
     let start = bounds.tail.saturating_sub(PAGE as u64);

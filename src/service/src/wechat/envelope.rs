@@ -70,7 +70,7 @@ pub(super) fn verify_query(
     verify(account, query, query.signature.as_deref(), "", now_ms)
 }
 
-/// Checks a callback, and returns what it says.
+/// Verifies a callback, and returns its content.
 pub(super) fn open(
     account: &Account,
     query: &WeChatQuery,

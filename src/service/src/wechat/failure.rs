@@ -1,4 +1,4 @@
-//! What the errors of WeChat's API mean.
+//! Classifies WeChat API errors.
 
 use std::time::Duration;
 
@@ -91,7 +91,7 @@ impl Failure {
         if let Self::Code(code) | Self::NoToken(code) = self { *code } else { 0 }
     }
 
-    /// The setting that it shows to be wrong.
+    /// The setting that this error shows to be invalid.
     pub(crate) fn wrong_field(&self) -> Option<&'static str> {
         match self.code() {
             40013 => Some("app_id"),
@@ -100,7 +100,7 @@ impl Failure {
         }
     }
 
-    /// What the operator is told.
+    /// The problem to report to the operator.
     pub(super) fn problem(&self) -> Problem {
         let (scope, _, remedy) = meaning(self.code());
         let mut problem = match self {

@@ -1,4 +1,4 @@
-//! What a bridge remembers of a follower: the state of its link, as JSON.
+//! A follower's link state, stored as JSON.
 
 use roost_api::wechat::Held;
 use roost_storage::command::Link;
@@ -10,15 +10,15 @@ use super::compose::Partial;
 /// Callbacks that are known again without the store's window of client IDs, which is each user's own.
 const RECENT: usize = 16;
 
-/// What lets the account reply.
+/// A follower's action that opens a reply window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Occasion {
+pub(super) enum ReplyTrigger {
     /// Subscribing, scanning a code or a click in the menu.
     Event,
     Message,
 }
 
-impl Occasion {
+impl ReplyTrigger {
     /// How many replies it allows, and for how many milliseconds.
     fn allows(self) -> (u32, u64) {
         match self {
@@ -28,7 +28,7 @@ impl Occasion {
     }
 }
 
-/// So many replies may be sent until this time, in milliseconds since the Unix epoch.
+/// A reply quota and its expiry, in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Window(u32, u64);
 
@@ -37,7 +37,7 @@ struct Window(u32, u64);
 pub(crate) struct Follower {
     /// Hashes of the latest callbacks, the oldest first.
     recent: Vec<u64>,
-    /// One for each [`Occasion`].
+    /// One for each [`ReplyTrigger`].
     windows: [Window; 2],
     /// How often a window was opened.
     pub(super) opened: u64,
@@ -73,7 +73,7 @@ impl Follower {
         self.recent.push(callback);
     }
 
-    /// What is kept of one who has unsubscribed, until WeChat's retries are over.
+    /// The tombstone of an unsubscribed follower, kept until WeChat's retries end.
     pub(super) fn left(self, at_s: u64, now_ms: u64) -> Self {
         Self { recent: self.recent, changed_s: at_s, left_at_ms: Some(now_ms), ..Self::default() }
     }
@@ -84,7 +84,7 @@ impl Follower {
     }
 
     /// Allowances do not add up.
-    pub(super) fn open(&mut self, occasion: Occasion, now_ms: u64) {
+    pub(super) fn open(&mut self, occasion: ReplyTrigger, now_ms: u64) {
         let (replies, ms) = occasion.allows();
         self.windows[occasion as usize] = Window(replies, now_ms + ms);
         (self.opened, self.refused) = (self.opened + 1, None);
@@ -130,9 +130,9 @@ mod tests {
     fn a_message_allows_five_replies_in_two_days_and_an_event_three_in_a_minute() {
         let (mut follower, days) = (Follower::default(), 48 * 3_600_000);
         assert_eq!(follower.held(0), Some(Held::WindowClosed));
-        follower.open(Occasion::Message, 0);
-        follower.open(Occasion::Message, 0);
-        follower.open(Occasion::Event, 0);
+        follower.open(ReplyTrigger::Message, 0);
+        follower.open(ReplyTrigger::Message, 0);
+        follower.open(ReplyTrigger::Event, 0);
         follower.spend(59_999);
         assert_eq!(
             [59_999, 60_000].map(|ms| follower.allowance(ms)),
@@ -143,7 +143,7 @@ mod tests {
         assert_eq!(follower.held(60_000), Some(Held::AllowanceSpent));
         follower.hold(Held::Unreachable);
         assert_eq!(follower.held(0), Some(Held::Unreachable));
-        follower.open(Occasion::Event, days);
+        follower.open(ReplyTrigger::Event, days);
         assert_eq!(follower.held(days), None);
     }
 

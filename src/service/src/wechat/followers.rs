@@ -1,4 +1,4 @@
-//! The followers of official accounts: who they are, what waits for them, and binding them to users.
+//! Lists official accounts' followers and their pending replies, and binds them to users.
 
 use roost_api::Removed;
 use roost_api::wechat::{self as api, Binding, Followers, FollowersQuery};
@@ -61,7 +61,7 @@ impl Service {
         let (account, now) = self.official_account(name).await?;
         let after =
             field("after", query.after.map(|openid| account.follower(&openid)).transpose())?;
-        let look = self.reads.view(move |view| {
+        let read = self.reads.view(move |view| {
             let mut links =
                 view.links(&account.prefix(), after.as_ref().map(|(device, _)| device), limit + 1)?;
             let (more, mut followers) = (links.len() > limit, Vec::new());
@@ -74,7 +74,7 @@ impl Service {
             let next = links.last().filter(|_| more).and_then(|(device, _)| account.openid(device));
             Ok(Followers { followers, more, next: next.map(str::to_owned) })
         });
-        look.await
+        read.await
     }
 
     /// One follower.
@@ -86,11 +86,11 @@ impl Service {
     ) -> Result<api::Follower, ErrorBody> {
         let (account, now) = self.official_account(name).await?;
         let (device, _) = account.follower(openid)?;
-        let look = self.reads.view(move |view| {
+        let read = self.reads.view(move |view| {
             view.link(&device)?
                 .map_or(Ok(None), |link| shown(view, &account, (&device, &link), now))
         });
-        look.await?.ok_or_else(no_follower)
+        read.await?.ok_or_else(no_follower)
     }
 
     /// Makes a follower a device of a user, from the end of that user's queue on.
@@ -125,7 +125,7 @@ impl Service {
     ) -> Result<Removed, ErrorBody> {
         let (device, own) = self.official_account(name).await?.0.follower(openid)?;
         let is_deleted =
-            || Ok::<_, ErrorBody>(self.reads.look(|view| view.deletion(&own))?.is_some());
+            || Ok::<_, ErrorBody>(self.reads.read_inline(|view| view.deletion(&own))?.is_some());
         let owner = |known: Option<&UserId>| {
             known.ok_or_else(no_follower)?;
             Ok((!is_deleted()?).then(|| own.clone()))
@@ -142,7 +142,7 @@ impl Service {
     ) -> Result<(), ErrorBody> {
         let deadline = self.deadline();
         loop {
-            let expected = self.reads.look(|view| view.link(device))?;
+            let expected = self.reads.read_inline(|view| view.link(device))?;
             let known = expected.as_ref().and_then(|link| link.user.as_ref());
             let user = owner(known)?;
             if user.as_ref() == known {
@@ -152,7 +152,7 @@ impl Service {
             let linking =
                 Linking { device: device.clone(), expected, link, cursor: u64::MAX, message: None };
             match self.submit(Command::Link(Box::new(linking)), deadline).await {
-                Err(SubmitError::Rejected(Rejection::Changed)) => self.refreshed(false).await?,
+                Err(SubmitError::Rejected(Rejection::Changed)) => self.read_barrier().await?,
                 result => return result.map(drop).map_err(|why| submit_error(&why)),
             }
         }

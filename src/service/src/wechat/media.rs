@@ -35,7 +35,7 @@ const KEPT_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 const MAX_ID_BYTES: usize = 400;
 
 /// A message.
-type Place = (ConversationId, u64);
+type MessageRef = (ConversationId, u64);
 
 /// Where a message's media is, stored as JSON.
 #[derive(Default, Serialize, Deserialize)]
@@ -107,7 +107,7 @@ impl Source {
 /// this version of the `settings`: a change may have corrected the bridge or the filter.
 async fn settle(
     service: Arc<Service>,
-    (conversation, seq): Place,
+    (conversation, seq): MessageRef,
     source: Source,
     is_hopeless: bool,
     settings: u64,
@@ -124,7 +124,7 @@ async fn settle(
             command = command.only_if(Condition::Settings(settings));
         }
         service.commit(command).await?;
-        service.refreshed(false).await
+        service.read_barrier().await
     };
     let attached = match message.await.map_err(Failure::of_cluster)? {
         None => attach(None).await,
@@ -154,27 +154,27 @@ async fn settle(
 
 /// The failures of one download.
 #[derive(Clone, Copy, Default)]
-struct Tried {
+struct Failures {
     failures: u32,
     /// Those that may never end.
     strikes: u32,
     retry_at: Option<Instant>,
 }
 
-/// What the leader remembers. The next one does without it.
+/// The leader's in-memory download state. A new leader starts without it.
 #[derive(Default)]
 struct Downloads {
     /// Where the next scan begins.
-    after: Option<Place>,
+    after: Option<MessageRef>,
     /// Whether nothing waited at the last one.
     is_idle: bool,
-    tried: HashMap<Place, Tried>,
+    tried: HashMap<MessageRef, Failures>,
     tasks: JoinSet<Result<(), Failure>>,
-    running: HashMap<Id, Place>,
+    running: HashMap<Id, MessageRef>,
 }
 
 impl Downloads {
-    async fn look(&mut self, service: &Arc<Service>, settings: u64) {
+    async fn poll(&mut self, service: &Arc<Service>, settings: u64) {
         let after = self.after.clone();
         let Ok(page) =
             service.reads.view(move |view| view.awaited_media(after.as_ref(), PAGE)).await
@@ -189,39 +189,39 @@ impl Downloads {
         // Those that were tried least come first, and among them each follower's oldest.
         let by_follower = page.chunk_by(|a, b| a.0 == b.0).flat_map(|own| own.iter().enumerate());
         let ranked = by_follower.map(|(rank, (id, seq, source))| {
-            let place = (id.clone(), *seq);
+            let key = (id.clone(), *seq);
             let busy = self.running.values().filter(|it| it.0 == *id).count();
-            (self.tried.get(&place).copied().unwrap_or_default(), rank + busy, place, source)
+            (self.tried.get(&key).copied().unwrap_or_default(), rank + busy, key, source)
         });
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_by_key(|(tried, rank, ..)| (tried.failures, *rank));
-        for (tried, _, place, source) in ranked {
-            let most = if tried.failures == 0 { DOWNLOADS } else { DOWNLOADS / 2 };
-            if self.running.len() < most
+        for (tried, _, key, source) in ranked {
+            let max = if tried.failures == 0 { DOWNLOADS } else { DOWNLOADS / 2 };
+            if self.running.len() < max
                 && tried.retry_at <= Some(Instant::now())
-                && self.running.values().all(|it| *it != place)
-                && self.running.values().filter(|it| it.0 == place.0).count() < DOWNLOADS / 2
+                && self.running.values().all(|it| *it != key)
+                && self.running.values().filter(|it| it.0 == key.0).count() < DOWNLOADS / 2
             {
                 let source = serde_json::from_str(source).unwrap_or_default();
                 let task = settle(
                     Arc::clone(service),
-                    place.clone(),
+                    key.clone(),
                     source,
                     tried.strikes >= MAX_ATTEMPTS,
                     settings,
                 );
-                self.running.insert(self.tasks.spawn(task).id(), place);
+                self.running.insert(self.tasks.spawn(task).id(), key);
             }
         }
     }
 
     fn end(&mut self, (id, result): (Id, Result<(), Failure>)) {
-        let Some(place) = self.running.remove(&id) else { return };
-        let Tried { failures, strikes, .. } = self.tried.remove(&place).unwrap_or_default();
+        let Some(key) = self.running.remove(&id) else { return };
+        let Failures { failures, strikes, .. } = self.tried.remove(&key).unwrap_or_default();
         if let Err(why) = result {
             let retry_at = Some(Instant::now() + BACKOFF.pause(failures, why.pause()));
             let strikes = strikes + u32::from(!why.will_pass());
-            self.tried.insert(place, Tried { failures: failures + 1, strikes, retry_at });
+            self.tried.insert(key, Failures { failures: failures + 1, strikes, retry_at });
         }
     }
 }
@@ -235,7 +235,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
     loop {
         let newest = service.cluster.store().settings_version();
         if newest != version
-            && let Ok(all) = service.reads.look(Account::all)
+            && let Ok(all) = service.reads.read_inline(Account::all)
         {
             // Every node takes callbacks, so each forgets how they went under other settings.
             for changed in accounts.iter().filter(|it| !all.contains(it)) {
@@ -247,7 +247,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
         if !service.leads() {
             downloads = Downloads::default();
         } else if !(accounts.is_empty() && downloads.is_idle) {
-            downloads.look(service, version.unwrap_or(0)).await;
+            downloads.poll(service, version.unwrap_or(0)).await;
         }
         tokio::select! {
             Some(ended) = downloads.tasks.join_next_with_id() => {

@@ -43,11 +43,11 @@ use crate::Service;
 pub use self::account::pause_all;
 
 /// The state machine version that bridges require.
-pub(crate) const RULES: u32 = version::LINKS;
-/// Most bytes of pictures that are on their way to WeChat.
+pub(crate) const REQUIRED_VERSION: u32 = version::LINKS;
+/// Maximum bytes of picture uploads in flight.
 const UPLOAD_BYTES: usize = 64 * 1024 * 1024;
 
-/// What the bridges of one node share.
+/// State shared by a node's bridges.
 pub(crate) struct Bridges {
     /// Each account's client, with its access token.
     clients: Mutex<HashMap<String, Arc<Api>>>,

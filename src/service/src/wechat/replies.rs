@@ -1,7 +1,7 @@
-//! The leader's task that gives followers their [turns](super::turn): when something has changed for them, and never two
-//! at a time for one.
+//! The leader's task that schedules a [turn](super::turn) of replies whenever a follower's state changes, one at a time
+//! per follower.
 //!
-//! It keeps nothing that matters. A new leader reads all links, and each device's cursor says what is left to send.
+//! It has no durable state. A new leader reads all links, and resumes from each device's cursor.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duratio
 
 /// A follower who is watched, or waits for a turn.
 #[derive(Default)]
-struct Known {
+struct TrackedFollower {
     /// The user whose queue is watched, and the streams in it.
     user: Option<UserId>,
     streams: Vec<ConversationId>,
@@ -50,7 +50,7 @@ struct Replies {
     version: Option<u64>,
     /// The cursor of the scan of all links.
     sweep: Option<Option<DeviceId>>,
-    known: HashMap<DeviceId, Known>,
+    known: HashMap<DeviceId, TrackedFollower>,
     line: VecDeque<DeviceId>,
     timers: BTreeSet<(Instant, DeviceId)>,
     turns: JoinSet<(Option<UserId>, Next)>,
@@ -77,7 +77,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
     };
     while jobs::is_wanted() {
         // A store that cannot be read now is tried again.
-        let is_sweeping = replies.look().await.is_ok() && replies.sweep.is_some();
+        let is_sweeping = replies.poll().await.is_ok() && replies.sweep.is_some();
         replies.start_turns();
         tokio::select! {
             Some(ended) = replies.turns.join_next_with_id() => {
@@ -94,7 +94,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
 
 impl Replies {
     /// Finds out whose turn is due.
-    async fn look(&mut self) -> Result<(), ErrorBody> {
+    async fn poll(&mut self) -> Result<(), ErrorBody> {
         self.follow_accounts()?;
         let changes = self.service.hub.bridged.take();
         if changes.is_everything {
@@ -103,7 +103,7 @@ impl Replies {
         let mut due = Vec::from_iter(changes.devices);
         if !changes.streams.is_empty() {
             // The streams of one whose turn is running are not known yet.
-            let reads = |it: &Known| {
+            let reads = |it: &TrackedFollower| {
                 it.is_running || it.streams.iter().any(|id| changes.streams.contains(id))
             };
             due.extend(
@@ -136,7 +136,7 @@ impl Replies {
         Ok(())
     }
 
-    /// Begins anew if the accounts have changed, or the leader has. Running turns end by themselves: aborting one could
+    /// Restarts if the accounts have changed, or the leader has. Running turns end by themselves: aborting one could
     /// repeat its reply.
     fn follow_accounts(&mut self) -> Result<(), ErrorBody> {
         let service = &self.service;
@@ -144,7 +144,8 @@ impl Replies {
         if version == self.version {
             return Ok(());
         }
-        let all = if version.is_some() { service.reads.look(Account::all)? } else { Vec::new() };
+        let all =
+            if version.is_some() { service.reads.read_inline(Account::all)? } else { Vec::new() };
         let active: Vec<_> =
             all.into_iter().filter(|it| it.paused.is_none()).map(Arc::new).collect();
         self.version = version;
@@ -206,16 +207,16 @@ impl Replies {
         let Some(device) = self.running.remove(&id) else { return };
         let Some(known) = self.known.get_mut(&device) else { return };
         let (was_woken, failures) = (known.is_due, known.failures);
-        *known = Known { user, ..Known::default() };
+        *known = TrackedFollower { user, ..TrackedFollower::default() };
         let pause = match next {
             Next::Nothing => None,
             Next::After(pause, streams) => {
                 known.streams = streams;
                 Some(pause)
             }
-            Next::Failed(least, strikes) => {
+            Next::Failed(min, strikes) => {
                 (known.failures, known.strikes) = (failures + 1, strikes);
-                Some(BACKOFF.pause(failures, least))
+                Some(BACKOFF.pause(failures, min))
             }
         };
         known.timer = pause.map(|pause| Instant::now() + pause);

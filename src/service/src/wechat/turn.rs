@@ -1,7 +1,7 @@
-//! One follower's turn: sending what waits, as far as WeChat allows.
+//! Sends one follower's pending replies, within WeChat's quota.
 //!
-//! A reply is read after a barrier, sent, and then recorded together with the cursor. If the leader fails in between, the
-//! next one sends that reply again.
+//! A reply is read after a barrier, sent, and then recorded together with the cursor. If the leader fails in between,
+//! the next one sends that reply again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ use crate::settings::active;
 const LEFT_MS: u64 = 10 * 60 * 1_000;
 /// Poll interval for a suspended user.
 const SUSPENDED: Duration = Duration::from_secs(10);
-/// Between two attempts to record a reply.
+/// Retry delay for recording a reply.
 const PAUSE: Duration = Duration::from_millis(200);
 /// How often a picture is uploaded before its name is sent instead.
 const UPLOADS: u32 = 3;
@@ -87,7 +87,7 @@ impl Turn<'_> {
 
     async fn take(&mut self) -> Result<Next, ErrorBody> {
         let (service, name) = (self.service, &self.account.name);
-        let (outlet, mut is_fresh, mut joins) = (&service.metrics.outlets.wechat, false, true);
+        let (outlet, mut is_fresh, mut joins) = (&service.metrics.outbound.wechat, false, true);
         loop {
             let (link, now_ms) = (self.link().await?, service.cluster.unix_ms());
             let follower = Follower::of(link.as_ref());
@@ -101,7 +101,7 @@ impl Turn<'_> {
             let (reader, account, device) =
                 (user.clone(), self.account.user.clone(), self.device.clone());
             let blocks = active::load(service)?.policies.blocks;
-            let look = service.reads.view(move |view| {
+            let read = service.reads.view(move |view| {
                 let is_suspended = view.access(&reader)?.suspended_at_ms.is_some();
                 let Some(record) = view.device(&reader, &device)?.filter(|_| !is_suspended) else {
                     return Ok(None);
@@ -110,7 +110,7 @@ impl Turn<'_> {
                     Backlog::read(view, (&reader, &account), record.cursor, blocks, now_ms)?;
                 Ok(Some((record.cursor, backlog, view.streams_of(&reader)?)))
             });
-            let Some((cursor, backlog, streams)) = look.await? else {
+            let Some((cursor, backlog, streams)) = read.await? else {
                 return Ok(Next::After(SUSPENDED, Vec::new()));
             };
             let Some(reply) = backlog.next(follower.partial, joins) else {
@@ -129,7 +129,7 @@ impl Turn<'_> {
             };
             // A recall, or a pause, that was acknowledged must count. A former leader stops here.
             if !std::mem::take(&mut is_fresh) {
-                service.refreshed(false).await?;
+                service.read_barrier().await?;
                 if !service.leads()
                     || Account::read(service, name).ok().as_ref() != Some(self.account)
                 {
@@ -266,7 +266,7 @@ impl Turn<'_> {
             };
             match attempt.await {
                 Err(why) if why.retry && service.leads() => {
-                    if service.refreshed(false).await.is_err() {
+                    if service.read_barrier().await.is_err() {
                         sleep(PAUSE).await;
                     }
                 }

@@ -1,4 +1,5 @@
-//! Which followers the leader has to look at. Only those who may be replied to are watched, so the others cost nothing.
+//! Tracks the followers that the leader must check. Only those who can receive replies are watched, so the others cost
+//! nothing.
 
 use std::collections::{HashMap, HashSet};
 
@@ -7,7 +8,7 @@ use roost_storage::command::Effect;
 use roost_storage::model::{ConversationId, DeviceId, UserId};
 use tokio::sync::Notify;
 
-/// What has happened since it was last [taken](Watches::take).
+/// The changes since the last [`Watches::take`].
 #[derive(Debug, Default)]
 pub(super) struct Changes {
     /// Followers whose link has changed, or whose watched queue has grown.
@@ -31,7 +32,7 @@ pub(crate) struct Watches {
 }
 
 impl Watches {
-    /// Forgets everything, and is on or off from now.
+    /// Clears all watches, and enables or disables them.
     pub(super) fn reset(&self, is_on: bool) {
         *self.state.lock() = is_on.then(State::default);
     }

@@ -15,7 +15,7 @@ fn user(name: &str) -> UserId {
     UserId::new(name).unwrap()
 }
 
-fn sit(hub: &Arc<Hub>, name: &str, device: &str) -> (Arc<Notifier>, Registration) {
+fn register(hub: &Arc<Hub>, name: &str, device: &str) -> (Arc<Notifier>, Registration) {
     let notifier = Arc::new(Notifier::default());
     let device = DeviceId::new(device).unwrap();
     let device = (&device, DeviceKind::App);
@@ -33,9 +33,9 @@ fn grew(name: &str, seq: u64) -> Effect {
 #[test]
 fn only_the_users_own_sessions_are_woken() {
     let hub = Hub::new();
-    let (alice, _a) = sit(&hub, "alice", "phone");
-    let (other, _b) = sit(&hub, "alice", "laptop");
-    let (bob, _c) = sit(&hub, "bob", "phone");
+    let (alice, _a) = register(&hub, "alice", "phone");
+    let (other, _b) = register(&hub, "alice", "laptop");
+    let (bob, _c) = register(&hub, "bob", "phone");
     hub.applied(1, &[grew("alice", 7), grew("carol", 1)]);
     assert_eq!(
         alice.take(),
@@ -48,9 +48,9 @@ fn only_the_users_own_sessions_are_woken() {
 #[test]
 fn the_same_device_is_replaced_and_others_stay() {
     let hub = Hub::new();
-    let (old, old_seat) = sit(&hub, "alice", "phone");
-    let (laptop, _b) = sit(&hub, "alice", "laptop");
-    let (new, _c) = sit(&hub, "alice", "phone");
+    let (old, old_seat) = register(&hub, "alice", "phone");
+    let (laptop, _b) = register(&hub, "alice", "laptop");
+    let (new, _c) = register(&hub, "alice", "phone");
     assert_eq!(old.take().end, Some(CloseCode::Replaced));
     assert_eq!(laptop.take().end, None);
     drop(old_seat);
@@ -60,11 +60,11 @@ fn the_same_device_is_replaced_and_others_stay() {
 }
 
 #[test]
-fn who_came_earlier_and_was_let_in_later_leaves_the_seat_to_the_other() {
+fn an_older_connection_admitted_later_yields_to_the_newer_one() {
     let hub = Hub::new();
     let device = DeviceId::new("phone").unwrap();
     let (gave_up, notifier) = ((hub.arrival(), Some(SINCE)), Arc::new(Notifier::default()));
-    let (living, _seat) = sit(&hub, "alice", "phone");
+    let (living, _registration) = register(&hub, "alice", "phone");
     let sits = (&device, DeviceKind::App);
     let late = hub.register(&user("alice"), sits, gave_up, 0, Arc::clone(&notifier));
     assert_eq!(notifier.take().end, Some(CloseCode::Replaced));
@@ -75,8 +75,8 @@ fn who_came_earlier_and_was_let_in_later_leaves_the_seat_to_the_other() {
 #[test]
 fn a_device_claimed_elsewhere_loses_its_seat_here() {
     let hub = Hub::new();
-    let (phone, _a) = sit(&hub, "alice", "phone");
-    let (laptop, _b) = sit(&hub, "alice", "laptop");
+    let (phone, _a) = register(&hub, "alice", "phone");
+    let (laptop, _b) = register(&hub, "alice", "laptop");
     let device = DeviceId::new("phone").unwrap();
     hub.device_claimed(&user("alice"), &device, ClaimTime { term: 7, count: 999 });
     hub.device_claimed(&user("alice"), &device, ClaimTime { term: 6, count: 2_000 });
@@ -94,37 +94,37 @@ fn a_seat_taken_without_a_leader_yields_to_a_later_claim_only() {
         let notifier = Arc::new(Notifier::default());
         let sits = (&device, DeviceKind::App);
         let when = (hub.arrival(), None);
-        let seat = hub.register(&user("alice"), sits, when, 0, Arc::clone(&notifier));
-        let undated = seat.undated();
+        let registration = hub.register(&user("alice"), sits, when, 0, Arc::clone(&notifier));
+        let undated = registration.undated();
         hub.device_claimed(&user("alice"), &device, ClaimTime { term: 1, count: claimed });
         assert_eq!(notifier.take().end, None, "nobody knows yet who came later");
         assert!(undated.date(ClaimTime { term: 1, count: dated }));
         assert_eq!(notifier.take().end.is_some(), replaced);
-        drop(seat);
+        drop(registration);
         assert!(!undated.is_taken() && !undated.date(SINCE));
     }
 }
 
 #[tokio::test]
-async fn who_left_without_a_word_gives_no_sign_of_life() {
+async fn a_silently_disconnected_client_fails_the_liveness_probe() {
     let hub = Hub::new();
     for leaves in [false, true] {
-        let (notifier, seat) = sit(&hub, "alice", "phone");
-        let undated = seat.undated();
-        let (lives, ()) = tokio::join!(undated.lives(), async {
+        let (notifier, registration) = register(&hub, "alice", "phone");
+        let undated = registration.undated();
+        let (is_alive, ()) = tokio::join!(undated.is_alive(), async {
             poll_fn(|cx| notifier.poll_marks(cx)).await;
             assert!(notifier.wants_sign());
-            if leaves { drop(seat) } else { notifier.heard() }
+            if leaves { drop(registration) } else { notifier.heard() }
         });
-        assert_eq!(lives, !leaves);
+        assert_eq!(is_alive, !leaves);
     }
 }
 
 #[test]
 fn a_replaced_state_and_a_stop_reach_everybody() {
     let hub = Hub::new();
-    let (alice, _a) = sit(&hub, "alice", "phone");
-    let (bob, _b) = sit(&hub, "bob", "phone");
+    let (alice, _a) = register(&hub, "alice", "phone");
+    let (bob, _b) = register(&hub, "bob", "phone");
     hub.state_replaced();
     for marks in [alice.take(), bob.take()] {
         assert!(marks.look && marks.replaced);
@@ -137,7 +137,7 @@ fn a_replaced_state_and_a_stop_reach_everybody() {
 #[tokio::test]
 async fn a_mark_set_before_the_wait_is_not_lost() {
     let hub = Hub::new();
-    let (alice, _a) = sit(&hub, "alice", "phone");
+    let (alice, _a) = register(&hub, "alice", "phone");
     hub.applied(1, &[grew("alice", 1)]);
     hub.applied(2, &[grew("alice", 2)]);
     assert_eq!(poll_fn(|cx| alice.poll_marks(cx)).await.tail, 2);
@@ -146,22 +146,22 @@ async fn a_mark_set_before_the_wait_is_not_lost() {
 #[test]
 fn an_empty_user_leaves_nothing_behind() {
     let hub = Hub::new();
-    drop(sit(&hub, "alice", "phone"));
+    drop(register(&hub, "alice", "phone"));
     assert!(hub.users.lock().is_empty());
 }
 
 /// So many users with one session each.
-struct Crowd {
+struct TestSessions {
     hub: Arc<Hub>,
     users: Vec<UserId>,
-    seats: Vec<(Arc<Notifier>, Registration)>,
+    sessions: Vec<(Arc<Notifier>, Registration)>,
 }
 
-impl Crowd {
+impl TestSessions {
     fn of(count: usize) -> Self {
         let (hub, names) = (Hub::new(), (0..count).map(|n| format!("u{n}")));
-        let seats = names.clone().map(|name| sit(&hub, &name, "phone")).collect();
-        Self { hub, users: names.map(|name| user(&name)).collect(), seats }
+        let sessions = names.clone().map(|name| register(&hub, &name, "phone")).collect();
+        Self { hub, users: names.map(|name| user(&name)).collect(), sessions }
     }
 
     /// Applies an entry after which all their queues end at `seq`.
@@ -173,16 +173,16 @@ impl Crowd {
     /// Takes the marks of the sessions that were woken.
     fn woken(&self) -> Vec<Marks> {
         let mut cx = Context::from_waker(Waker::noop());
-        let marks = self.seats.iter().map(|(notifier, _)| notifier.poll_marks(&mut cx));
+        let marks = self.sessions.iter().map(|(notifier, _)| notifier.poll_marks(&mut cx));
         marks
             .filter_map(|marks| if let Poll::Ready(marks) = marks { Some(marks) } else { None })
             .collect()
     }
 
-    /// Waits until each session is woken; the tails that they were told.
+    /// Waits until each session is woken. Returns the tails that they received.
     async fn wave(&self) -> Vec<u64> {
         let mut tails = Vec::new();
-        for (notifier, _) in &self.seats {
+        for (notifier, _) in &self.sessions {
             tails.push(poll_fn(|cx| notifier.poll_marks(cx)).await.tail);
         }
         tails
@@ -196,14 +196,14 @@ impl Crowd {
 
 #[test]
 fn a_few_sessions_are_woken_by_apply_itself() {
-    let crowd = Crowd::of(MIN_WAVE - 1);
+    let crowd = TestSessions::of(MIN_WAVE - 1);
     crowd.grow(1);
     assert_eq!(crowd.woken().len(), MIN_WAVE - 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn many_sessions_are_woken_outside_apply_in_slices_and_a_direct_message_passes_them() {
-    let crowd = Crowd::of(10_000);
+    let crowd = TestSessions::of(10_000);
     crowd.hub.queues_grew(&crowd.users);
     assert!(crowd.woken().is_empty());
     let mut waves = pin!(crowd.hub.run_waves());
@@ -221,7 +221,7 @@ async fn many_sessions_are_woken_outside_apply_in_slices_and_a_direct_message_pa
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_come_one_by_one_wait_for_no_timer() {
-    let (crowd, began) = (Crowd::of(500), Instant::now());
+    let (crowd, began) = (TestSessions::of(500), Instant::now());
     crowd.run_waves();
     for seq in 1..=20 {
         crowd.grow(seq);
@@ -232,13 +232,13 @@ async fn messages_that_come_one_by_one_wait_for_no_timer() {
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_come_faster_than_waves_share_wake_ups_until_they_stop() {
-    let crowd = Crowd::of(500);
+    let crowd = TestSessions::of(500);
     crowd.run_waves();
     crowd.grow(1);
-    assert_eq!(poll_fn(|cx| crowd.seats[0].0.poll_marks(cx)).await.tail, 1);
+    assert_eq!(poll_fn(|cx| crowd.sessions[0].0.poll_marks(cx)).await.tail, 1);
     // During the wave.
     crowd.grow(2);
-    assert_eq!(poll_fn(|cx| crowd.seats[499].0.poll_marks(cx)).await.tail, 2);
+    assert_eq!(poll_fn(|cx| crowd.sessions[499].0.poll_marks(cx)).await.tail, 2);
     crowd.woken();
     for seq in 3..=10 {
         crowd.grow(seq);
@@ -247,15 +247,15 @@ async fn messages_that_come_faster_than_waves_share_wake_ups_until_they_stop() {
     }
     assert_eq!(crowd.wave().await, [10; 500]);
     sleep(Duration::from_millis(25)).await;
-    let began = Instant::now();
+    let started = Instant::now();
     crowd.grow(11);
     assert_eq!(crowd.wave().await, [11; 500]);
-    assert_eq!(began.elapsed(), Duration::ZERO);
+    assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_pause_ends_soon_after_the_last_message() {
-    let (crowd, began) = (Crowd::of(5_000), Instant::now());
+    let (crowd, began) = (TestSessions::of(5_000), Instant::now());
     crowd.run_waves();
     for seq in [2, 4] {
         crowd.grow(seq - 1);

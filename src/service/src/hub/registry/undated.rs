@@ -1,4 +1,4 @@
-//! A session that was registered while no leader could give it a time.
+//! Sessions registered while no leader was available to timestamp them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,12 +23,12 @@ impl Undated {
     /// Whether the session is still registered.
     pub(crate) fn is_taken(&self) -> bool {
         let users = self.hub.users.lock();
-        let mut seats = users.get(&self.user).into_iter().flatten();
-        seats.any(|seat| Arc::ptr_eq(&seat.notifier, &self.notifier))
+        let mut sessions = users.get(&self.user).into_iter().flatten();
+        sessions.any(|entry| Arc::ptr_eq(&entry.notifier, &self.notifier))
     }
 
     /// Probes the client. Returns `false` if the session ends first.
-    pub(crate) async fn lives(&self) -> bool {
+    pub(crate) async fn is_alive(&self) -> bool {
         let (mut pause, longest) = PROBE_INTERVALS;
         self.notifier.want_sign();
         while self.notifier.wants_sign() {

@@ -14,7 +14,7 @@ use crate::notifications::push::PushToken;
 use crate::outbound::PUSH;
 use crate::{Service, settings};
 
-/// Has the sender `name` make a request.
+/// Makes one request through the sender `name`.
 pub(super) async fn make(
     service: &Service,
     (name, transport): (&str, &Transport),
@@ -34,7 +34,7 @@ pub(super) async fn make(
             ("failed", Some(why))
         }
     };
-    service.metrics.outlets.push.add(name, outcome, 1);
+    service.metrics.outbound.push.add(name, outcome, 1);
     monitor.device(&transport.destination(token), to, problem.cloned());
     result
 }
@@ -47,18 +47,18 @@ async fn remove_token(
     (token, name): (&str, &str),
     invalid_at_ms: Option<u64>,
 ) -> Result<bool, ErrorBody> {
-    let about = MetadataKey::Device(user.clone(), device.clone());
-    let value = service.reads.note(&about)?;
+    let key = MetadataKey::Device(user.clone(), device.clone());
+    let value = service.reads.metadata(&key)?;
     let stored = settings::decode::<PushToken>(value.as_ref());
     if !stored.is_some_and(|it| it.token == token && it.service.as_deref() == Some(name)) {
         return Ok(false);
     }
     let command = match invalid_at_ms.filter(|_| service.version() >= version::TOKEN_TIMES) {
         Some(at_ms) => Command::ExpirePushToken { user, device, at_ms },
-        None => Command::Note { about: about.clone(), value: None },
+        None => Command::Note { about: key.clone(), value: None },
     };
     match service
-        .propose(command.only_if(Condition::Note { about, value }), service.deadline())
+        .propose(command.only_if(Condition::Note { about: key, value }), service.deadline())
         .await
     {
         Ok(_) => Ok(true),

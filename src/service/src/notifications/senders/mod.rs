@@ -1,7 +1,7 @@
 //! The built-in push senders: Web Push, APNs and FCM.
 //!
 //! A sender is stored as a webhook that reads the feed, under a reserved URL. So it has a replicated position, a restore
-//! pauses it, and its notes go with it. The leader runs one [`task`] for each.
+//! pauses it, and its metadata is deleted with it. The leader runs one [`task`] for each.
 //!
 //! | module | |
 //! | --- | --- |
@@ -48,7 +48,7 @@ use crate::errors::bad_request;
 /// The URL of a sender's webhook. Those of real webhooks begin with `http`.
 pub(crate) const URL: &str = "push:";
 /// The state machine version from which all nodes know senders.
-pub(crate) const RULES: u32 = version::LINKS;
+pub(crate) const REQUIRED_VERSION: u32 = version::LINKS;
 /// Poll interval for senders and leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -125,7 +125,7 @@ async fn serve(service: &Arc<Service>, name: &str) {
             () = task::run(Arc::clone(service), name.to_owned(), id, settings.clone()) => {}
             () = changed => {}
         }
-        service.metrics.outlets.waiting(name).set(0);
+        service.metrics.outbound.waiting(name).set(0);
         service.health.forget(crate::outbound::PUSH, name);
     }
 }

@@ -1,4 +1,4 @@
-//! What a notification says, whichever service carries it.
+//! A notification's content, independent of the push service.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -15,7 +15,7 @@ const TEXTS: [&str; 4] = ["preview", "content_type", "conversation_name", "sende
 pub(crate) struct Notification {
     /// Those of a push webhook's event, without its token.
     pub(super) fields: Map<String, Value>,
-    /// What it says without a preview.
+    /// The text to use without a preview.
     text: String,
     /// For how many seconds it may be delivered.
     pub(super) ttl_s: u64,
@@ -30,7 +30,7 @@ impl Notification {
         Self { fields, text: text.to_owned(), ttl_s }
     }
 
-    /// What `roost push test` sends.
+    /// The notification that `roost push test` sends.
     pub(crate) fn test() -> Self {
         Self::new(json!({ "test": true }), "This is a test notification", Some(10 * 60 * 1_000))
     }
@@ -77,13 +77,13 @@ impl Notification {
         data
     }
 
-    /// Encodes it in at most `most` bytes, shortening its texts as far as that takes.
-    pub(super) fn fitted(&self, most: usize, encode: impl Fn(&Self) -> Value) -> Value {
+    /// Encodes it in at most `max` bytes, shortening its texts as far as that takes.
+    pub(super) fn fitted(&self, max: usize, encode: impl Fn(&Self) -> Value) -> Value {
         let mut shorter = self.clone();
         for name in TEXTS {
             loop {
                 let encoded = encode(&shorter);
-                if encoded.to_string().len() <= most {
+                if encoded.to_string().len() <= max {
                     return encoded;
                 }
                 let Some(text) = shorter.get(name) else { break };

@@ -11,16 +11,16 @@ use serde::{Deserialize, Serialize};
 use super::queue::{Queue, Subject};
 
 /// Bytes of the record reserved for its two positions.
-const PLACES_BYTES: usize = 512;
+const POSITIONS_BYTES: usize = 512;
 
-/// Where reading goes on: at an event of the feed, after one member of its conversation.
+/// A resume position: a feed event, and the last notified member of its conversation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct Place {
+pub(super) struct ScanPosition {
     pub(super) seq: u64,
     pub(super) after: Option<UserId>,
 }
 
-impl Place {
+impl ScanPosition {
     pub(super) fn at(seq: u64) -> Self {
         Self { seq, after: None }
     }
@@ -31,44 +31,44 @@ impl Place {
     }
 }
 
-/// What is done, stored as JSON.
+/// A sender's progress, stored as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Progress {
     /// For the events of small conversations.
-    pub(super) small: Place,
+    pub(super) small: ScanPosition,
     /// For those of large ones, which are read apart so that they delay no others.
-    pub(super) large: Place,
-    /// The events and users before these places whose notifications are unfinished.
+    pub(super) large: ScanPosition,
+    /// The events and users before these positions whose notifications are unfinished.
     pub(super) unfinished: Vec<(u64, UserId)>,
 }
 
 impl Progress {
     /// All up to this event is done, and nothing after it.
     pub(super) fn after(position: u64) -> Self {
-        let next = Place::at(position + 1);
+        let next = ScanPosition::at(position + 1);
         Self { small: next.clone(), large: next, unfinished: Vec::new() }
     }
 
-    /// For a sender that has read up to these places, and has this queue.
-    pub(super) fn of(small: Place, large: Place, queue: &Queue) -> Self {
-        let jobs = queue.jobs().filter_map(|((user, _), job)| match &job.about {
-            Subject::Message { place, is_large } => Some((place, user, *is_large)),
+    /// For a sender that has read up to these positions, and has this queue.
+    pub(super) fn of(small: ScanPosition, large: ScanPosition, queue: &Queue) -> Self {
+        let jobs = queue.jobs().filter_map(|((user, _), job)| match &job.subject {
+            Subject::Message { position, is_large } => Some((position, user, *is_large)),
             Subject::Badge(_) => None,
         });
         let mut jobs: Vec<_> = jobs.collect();
         jobs.sort_unstable();
         jobs.dedup();
         let (mut progress, mut bytes) =
-            (Self { small, large, unfinished: Vec::new() }, PLACES_BYTES * 2);
-        for (place, user, is_large) in jobs {
+            (Self { small, large, unfinished: Vec::new() }, POSITIONS_BYTES * 2);
+        for (position, user, is_large) in jobs {
             if bytes <= MAX_NOTE_BYTES {
-                bytes += serde_json::json!([place.seq, user]).to_string().len() + 1;
+                bytes += serde_json::json!([position.seq, user]).to_string().len() + 1;
             }
             let lane = if is_large { &mut progress.large } else { &mut progress.small };
             if bytes <= MAX_NOTE_BYTES {
-                progress.unfinished.push((place.seq, user.clone()));
-            } else if *place < *lane {
-                *lane = place.clone();
+                progress.unfinished.push((position.seq, user.clone()));
+            } else if *position < *lane {
+                *lane = position.clone();
             }
         }
         progress
@@ -83,8 +83,8 @@ impl Progress {
     /// Without what the stored position has passed since.
     pub(super) fn since(mut self, position: u64) -> Self {
         self.unfinished.retain(|(seq, _)| *seq > position);
-        let least = Place::at(position + 1);
-        Self { small: self.small.max(least.clone()), large: self.large.max(least), ..self }
+        let min = ScanPosition::at(position + 1);
+        Self { small: self.small.max(min.clone()), large: self.large.max(min), ..self }
     }
 }
 
@@ -100,30 +100,33 @@ mod tests {
         for count in [0, 1, 30, 3_000] {
             let mut queue = Queue::default();
             for n in 0..count {
-                let place = Place { seq: 10 + n / 7, after: (n % 2 == 0).then(|| user(64)) };
-                let about = Subject::Message { place, is_large: n % 3 == 0 };
+                let position =
+                    ScanPosition { seq: 10 + n / 7, after: (n % 2 == 0).then(|| user(64)) };
+                let subject = Subject::Message { position, is_large: n % 3 == 0 };
                 queue.push(
                     (user(n), "d".parse().unwrap()),
-                    Job { conversation: "g".parse().unwrap(), at_ms: 0, about },
+                    Job { conversation: "g".parse().unwrap(), at_ms: 0, subject },
                 );
             }
-            let progress = Progress::of(Place::at(900), Place::at(800), &queue);
+            let progress = Progress::of(ScanPosition::at(900), ScanPosition::at(800), &queue);
             assert!(serde_json::to_vec(&progress).unwrap().len() <= MAX_NOTE_BYTES);
             assert_eq!(progress.position(), if count == 0 { 799 } else { 9 });
             assert_eq!(progress.small.seq == 900, count < 3_000);
             for ((user, _), job) in queue.jobs() {
-                let Subject::Message { place, is_large } = &job.about else { unreachable!() };
+                let Subject::Message { position, is_large } = &job.subject else { unreachable!() };
                 let lane = if *is_large { &progress.large } else { &progress.small };
-                assert!(place >= lane || progress.unfinished.contains(&(place.seq, user.clone())));
+                assert!(
+                    position >= lane || progress.unfinished.contains(&(position.seq, user.clone()))
+                );
             }
         }
     }
 
     #[test]
     fn the_stored_form_does_not_change() {
-        let note = r#"{"small":{"seq":9,"after":null},"large":{"seq":5,"after":"bob"},"unfinished":[[3,"ann"]]}"#;
-        let progress: Progress = serde_json::from_str(note).unwrap();
-        assert_eq!(serde_json::to_string(&progress).unwrap(), note);
+        let record = r#"{"small":{"seq":9,"after":null},"large":{"seq":5,"after":"bob"},"unfinished":[[3,"ann"]]}"#;
+        let progress: Progress = serde_json::from_str(record).unwrap();
+        assert_eq!(serde_json::to_string(&progress).unwrap(), record);
         assert_eq!((progress.position(), progress.since(8)), (2, Progress::after(8)));
     }
 }

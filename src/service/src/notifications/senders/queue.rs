@@ -11,13 +11,13 @@ use roost_storage::model::{ConversationId, DeviceId, UserId};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::progress::Place;
+use super::progress::ScanPosition;
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(2 * 60));
 /// Most notifications of one conversation that wait for a device.
 const PER_CONVERSATION: usize = 20;
-/// So many of them are a burst.
+/// This many notifications count as a burst.
 const BURST: usize = 4;
 /// The least time between two of them, so that a steady stream takes a third of FCM's 240 a minute.
 const SPACING: Duration = Duration::from_millis(750);
@@ -25,19 +25,19 @@ const SPACING: Duration = Duration::from_millis(750);
 /// A user's device.
 pub(super) type To = (UserId, DeviceId);
 
-/// A notification to send. What it says is read again for each attempt.
+/// A pending notification. Its content is read again for each attempt.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Job {
     pub(super) conversation: ConversationId,
     /// When it arose, in milliseconds since the Unix epoch.
     pub(super) at_ms: u64,
-    pub(super) about: Subject,
+    pub(super) subject: Subject,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Subject {
     /// A message, with where the feed was read to find it.
-    Message { place: Place, is_large: bool },
+    Message { position: ScanPosition, is_large: bool },
     /// An update of the badge, as a webhook's event.
     Badge(Value),
 }
@@ -50,13 +50,17 @@ impl Job {
 
     /// The feed's event, for a message.
     pub(super) fn seq(&self) -> Option<u64> {
-        if let Subject::Message { place, .. } = &self.about { Some(place.seq) } else { None }
+        if let Subject::Message { position, .. } = &self.subject {
+            Some(position.seq)
+        } else {
+            None
+        }
     }
 }
 
 #[derive(Debug, Default)]
 struct Device {
-    flying: Option<Job>,
+    in_flight: Option<Job>,
     waiting: VecDeque<Job>,
     /// Until when these were deferred, or, if they were sent, all that are like them wait.
     holds: Vec<(Job, Instant, bool)>,
@@ -71,7 +75,7 @@ struct Device {
 }
 
 impl Device {
-    /// The place of the oldest notification that may be sent, or of the newest of its burst.
+    /// The index of the oldest notification that may be sent, or of the newest of its burst.
     fn next(&self) -> Option<usize> {
         let is_free = |job: &Job| {
             self.holds
@@ -115,7 +119,7 @@ impl Queue {
             Device::default()
         });
         if job.seq().is_some()
-            && device.flying.iter().chain(&device.waiting).any(|it| it.seq() == job.seq())
+            && device.in_flight.iter().chain(&device.waiting).any(|it| it.seq() == job.seq())
         {
             return false;
         }
@@ -144,8 +148,8 @@ impl Queue {
             };
             let device = self.devices.get_mut(&to)?;
             device.holds.retain(|(_, until, _)| now < *until);
-            device.flying = device.next().and_then(|place| device.waiting.remove(place));
-            if let Some(job) = device.flying.clone() {
+            device.in_flight = device.next().and_then(|position| device.waiting.remove(position));
+            if let Some(job) = device.in_flight.clone() {
                 return Some((to, job));
             }
             device.wake_at = device.holds.iter().map(|(_, until, _)| *until).min();
@@ -159,7 +163,7 @@ impl Queue {
     /// Ends a notification that is no longer wanted.
     pub(super) fn finish(&mut self, to: To) {
         let Some(device) = self.devices.get_mut(&to) else { return };
-        self.len -= usize::from(device.flying.take().is_some());
+        self.len -= usize::from(device.in_flight.take().is_some());
         device.failures = 0;
         self.ready.push_back(to);
     }
@@ -168,7 +172,7 @@ impl Queue {
     pub(super) fn sent(&mut self, to: To, now: Instant) -> usize {
         let Some(device) = self.devices.get_mut(&to) else { return 0 };
         let before = device.waiting.len();
-        if let Some(job) = device.flying.clone().filter(|job| job.seq().is_some()) {
+        if let Some(job) = device.in_flight.clone().filter(|job| job.seq().is_some()) {
             device.waiting.retain(|it| !(it.is_like(&job) && it.seq() < job.seq()));
             device.holds.push((job, now + SPACING, true));
         }
@@ -179,23 +183,23 @@ impl Queue {
     }
 
     /// Has a notification wait for at least so long, while its device gets others. A newer one like it replaces it.
-    pub(super) fn defer(&mut self, to: To, least: Duration, now: Instant) {
+    pub(super) fn defer(&mut self, to: To, min: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
-        if let Some(job) = device.flying.clone() {
-            device.holds.push((job, now + BACKOFF.pause(device.failures, least), false));
+        if let Some(job) = device.in_flight.clone() {
+            device.holds.push((job, now + BACKOFF.pause(device.failures, min), false));
         }
         self.retry(to, Duration::ZERO, now);
     }
 
     /// Has a device pause, for at least so long.
-    pub(super) fn retry(&mut self, to: To, least: Duration, now: Instant) {
+    pub(super) fn retry(&mut self, to: To, min: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
-        if let Some(job) = device.flying.take() {
+        if let Some(job) = device.in_flight.take() {
             let older =
                 device.waiting.iter().rposition(|it| it.is_like(&job) && it.seq() < job.seq());
-            device.waiting.insert(older.map_or(0, |place| place + 1), job);
+            device.waiting.insert(older.map_or(0, |position| position + 1), job);
         }
-        let at = now + BACKOFF.pause(device.failures, least);
+        let at = now + BACKOFF.pause(device.failures, min);
         device.failures += 1;
         device.retry_at = Some(at);
         self.retries.insert((at, to));
@@ -245,7 +249,7 @@ impl Queue {
     pub(super) fn jobs(&self) -> impl Iterator<Item = (&To, &Job)> {
         self.devices
             .iter()
-            .flat_map(|(to, it)| it.flying.iter().chain(&it.waiting).map(move |job| (to, job)))
+            .flat_map(|(to, it)| it.in_flight.iter().chain(&it.waiting).map(move |job| (to, job)))
     }
 }
 
@@ -260,8 +264,8 @@ mod tests {
     }
 
     fn job(seq: u64, at_ms: u64) -> Job {
-        let about = Subject::Message { place: Place::at(seq), is_large: false };
-        Job { conversation: "g".parse().unwrap(), at_ms, about }
+        let subject = Subject::Message { position: ScanPosition::at(seq), is_large: false };
+        Job { conversation: "g".parse().unwrap(), at_ms, subject }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! A sender's settings: validated when they are set, and stored as JSON in its webhook's note.
+//! A sender's settings: validated when they are set, and stored as JSON in its webhook's metadata record.
 //!
 //! These types hold secrets, so none implements `Debug`, and no error quotes a value.
 
@@ -15,12 +15,12 @@ use crate::errors::bad_request;
 use crate::limits::{MAX_PUSH_HOSTS, MAX_PUSH_TEXT_BYTES, check_bytes, check_count, check_text};
 use crate::{EdgeOptions, outbound};
 
-/// What a sender sends, and with which credentials.
+/// A push sender's content settings and credentials.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Settings {
     pub(crate) context: bool,
     pub(crate) preview: bool,
-    /// What a notification says without a preview.
+    /// The notification text without a preview.
     pub(crate) text: String,
     pub(crate) credentials: Credentials,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Fcm {
 }
 
 impl Settings {
-    /// Validates what is wanted. A Web Push sender without a key keeps the one that it has.
+    /// Validates the request. A Web Push sender without a key keeps the one that it has.
     pub(crate) fn new(
         options: &EdgeOptions,
         request: &NewSender,
@@ -301,11 +301,11 @@ mod tests {
             r#"{"fcm":{"key":"k","key_id":null,"email":"e","project":"p","token_url":"t","url":"u"}}"#,
         ];
         for credentials in all {
-            let note = format!(
+            let record = format!(
                 r#"{{"context":true,"preview":false,"text":"t","credentials":{credentials}}}"#
             );
-            let settings: Settings = serde_json::from_str(&note).unwrap();
-            assert_eq!(serde_json::to_string(&settings).unwrap(), note);
+            let settings: Settings = serde_json::from_str(&record).unwrap();
+            assert_eq!(serde_json::to_string(&settings).unwrap(), record);
         }
     }
 }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::attempt;
 use super::notification::Notification;
-use super::progress::{Place, Progress};
+use super::progress::{Progress, ScanPosition};
 use super::queue::{Job, Queue, Subject, To};
 use super::settings::Settings;
 use super::transport::{Failure, Transport};
@@ -25,7 +25,7 @@ use crate::Service;
 use crate::errors::{bad_request, submit_error};
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
 use crate::notifications::badges::{self, Badges};
-use crate::notifications::push::{self, Notice, Notices, PushToken, RETURN, Style};
+use crate::notifications::push::{self, Notice, Notices, PushToken, RECONNECT_GRACE, Style};
 use crate::outbound::PUSH;
 use crate::settings::{self, active};
 use crate::webhooks::batch::Source;
@@ -34,8 +34,8 @@ use crate::webhooks::batch::Source;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval for saving progress.
 const SAVE: Duration = Duration::from_millis(500);
-/// Most requests at a time. One that takes longer than [`SLOW`] no longer counts, up to the second limit.
-const FLYING: (usize, usize) = (128, 512);
+/// Maximum requests at a time. One that takes longer than [`SLOW`] no longer counts, up to the second limit.
+const MAX_IN_FLIGHT: (usize, usize) = (128, 512);
 const SLOW: Duration = Duration::from_millis(500);
 /// The requests that a burst begins with. Each may need a TLS handshake, and 128 at once can delay Raft's heartbeats. One
 /// more is allowed for each that has ended or is slow.
@@ -51,11 +51,11 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         Ok(transport) => Arc::new(transport),
         Err(why) => {
             *service.health.of(PUSH, &name).last_error.lock() = Some(why);
-            return jobs::idle(sleep(RETURN)).await;
+            return jobs::idle(sleep(RECONNECT_GRACE)).await;
         }
     };
     // After a restart, clients need time to reconnect and acknowledge.
-    jobs::tick_after(RETURN.saturating_sub(service.began.elapsed())).await;
+    jobs::tick_after(RECONNECT_GRACE.saturating_sub(service.began.elapsed())).await;
     let mut task = Task {
         service: &service,
         name: &name,
@@ -68,17 +68,17 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         queue: Queue::default(),
         badges: Badges::default(),
         requests: JoinSet::new(),
-        flying: HashMap::new(),
+        in_flight: HashMap::new(),
         ended: 0,
     };
     while task.resume().await.is_err() {
         jobs::tick_after(SAVE).await;
     }
-    let (mut next_look, mut next_save) = (Instant::now(), Instant::now());
+    let (mut next_poll, mut next_save) = (Instant::now(), Instant::now());
     loop {
-        // What fails here is this node's store or the cluster. Nothing is lost, and it is tried again.
-        if next_look <= Instant::now() && task.read_feed().await != Ok(true) {
-            next_look = Instant::now() + POLL_INTERVAL;
+        // Only the store or the cluster can fail here. Nothing is lost, and the read is retried.
+        if next_poll <= Instant::now() && task.read_feed().await != Ok(true) {
+            next_poll = Instant::now() + POLL_INTERVAL;
         }
         if next_save <= Instant::now() {
             drop(task.update_badges().await);
@@ -87,7 +87,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         }
         let has_started = task.start_requests().await;
         jobs::end_step().await;
-        task.collect(if has_started { Instant::now() } else { next_look }).await;
+        task.collect(if has_started { Instant::now() } else { next_poll }).await;
     }
 }
 
@@ -97,7 +97,7 @@ struct Task<'a> {
     id: &'a WebhookId,
     settings: &'a Settings,
     transport: Arc<Transport>,
-    /// How far the feed was read. What is unfinished is in the queue.
+    /// The feed read position. Unfinished notifications are in the queue.
     read: Progress,
     /// No event of a large conversation lies between this one and `read.small`.
     last_large: u64,
@@ -106,13 +106,13 @@ struct Task<'a> {
     queue: Queue,
     badges: Badges,
     requests: JoinSet<Result<(), Failure>>,
-    /// Whom each request is for, and when it began.
-    flying: HashMap<Id, (To, Instant)>,
+    /// Each request's recipient and start time.
+    in_flight: HashMap<Id, (To, Instant)>,
     /// The requests that have ended since there was nothing to send.
     ended: usize,
 }
 
-/// What reading the store needs.
+/// The context for store reads.
 #[derive(Clone)]
 struct Reader {
     source: Source,
@@ -128,52 +128,53 @@ impl Reader {
 
     /// A user's notifications of an event, as far as they are still wanted.
     fn again(&self, view: &View<'_>, seq: u64, user: &UserId) -> Result<Vec<Notice>, Fault> {
-        let mut found = push::look_at(view, &self.source, seq, user, self.style, self.now_ms)?;
+        let mut found =
+            push::notices_for_user(view, &self.source, seq, user, self.style, self.now_ms)?;
         found.retain(|notice| self.is_ours(&notice.event));
         Ok(found)
     }
 
-    /// Scans some events from `place` up to `last`; returns each scan's result, and where to resume.
+    /// Scans some events from `position` up to `last`; returns each scan's result, and where to resume.
     fn read(
         &self,
         view: &View<'_>,
-        mut place: Place,
+        mut position: ScanPosition,
         last: u64,
         is_large: bool,
-    ) -> Result<(Vec<(Place, Notices)>, Place), Fault> {
+    ) -> Result<(Vec<(ScanPosition, Notices)>, ScanPosition), Fault> {
         let style = if is_large { self.style } else { self.style.without_large() };
-        let (mut looks, mut work) = (Vec::new(), 0);
-        while place.seq <= last && work < MAX_SCANS {
+        let (mut batches, mut work) = (Vec::new(), 0);
+        while position.seq <= last && work < MAX_SCANS {
             work += 1;
             if is_large {
-                match push::next_large(view, place.seq..=last, self.now_ms)? {
-                    Ok(seq) => place = place.max(Place::at(seq)),
+                match push::next_large(view, position.seq..=last, self.now_ms)? {
+                    Ok(seq) => position = position.max(ScanPosition::at(seq)),
                     Err(passed) => {
-                        place = Place::at(passed.min(last) + 1);
+                        position = ScanPosition::at(passed.min(last) + 1);
                         continue;
                     }
                 }
             }
-            let mut notices = push::look(
+            let mut notices = push::notices_for_event(
                 view,
                 &self.source,
-                place.seq,
-                place.after.as_ref(),
+                position.seq,
+                position.after.as_ref(),
                 style,
                 self.now_ms,
             )?;
             work += notices.found.len() + if notices.next.is_some() { MAX_SCANS / 8 } else { 0 };
             notices.found.retain(|notice| self.is_ours(&notice.event));
-            let next = place.then(notices.next.take());
-            looks.push((std::mem::replace(&mut place, next), notices));
+            let next = position.then(notices.next.take());
+            batches.push((std::mem::replace(&mut position, next), notices));
         }
-        Ok((looks, place))
+        Ok((batches, position))
     }
 }
 
 impl Task<'_> {
     fn count(&self, outcome: &'static str, count: usize) {
-        self.service.metrics.outlets.push.add(self.name, outcome, count);
+        self.service.metrics.outbound.push.add(self.name, outcome, count);
     }
 
     fn dropped(&self, count: usize, why: &str) {
@@ -203,7 +204,7 @@ impl Task<'_> {
 
     /// Resumes from the previous leader's progress.
     async fn resume(&mut self) -> Result<(), ErrorBody> {
-        self.service.refreshed(false).await?;
+        self.service.read_barrier().await?;
         let position = self.hook()?.next;
         self.saved =
             settings::read(self.service, MetadataKey::WebhookBacklog(self.id.clone())).await?;
@@ -213,27 +214,27 @@ impl Task<'_> {
         for (seq, user) in std::mem::take(&mut self.read.unfinished) {
             let reader = self.reader()?;
             let found = self.service.reads.view(move |view| reader.again(view, seq, &user)).await?;
-            // Without space in the note, both kinds of conversations would be read again from here.
+            // Without space in the record, both kinds of conversations would be read again from here.
             let is_large = found.first().is_some_and(|notice| {
-                self.service.reads.look(|view| Ok(view.has_stream(&notice.conversation)))
+                self.service.reads.read_inline(|view| Ok(view.has_stream(&notice.conversation)))
                     == Ok(true)
             });
-            self.enqueue(found, &Place::at(seq), is_large);
+            self.enqueue(found, &ScanPosition::at(seq), is_large);
         }
         Ok(())
     }
 
-    fn enqueue(&mut self, notices: Vec<Notice>, place: &Place, is_large: bool) {
+    fn enqueue(&mut self, notices: Vec<Notice>, position: &ScanPosition, is_large: bool) {
         let now_ms = self.service.cluster.unix_ms();
         for Notice { user, device, conversation, event, .. } in notices {
             let at_ms = event["at_ms"].as_u64().unwrap_or(now_ms);
-            let about = Subject::Message { place: place.clone(), is_large };
+            let subject = Subject::Message { position: position.clone(), is_large };
             if now_ms.saturating_sub(at_ms) > MAX_PUSH_AGE_MS {
                 self.dropped(1, "a notification was older than an hour");
                 continue;
             }
             let to = (user, device);
-            if self.queue.push(to.clone(), Job { conversation, at_ms, about }) {
+            if self.queue.push(to.clone(), Job { conversation, at_ms, subject }) {
                 self.count("collapsed", 1);
             }
             self.queue.set_token(to, event["token"].as_str().unwrap_or_default());
@@ -247,36 +248,41 @@ impl Task<'_> {
             return Ok(false);
         }
         if self.queue.ready() < READY.0 {
-            let (reader, place) = (self.reader()?, self.read.small.clone());
-            let look = self.service.reads.view(move |view| {
+            let (reader, position) = (self.reader()?, self.read.small.clone());
+            let read = self.service.reads.view(move |view| {
                 // The feed may have been trimmed while the sender was paused.
-                let place = place.max(Place::at(view.queue_bounds(&UserId::feed())?.head));
-                let last = push::due(view, place.seq - 1, MAX_SCANS, reader.now_ms)?;
-                reader.read(view, place, last, false)
+                let position =
+                    position.max(ScanPosition::at(view.queue_bounds(&UserId::feed())?.head));
+                let last = push::due(view, position.seq - 1, MAX_SCANS, reader.now_ms)?;
+                reader.read(view, position, last, false)
             });
-            let (looks, next) = look.await?;
+            let (notices, next) = read.await?;
             self.read.small = next;
-            self.take_in(looks, false);
+            self.enqueue_notices(notices, false);
         }
         if self.read.large.seq <= self.last_large && self.queue.ready() < READY.1 {
-            let (reader, place, last) = (self.reader()?, self.read.large.clone(), self.last_large);
-            let (looks, next) =
-                self.service.reads.view(move |view| reader.read(view, place, last, true)).await?;
+            let (reader, position, last) =
+                (self.reader()?, self.read.large.clone(), self.last_large);
+            let (notices, next) = self
+                .service
+                .reads
+                .view(move |view| reader.read(view, position, last, true))
+                .await?;
             self.read.large = next;
-            self.take_in(looks, true);
+            self.enqueue_notices(notices, true);
         }
         if self.read.large.seq > self.last_large {
-            self.read.large = self.read.large.clone().max(Place::at(self.read.small.seq));
+            self.read.large = self.read.large.clone().max(ScanPosition::at(self.read.small.seq));
         }
         Ok(self.read != before)
     }
 
-    fn take_in(&mut self, looks: Vec<(Place, Notices)>, is_large: bool) {
-        for (place, Notices { found, lowered, is_large: was_skipped, .. }) in looks {
+    fn enqueue_notices(&mut self, notices: Vec<(ScanPosition, Notices)>, is_large: bool) {
+        for (position, Notices { found, lowered, is_large: was_skipped, .. }) in notices {
             if was_skipped {
-                self.last_large = place.seq;
+                self.last_large = position.seq;
             }
-            self.enqueue(found, &place, is_large);
+            self.enqueue(found, &position, is_large);
             if self.has_badges() {
                 lowered.into_iter().for_each(|(user, at_ms)| self.badges.check_after(user, at_ms));
             }
@@ -295,7 +301,7 @@ impl Task<'_> {
                     (text("user").parse(), text("device").parse(), text("conversation").parse())
                 {
                     let (to, token): (To, _) = ((user, device), text("token"));
-                    let job = Job { conversation, at_ms, about: Subject::Badge(event) };
+                    let job = Job { conversation, at_ms, subject: Subject::Badge(event) };
                     self.queue.push(to.clone(), job);
                     self.queue.set_token(to, &token);
                 }
@@ -305,17 +311,17 @@ impl Task<'_> {
         self.badges.sweep(self.service, self.id).await
     }
 
-    /// Starts as many requests as may be under way; says whether there were any.
+    /// Starts requests up to the concurrency limit. Returns whether it started any.
     async fn start_requests(&mut self) -> bool {
         let now = Instant::now();
-        let young = self.flying.values().filter(|(_, began)| now - *began < SLOW).count();
-        let places = FLYING.0.min(FIRST + self.ended + self.flying.len() - young);
-        let space = places.saturating_sub(young).min(FLYING.1 - self.flying.len());
-        // Devices that have failed get half of the places at most.
-        let retries = if self.flying.len() < FLYING.1 / 2 { space / 2 } else { 0 };
+        let young = self.in_flight.values().filter(|(_, began)| now - *began < SLOW).count();
+        let slots = MAX_IN_FLIGHT.0.min(FIRST + self.ended + self.in_flight.len() - young);
+        let space = slots.saturating_sub(young).min(MAX_IN_FLIGHT.1 - self.in_flight.len());
+        // Devices that have failed get half of the slots at most.
+        let retries = if self.in_flight.len() < MAX_IN_FLIGHT.1 / 2 { space / 2 } else { 0 };
         let taken: Vec<_> = (0..space).map_while(|n| self.queue.take(now, n < retries)).collect();
         if taken.is_empty() {
-            if self.flying.is_empty() {
+            if self.in_flight.is_empty() {
                 self.ended = 0;
             }
             return false;
@@ -334,7 +340,7 @@ impl Task<'_> {
             let request = self.requests.spawn(async move {
                 attempt::make(&service, (&name, &transport), (device, &token), &notification).await
             });
-            self.flying.insert(request.id(), (to, Instant::now()));
+            self.in_flight.insert(request.id(), (to, Instant::now()));
         }
         true
     }
@@ -346,21 +352,21 @@ impl Task<'_> {
     ) -> Result<HashMap<To, (String, Notification)>, ErrorBody> {
         let (reader, policy) = (self.reader()?, active::load(self.service)?.policies.push_tokens);
         let now_ms = reader.now_ms;
-        let look = self.service.reads.view(move |view| {
+        let read = self.service.reads.view(move |view| {
             let (mut notices, mut updates) = (Vec::new(), Vec::new());
             for ((user, device), job) in jobs {
-                match job.about {
-                    Subject::Message { place, .. } => {
-                        let found = reader.again(view, place.seq, &user)?;
+                match job.subject {
+                    Subject::Message { position, .. } => {
+                        let found = reader.again(view, position.seq, &user)?;
                         notices.extend(found.into_iter().find(|notice| notice.device == device));
                     }
                     Subject::Badge(mut event) => {
-                        let Some(note) =
-                            view.note(&MetadataKey::Device(user.clone(), device.clone()))?
+                        let Some(record) =
+                            view.metadata(&MetadataKey::Device(user.clone(), device.clone()))?
                         else {
                             continue;
                         };
-                        let token = PushToken::read(view, policy, (&user, &device), &note)?;
+                        let token = PushToken::read(view, policy, (&user, &device), &record)?;
                         if reader.is_ours(&event)
                             && token.is_some_and(|it| event["token"] == it.token.as_str())
                         {
@@ -372,13 +378,14 @@ impl Task<'_> {
             }
             Ok((notices, updates))
         });
-        let (notices, updates) = look.await?;
-        let about: Vec<_> = notices
+        let (notices, updates) = read.await?;
+        let subject: Vec<_> = notices
             .iter()
             .map(|it| ((it.user.clone(), it.device.clone()), it.expires_at_ms))
             .collect();
         let events = badges::show(self.service, self.id, notices, self.has_badges()).await?;
-        let all = about.into_iter().zip(events).map(|((to, ends_ms), event)| (to, ends_ms, event));
+        let all =
+            subject.into_iter().zip(events).map(|((to, ends_ms), event)| (to, ends_ms, event));
         let now_ms = self.service.cluster.unix_ms();
         let prepared = all.chain(updates).map(|(to, ends_ms, event)| {
             let token = event["token"].as_str().unwrap_or_default().to_owned();
@@ -404,8 +411,8 @@ impl Task<'_> {
         while let Some(joined) = ended.take().or_else(|| self.requests.try_join_next_with_id()) {
             let (id, result) = joined
                 .unwrap_or_else(|why| (why.id(), Err("the request was aborted".to_owned().into())));
-            let Some((to, _)) = self.flying.remove(&id) else { continue };
-            self.ended = FLYING.0.min(self.ended + 1);
+            let Some((to, _)) = self.in_flight.remove(&id) else { continue };
+            self.ended = MAX_IN_FLIGHT.0.min(self.ended + 1);
             match result {
                 Ok(()) | Err(Failure::Refused(_) | Failure::Dead(..)) => {
                     let merged = self.queue.sent(to, Instant::now());
@@ -426,10 +433,10 @@ impl Task<'_> {
             let why = "notifications waited for an hour, or too many waited";
             self.dropped(count, why);
         }
-        self.service.metrics.outlets.waiting(self.name).set(self.queue.len() as u64);
+        self.service.metrics.outbound.waiting(self.name).set(self.queue.len() as u64);
         let progress = Progress::of(self.read.small.clone(), self.read.large.clone(), &self.queue);
         let (position, hook) = (progress.position(), self.hook()?);
-        // The position first: without a note, the next leader repeats all since.
+        // The position first: without a progress record, the next leader repeats all since.
         if position > hook.next || hook.taken < hook.next {
             // A webhook's `next` is its call under way. Here all up to it is done, and `taken` follows a step later.
             let (id, next) = (self.id.clone(), position.max(hook.next));
@@ -437,15 +444,15 @@ impl Task<'_> {
             let done = self.service.propose(command, self.service.deadline()).await;
             done.map_err(|why| submit_error(&why))?;
         }
-        let note = Some(progress).filter(|it| *it != Progress::after(position));
-        if note != self.saved {
+        let record = Some(progress).filter(|it| *it != Progress::after(position));
+        if record != self.saved {
             settings::keep(
                 self.service,
                 MetadataKey::WebhookBacklog(self.id.clone()),
-                note.as_ref(),
+                record.as_ref(),
             )
             .await?;
-            self.saved = note;
+            self.saved = record;
         }
         Ok(())
     }

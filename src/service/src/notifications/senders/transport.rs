@@ -82,7 +82,7 @@ pub(super) fn problem(answer: &Answer, code: &str) -> Problem {
     problem
 }
 
-/// What a response means at all three services.
+/// Classifies a response from any of the three services.
 pub(super) fn judge(answer: &Answer, code: &str) -> Result<(), Failure> {
     if answer.status.is_success() {
         return Ok(());

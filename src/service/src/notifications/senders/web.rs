@@ -30,12 +30,12 @@ pub(super) const HOSTS: [&str; 5] = [
     "*.push.apple.com",
     "*.notify.windows.com",
 ];
-/// What fits in one record of 4,096 bytes.
+/// The largest payload of one 4,096-byte record.
 const MAX_PAYLOAD_BYTES: usize = 3_993;
 const RECORD_BYTES: u32 = 4_096;
 /// How long a VAPID token is valid, in seconds. It is used for half of that; Apple wants a new one at most hourly.
 const VAPID_S: u64 = 12 * 60 * 60;
-/// Most origins whose tokens are kept.
+/// Maximum origins whose tokens are kept.
 const MAX_ORIGINS: usize = 1_024;
 
 /// A browser's `PushSubscription`.

@@ -133,7 +133,7 @@ impl Check<'_> {
             return Ok(Vec::new());
         };
         match policy.authorize(service, &settings.policies, &origin.user).await {
-            // What was done already is answered as before, whatever has changed since.
+            // A retry of a completed request gets its original response, regardless of later changes.
             Err(_) if service.is_retry(&origin.user, row).await? => Ok(Vec::new()),
             result => result,
         }
