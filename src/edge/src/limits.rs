@@ -2,7 +2,7 @@
 
 /// Longest request line with its headers, in bytes.
 pub const MAX_HEAD_BYTES: usize = 64 * 1024;
-/// Most headers of a request.
+/// Maximum headers of a request.
 pub const MAX_HEADERS: usize = 100;
 /// Longest request body, in bytes. The longest message in its longest JSON form fits, as it does in a frame.
 pub const MAX_REQUEST_BODY_BYTES: usize = roost_protocol::limits::MAX_FRAME_BYTES;

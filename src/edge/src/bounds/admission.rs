@@ -1,37 +1,37 @@
 //! Connection limits.
 //!
 //! Every connection holds a slot for its lifetime, so the limits hold whatever clients do, and shutdown can wait for the
-//! last one. A TCP client starts in an arrival slot (`door`), and needs an HTTP slot for a request or a WebSocket slot
+//! last one. A TCP client starts in an arrival slot (`accepted`), and needs an HTTP slot for a request or a WebSocket slot
 //! for a session.
 
 use std::net::IpAddr;
 
-use super::places::{Origin, Place, Places};
+use super::places::{Origin, Slot, SlotPool};
 use crate::EdgeOptions;
 
 /// This node's slot pools.
 #[derive(Debug)]
 pub(crate) struct Gate {
     /// TCP connections that have no other slot yet.
-    pub(crate) door: Places,
+    pub(crate) accepted: SlotPool,
     /// HTTP connections that are not sessions.
-    pub(crate) http: Places,
-    websockets: Places,
-    quic: Places,
-    sessions: Places,
-    handshakes: Places,
+    pub(crate) http: SlotPool,
+    websockets: SlotPool,
+    quic: SlotPool,
+    sessions: SlotPool,
+    handshakes: SlotPool,
     spare_loopback: bool,
 }
 
 impl Gate {
     pub(crate) fn new(options: &EdgeOptions) -> Self {
         Self {
-            door: Places::new(options.max_arrivals),
-            http: Places::new(options.max_http_connections),
-            websockets: Places::new(options.max_websockets),
-            quic: Places::new(options.max_quic_sessions),
-            sessions: Places::new(options.max_sessions),
-            handshakes: Places::new(options.max_handshakes),
+            accepted: SlotPool::new(options.max_arrivals),
+            http: SlotPool::new(options.max_http_connections),
+            websockets: SlotPool::new(options.max_websockets),
+            quic: SlotPool::new(options.max_quic_sessions),
+            sessions: SlotPool::new(options.max_sessions),
+            handshakes: SlotPool::new(options.max_handshakes),
             spare_loopback: options.spare_loopback,
         }
     }
@@ -42,35 +42,35 @@ impl Gate {
     }
 
     /// Takes a session slot, if one is free.
-    pub(crate) fn session(&self, origin: Origin) -> Option<Place> {
+    pub(crate) fn session(&self, origin: Origin) -> Option<Slot> {
         self.sessions.try_take(origin)
     }
 
     /// Takes the slots of a WebSocket session, if they are free.
-    pub(crate) fn websocket(&self, origin: Origin) -> Option<(Place, Place)> {
+    pub(crate) fn websocket(&self, origin: Origin) -> Option<(Slot, Slot)> {
         Some((self.websockets.try_take(origin)?, self.sessions.try_take(origin)?))
     }
 
     /// Takes the slots of a QUIC session, if they are free.
-    pub(crate) fn quic(&self, origin: Origin) -> Option<(Place, Place)> {
+    pub(crate) fn quic(&self, origin: Origin) -> Option<(Slot, Slot)> {
         Some((self.quic.try_take(origin)?, self.sessions.try_take(origin)?))
     }
 
     /// Takes a QUIC handshake slot, if one is free.
-    pub(crate) fn handshake(&self, origin: Origin) -> Option<Place> {
+    pub(crate) fn handshake(&self, origin: Origin) -> Option<Slot> {
         self.handshakes.try_take(origin)
     }
 
-    /// Whether so many handshakes are under way that clients must prove their address.
+    /// Whether enough handshakes are in progress to require address validation.
     pub(crate) fn handshakes_crowded(&self) -> bool {
         self.handshakes.crowded()
     }
 
     /// Waits until all slots are released.
     pub(crate) async fn all_gone(&self) {
-        let all = [&self.handshakes, &self.door, &self.http, &self.websockets, &self.sessions];
-        for places in all {
-            places.all_gone().await;
+        let all = [&self.handshakes, &self.accepted, &self.http, &self.websockets, &self.sessions];
+        for slots in all {
+            slots.all_gone().await;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Whether so many sessions are active that it pays to hold acknowledgements and writes back, and until when.
+//! Detects when enough sessions are active to make delaying acknowledgements and writes worthwhile.
 //!
 //! Sessions are counted, not frames: a few clients never wait, however fast they are.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// With so many sessions written to in a period, a node is busy until the next one ends.
+/// With this many sessions written to in a period, a node is busy until the next one ends.
 pub(crate) const BUSY_SESSIONS: u32 = 16;
 /// The time for which active sessions are counted.
 const PERIOD_MS: u64 = 50;

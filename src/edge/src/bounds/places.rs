@@ -42,7 +42,7 @@ impl Origin {
 
 /// A pool of slots. Clones share it.
 #[derive(Debug, Clone)]
-pub(crate) struct Places(Arc<Inner>);
+pub(crate) struct SlotPool(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
@@ -50,18 +50,18 @@ struct Inner {
     all: usize,
     taken: Mutex<HashMap<IpAddr, usize>>,
     /// Wakes one idle holder.
-    wanted: Arc<Notify>,
+    requested: Arc<Notify>,
 }
 
 /// A slot, released on drop.
 #[derive(Debug)]
-pub(crate) struct Place {
-    places: Places,
+pub(crate) struct Slot {
+    pool: SlotPool,
     origin: Origin,
     _permit: OwnedSemaphorePermit,
 }
 
-impl Places {
+impl SlotPool {
     pub(crate) fn new(count: usize) -> Self {
         // Capped at what one call can acquire.
         let all = count.min(Semaphore::MAX_PERMITS).min(u32::MAX as usize);
@@ -69,27 +69,27 @@ impl Places {
             free: Arc::new(Semaphore::new(all)),
             all,
             taken: Mutex::default(),
-            wanted: Arc::default(),
+            requested: Arc::default(),
         }))
     }
 
     /// Takes a slot, if one is available to this origin now.
-    pub(crate) fn try_take(&self, origin: Origin) -> Option<Place> {
-        self.give(Arc::clone(&self.0.free).try_acquire_owned().ok()?, origin)
+    pub(crate) fn try_take(&self, origin: Origin) -> Option<Slot> {
+        self.assign(Arc::clone(&self.0.free).try_acquire_owned().ok()?, origin)
     }
 
     /// Waits for a slot, with a timeout.
-    pub(crate) async fn take(&self, origin: Origin, max_wait: Duration) -> Option<Place> {
-        let permit = timeout(max_wait, self.vacancy()).await.ok()?;
-        self.give(permit, origin)
+    pub(crate) async fn take(&self, origin: Origin, max_wait: Duration) -> Option<Slot> {
+        let permit = timeout(max_wait, self.free_slot()).await.ok()?;
+        self.assign(permit, origin)
     }
 
     /// Waits for a free slot, before the client's origin is known.
-    pub(crate) async fn vacancy(&self) -> OwnedSemaphorePermit {
+    pub(crate) async fn free_slot(&self) -> OwnedSemaphorePermit {
         let mut vacancy = pin!(Arc::clone(&self.0.free).acquire_owned());
         loop {
             if self.none_free() {
-                self.0.wanted.notify_one();
+                self.0.requested.notify_one();
             }
             if let Ok(permit) = timeout(RETRY_INTERVAL, vacancy.as_mut()).await {
                 return permit.expect("the semaphore is never closed");
@@ -98,7 +98,7 @@ impl Places {
     }
 
     /// Assigns a free slot, unless the origin has reached its limit.
-    pub(crate) fn give(&self, permit: OwnedSemaphorePermit, origin: Origin) -> Option<Place> {
+    pub(crate) fn assign(&self, permit: OwnedSemaphorePermit, origin: Origin) -> Option<Slot> {
         if let Origin::Address(address) = origin {
             let scarce = self.0.free.available_permits() < self.0.all / 4;
             let mut taken = self.0.taken.lock();
@@ -108,7 +108,7 @@ impl Places {
             }
             taken.insert(address, own + 1);
         }
-        Some(Place { places: self.clone(), origin, _permit: permit })
+        Some(Slot { pool: self.clone(), origin, _permit: permit })
     }
 
     fn none_free(&self) -> bool {
@@ -127,23 +127,23 @@ impl Places {
     }
 }
 
-impl Place {
+impl Slot {
     /// Ready when a slot is requested and this holder has been idle the longest. The requester may have found another
-    /// since: check [`Place::is_scarce`].
-    pub(crate) fn wanted(&self) -> OwnedNotified {
-        Arc::clone(&self.places.0.wanted).notified_owned()
+    /// since: check [`Slot::is_exhausted`].
+    pub(crate) fn requested(&self) -> OwnedNotified {
+        Arc::clone(&self.pool.0.requested).notified_owned()
     }
 
     /// Whether no other slot is free.
-    pub(crate) fn is_scarce(&self) -> bool {
-        self.places.none_free()
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.pool.none_free()
     }
 }
 
-impl Drop for Place {
+impl Drop for Slot {
     fn drop(&mut self) {
         let Origin::Address(address) = self.origin else { return };
-        let mut taken = self.places.0.taken.lock();
+        let mut taken = self.pool.0.taken.lock();
         match taken.get_mut(&address) {
             Some(own) if *own > 1 => *own -= 1,
             _ => drop(taken.remove(&address)),
@@ -160,9 +160,9 @@ mod tests {
     }
 
     #[test]
-    fn one_address_leaves_places_for_others() {
-        let places = Places::new(16);
-        let take = |origin| places.try_take(from(origin));
+    fn one_address_leaves_slots_for_others() {
+        let slots = SlotPool::new(16);
+        let take = |origin| slots.try_take(from(origin));
         let mut greedy: Vec<_> = std::iter::from_fn(|| take("192.0.2.1")).collect();
         assert_eq!(greedy.len(), 12);
         let others: Vec<_> = std::iter::from_fn(|| take("192.0.2.2")).collect();
@@ -171,13 +171,13 @@ mod tests {
         greedy.clear();
         assert!(take("192.0.2.1").is_some());
         drop(others);
-        assert!(places.0.taken.lock().is_empty(), "nothing is kept of who has gone");
+        assert!(slots.0.taken.lock().is_empty(), "nothing is kept of who has gone");
     }
 
     #[test]
-    fn whoever_is_on_this_machine_may_take_all() {
-        let places = Places::new(16);
-        let all: Vec<_> = std::iter::from_fn(|| places.try_take(from("127.0.0.1"))).collect();
+    fn loopback_clients_may_take_all_slots() {
+        let slots = SlotPool::new(16);
+        let all: Vec<_> = std::iter::from_fn(|| slots.try_take(from("127.0.0.1"))).collect();
         assert_eq!(all.len(), 16);
     }
 
@@ -191,15 +191,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_gets_the_place_of_one_who_can_do_without_it() {
-        let places = Places::new(1);
-        let idle = places.try_take(Origin::Free).unwrap();
-        assert!(places.take(Origin::Free, Duration::from_millis(1)).await.is_none());
+    async fn a_waiting_client_gets_the_slot_of_an_idle_one() {
+        let slots = SlotPool::new(1);
+        let idle = slots.try_take(Origin::Free).unwrap();
+        assert!(slots.take(Origin::Free, Duration::from_millis(1)).await.is_none());
         let leaving = async {
-            idle.wanted().await;
+            idle.requested().await;
             drop(idle);
         };
-        let (taken, ()) = tokio::join!(places.take(Origin::Free, Duration::from_secs(9)), leaving);
+        let (taken, ()) = tokio::join!(slots.take(Origin::Free, Duration::from_secs(9)), leaving);
         assert!(taken.is_some());
     }
 }

@@ -51,8 +51,8 @@ impl UnsentBytes {
         }
     }
 
-    /// How many this connection may leave unsent now.
-    pub(crate) fn room(&self) -> usize {
+    /// This connection's current limit of unsent bytes.
+    pub(crate) fn capacity(&self) -> usize {
         match self.all.bytes.load(Ordering::Relaxed) < self.all.max {
             true => MAX_QUEUED_BYTES,
             false => TIGHT_BYTES,
@@ -75,11 +75,11 @@ mod tests {
         let unsent = Unsent::within(1_000);
         let (mut greedy, other) = (unsent.share(), unsent.share());
         greedy.set(1_000);
-        assert_eq!(other.room(), TIGHT_BYTES);
+        assert_eq!(other.capacity(), TIGHT_BYTES);
         greedy.set(999);
-        assert_eq!(other.room(), MAX_QUEUED_BYTES);
+        assert_eq!(other.capacity(), MAX_QUEUED_BYTES);
         greedy.set(1_000);
         drop(greedy);
-        assert_eq!(other.room(), MAX_QUEUED_BYTES);
+        assert_eq!(other.capacity(), MAX_QUEUED_BYTES);
     }
 }

@@ -95,7 +95,7 @@ async fn part(
     State(context): State<Arc<Context>>,
     By(by): By<Admin>,
     Path(name): Path<String>,
-    Params(wanted): Params<PartChecksum>,
+    Params(request): Params<PartChecksum>,
 ) -> Result<Response, ApiError> {
-    Ok(([(CONTENT_TYPE, FILE)], context.backup_part(&by, &name, &wanted).await?).into_response())
+    Ok(([(CONTENT_TYPE, FILE)], context.backup_part(&by, &name, &request).await?).into_response())
 }

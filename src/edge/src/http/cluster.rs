@@ -70,9 +70,9 @@ pub(super) fn routes() -> Vec<Route> {
 async fn add_node(
     State(context): State<Arc<Context>>,
     By(by): By<Admin>,
-    JsonBody(wanted): JsonBody<NewNode>,
+    JsonBody(request): JsonBody<NewNode>,
 ) -> Result<(StatusCode, Json<NodeAdded>), ApiError> {
-    let added = context.add_node(&by, wanted).await?;
+    let added = context.add_node(&by, request).await?;
     Ok((if added.is_done() { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(added)))
 }
 
@@ -80,9 +80,9 @@ async fn move_node(
     State(context): State<Arc<Context>>,
     By(by): By<Admin>,
     Path(id): Path<String>,
-    JsonBody(wanted): JsonBody<NodeAddress>,
+    JsonBody(request): JsonBody<NodeAddress>,
 ) -> Result<Json<NodeMoved>, ApiError> {
-    Ok(Json(context.move_node(&by, node_id(&id)?, wanted).await?))
+    Ok(Json(context.move_node(&by, node_id(&id)?, request).await?))
 }
 
 async fn remove_node(

@@ -139,9 +139,9 @@ fn created(duplicate: bool) -> StatusCode {
 async fn create(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
-    JsonBody(wanted): JsonBody<NewConversation>,
+    JsonBody(request): JsonBody<NewConversation>,
 ) -> Result<(StatusCode, Json<Created>), ApiError> {
-    let made = context.create_conversation(&by, wanted).await?;
+    let made = context.create_conversation(&by, request).await?;
     Ok((created(made.duplicate), Json(made)))
 }
 
@@ -149,17 +149,17 @@ async fn mute(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
     Path((id, user)): Path<(String, String)>,
-    JsonBody(wanted): JsonBody<NewMute>,
+    JsonBody(request): JsonBody<NewMute>,
 ) -> Result<Json<Done>, ApiError> {
-    Ok(Json(context.set_mute(&by, &id, &user, Some(wanted)).await?))
+    Ok(Json(context.set_mute(&by, &id, &user, Some(request)).await?))
 }
 
 async fn send(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
     Path(id): Path<String>,
-    JsonBody(wanted): JsonBody<SendRequest>,
+    JsonBody(request): JsonBody<SendRequest>,
 ) -> Result<(StatusCode, Json<Sent>), ApiError> {
-    let sent = context.send_message(&by, &id, wanted).await?;
+    let sent = context.send_message(&by, &id, request).await?;
     Ok((created(sent.duplicate), Json(sent)))
 }

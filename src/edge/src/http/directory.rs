@@ -1,4 +1,4 @@
-//! Lists of all users and conversations, and who is online.
+//! Routes that list users, conversations and online users.
 
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::directory::{PRESENCE_PATH, USER_PRESENCE_PATH, USERS_PATH};

@@ -44,8 +44,8 @@ pub(super) fn routes() -> Vec<Route> {
 async fn set(
     State(context): State<Arc<Context>>,
     By(by): By<Admin>,
-    JsonBody(wanted): JsonBody<NewFilter>,
+    JsonBody(request): JsonBody<NewFilter>,
 ) -> Result<(StatusCode, Json<FilterSet>), ApiError> {
-    let set = context.set_filter(&by, wanted).await?;
+    let set = context.set_filter(&by, request).await?;
     Ok((if set.secret.is_some() { StatusCode::CREATED } else { StatusCode::OK }, Json(set)))
 }

@@ -68,16 +68,17 @@ async fn check(
     headers: &HeaderMap,
 ) -> Result<Authenticated, ApiError> {
     let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
-    let token =
-        headers
-            .get(AUTHORIZATION)
-            .and_then(|value| value.to_str().ok())
-            .and_then(bearer)
-            .ok_or_else(|| unauthorized(format!("{} Bearer token is required", whose(needed))))?;
+    let token = headers
+        .get(AUTHORIZATION)
+        .and_then(|value| value.to_str().ok())
+        .and_then(bearer)
+        .ok_or_else(|| {
+        unauthorized(format!("{} Bearer token is required", role_name(needed)))
+    })?;
     Ok(context.authenticate(token, needed).await?)
 }
 
-fn whose(rights: Rights) -> &'static str {
+fn role_name(rights: Rights) -> &'static str {
     match rights {
         Rights::User => "a",
         Rights::Backend | Rights::Admin => "an administrator's",

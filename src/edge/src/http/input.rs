@@ -205,8 +205,8 @@ mod tests {
             ("{hunter2}", "not valid JSON (line 1, column 2)"),
             (r#"{"secret": 1} hunter2"#, "trailing data"),
         ] {
-            let said = format!("{:?}", parse::<Sample>(json.as_bytes(), &Unknown::default()));
-            assert!(said.contains(named) && !said.contains("hunter2"), "{json}: {said}");
+            let text = format!("{:?}", parse::<Sample>(json.as_bytes(), &Unknown::default()));
+            assert!(text.contains(named) && !text.contains("hunter2"), "{json}: {text}");
         }
     }
 }

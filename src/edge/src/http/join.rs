@@ -1,4 +1,4 @@
-//! What invited nodes request. These routes need no token.
+//! Routes for invited nodes. They need no token.
 
 use std::sync::Arc;
 
@@ -41,9 +41,9 @@ async fn authority(State(context): State<Arc<Context>>) -> Result<Response, ApiE
 
 async fn join(
     State(context): State<Arc<Context>>,
-    JsonBody(wanted): JsonBody<JoinRequest>,
+    JsonBody(request): JsonBody<JoinRequest>,
 ) -> Result<(StatusCode, Json<JoinResponse>), ApiError> {
-    let response = context.join(wanted).await?;
+    let response = context.join(request).await?;
     let waits = matches!(response, JoinResponse::Added(added) if !added.is_done());
     Ok((if waits { StatusCode::ACCEPTED } else { StatusCode::OK }, Json(response)))
 }

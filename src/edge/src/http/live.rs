@@ -23,7 +23,7 @@ use crate::Context;
 use crate::http::ApiError;
 use crate::limits::MAX_FEED_MESSAGE_BYTES;
 use crate::listeners::wire::Wire;
-use crate::listeners::ws::{shake_hands, taken_over};
+use crate::listeners::ws::{accept_handshake, into_stream};
 
 /// Idle time after which the current cursor is sent as a heartbeat.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
@@ -38,17 +38,17 @@ pub(crate) async fn follow(
     mut request: Request,
     mut reader: FeedReader,
 ) -> Result<Response, ApiError> {
-    let (response, places) = match shake_hands(&context, &request) {
+    let (response, slots) = match accept_handshake(&context, &request) {
         Ok(begun) => begun,
         Err(refusal) => return Ok(refusal.into_response()),
     };
     let first = context.read_feed(&mut reader, Duration::ZERO).await?;
     let upgraded = hyper::upgrade::on(&mut request);
     host::spawn(async move {
-        if let Some((stream, read)) = taken_over(&context, upgraded).await {
+        if let Some((stream, read)) = into_stream(&context, upgraded).await {
             serve(&context, stream, read.into(), first, reader).await;
         }
-        drop(places);
+        drop(slots);
     });
     Ok(response)
 }
@@ -66,7 +66,7 @@ async fn serve(
     let socket = Socket::from_partially_read(stream, read, Role::Server, Some(config)).await;
     let (mut to, mut from) = socket.split();
     let goodbye = tokio::select! {
-        why = tell(context, &mut to, first, reader) => why.ok(),
+        why = send_pages(context, &mut to, first, reader) => why.ok(),
         () = listen(&mut from, context.options.idle_timeout) => None,
         () = context.stopping() => Some(close(CloseCode::Away, "this node is shutting down")),
     };
@@ -82,7 +82,7 @@ async fn serve(
 }
 
 /// Sends pages until the stream ends; returns why.
-async fn tell(
+async fn send_pages(
     context: &Context,
     to: &mut SplitSink<Socket, Message>,
     first: EventsPage,
@@ -117,8 +117,8 @@ fn close(code: CloseCode, reason: &'static str) -> CloseFrame {
 
 /// Reads from the backend until it disconnects or times out.
 async fn listen(from: &mut SplitStream<Socket>, max_silence: Duration) {
-    while let Ok(Some(Ok(heard))) = timeout(max_silence, from.next()).await {
-        if heard.is_close() {
+    while let Ok(Some(Ok(received))) = timeout(max_silence, from.next()).await {
+        if received.is_close() {
             return;
         }
     }

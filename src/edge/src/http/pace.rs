@@ -50,7 +50,7 @@ impl Pace {
         *self.0.lock() = (phase, Instant::now());
     }
 
-    /// Says whether the next answer is a file, for which slower progress is enough.
+    /// Sets whether the next response is a file, which may progress more slowly.
     pub(super) fn set_transfer(&self, is_transfer: bool) {
         self.1.store(is_transfer, Ordering::Relaxed);
     }
@@ -99,9 +99,9 @@ impl AsyncRead for Paced {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        room: &mut ReadBuf<'_>,
+        buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        ready!(Pin::new(&mut self.stream).poll_read(cx, room))?;
+        ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
         self.pace.step(Phase::Idle, Phase::Asking);
         Poll::Ready(Ok(()))
     }

@@ -1,4 +1,4 @@
-//! The policies on what users may do.
+//! Routes for the cluster's user policies.
 
 use roost_api::policies::POLICIES_PATH;
 

@@ -74,7 +74,7 @@ async fn set_one(
     By(by): By<Admin>,
     Path(user): Path<String>,
     IfMatch(expected): IfMatch,
-    JsonBody(wanted): JsonBody<QueueLimits>,
+    JsonBody(request): JsonBody<QueueLimits>,
 ) -> Result<WithETag<QueueLimits>, ApiError> {
-    Ok(WithETag(context.set_queue_limits(&by, Some(&user), &expected, wanted).await?))
+    Ok(WithETag(context.set_queue_limits(&by, Some(&user), &expected, request).await?))
 }

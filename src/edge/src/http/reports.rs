@@ -1,4 +1,4 @@
-//! What users have reported, for moderators.
+//! Routes for moderating user reports.
 
 use roost_api::reports::{REPORT_PATH, REPORTS_PATH};
 

@@ -25,7 +25,7 @@ use super::ApiError;
 use super::input::Path;
 use crate::Context;
 
-/// What a route takes and returns.
+/// A route's request and response schemas.
 #[derive(Default)]
 pub(crate) struct Shape {
     /// Query parameters and headers.
@@ -223,12 +223,12 @@ impl Route {
         Self { is_read: false, ..self }
     }
 
-    /// What it does, in one line.
+    /// Sets the one-line summary.
     pub(crate) fn summary(self, summary: &'static str) -> Self {
         Self { summary, ..self }
     }
 
-    /// What else a caller should know.
+    /// Sets the operation's long description.
     pub(crate) fn details(self, details: &'static str) -> Self {
         Self { details: Some(details), ..self }
     }

@@ -20,7 +20,7 @@ use tracing::Instrument as _;
 
 use super::pace::{Pace, Paced};
 use super::router;
-use super::visit::{Visit, Visitor, Watch};
+use super::visit::{ClientInfo, HttpClient, Watch};
 use crate::Context;
 use crate::limits::{MAX_HEAD_BYTES, MAX_HEADERS};
 use crate::listeners::client_span;
@@ -36,15 +36,15 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
     loop {
         let arriving = async {
             // Reserve a slot before accepting, so that excess clients wait in the listen backlog.
-            let place = context.gate.door.vacancy().await;
-            (place, listener.accept().await)
+            let slot = context.gate.accepted.free_slot().await;
+            (slot, listener.accept().await)
         };
-        let (place, accepted) = jobs::idle(arriving).await;
+        let (slot, accepted) = jobs::idle(arriving).await;
         match accepted {
             Ok((stream, address)) => {
                 refused = false;
                 let origin = context.gate.origin(address.ip());
-                let Some(place) = context.gate.door.give(place, origin) else {
+                let Some(slot) = context.gate.accepted.assign(slot, origin) else {
                     context.metrics.refused.inc();
                     continue;
                 };
@@ -55,9 +55,9 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
                 let wire = Wire::new(prepared(stream), tls.clone(), secured.clone());
                 let stream = Paced::new(wire, pace.clone());
                 let context = Arc::clone(&context);
-                let visitor = Visitor { origin, secured, may_be_plain };
-                let visit = Visit::new(context, routes.clone(), visitor, place, pace);
-                tokio::spawn(connection(Arc::new(visit), stream).instrument(client_span()));
+                let client_info = ClientInfo { origin, secured, may_be_plain };
+                let client = HttpClient::new(context, routes.clone(), client_info, slot, pace);
+                tokio::spawn(connection(Arc::new(client), stream).instrument(client_span()));
             }
             Err(why) => {
                 // Once, not ten times a second.
@@ -82,10 +82,10 @@ fn prepared(stream: TcpStream) -> TcpStream {
     stream
 }
 
-async fn connection(visit: Arc<Visit>, stream: Paced) {
-    let mut watch = Watch::over(Arc::clone(&visit));
-    let context = Arc::clone(visit.context());
-    let service = service_fn(move |request| Arc::clone(&visit).answer(request));
+async fn connection(client: Arc<HttpClient>, stream: Paced) {
+    let mut watch = Watch::for_client(Arc::clone(&client));
+    let context = Arc::clone(client.context());
+    let service = service_fn(move |request| Arc::clone(&client).answer(request));
     let serving = http1::Builder::new()
         // `Watch` enforces this, separately from the idle timeout.
         .header_read_timeout(None)

@@ -33,7 +33,7 @@ impl<T: ToSchema> Describe for WithETag<T> {
     }
 }
 
-/// What a request's `If-Match` headers demand.
+/// A request's `If-Match` precondition.
 pub(super) struct IfMatch(pub(super) Precondition);
 
 impl<S: Sync> FromRequestParts<S> for IfMatch {

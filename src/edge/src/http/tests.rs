@@ -117,7 +117,7 @@ fn everything_that_is_referred_to_is_there() {
 }
 
 #[test]
-fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_back_ends() {
+fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_backends() {
     for route in routes() {
         let needed = match route.path {
             "/v1/ws" | "/v1/session" | "/v1/authority" | "/v1/join" | "/v1/logout" => None,

@@ -25,7 +25,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn create(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
-    JsonBody(wanted): JsonBody<NewToken>,
+    JsonBody(request): JsonBody<NewToken>,
 ) -> Result<(StatusCode, Json<Token>), ApiError> {
-    Ok((StatusCode::CREATED, Json(context.create_token(&by, &wanted).await?)))
+    Ok((StatusCode::CREATED, Json(context.create_token(&by, &request).await?)))
 }

@@ -1,4 +1,4 @@
-//! The spans of HTTP requests, which go on with the caller's trace (`traceparent`).
+//! Spans for HTTP requests, which continue the caller's trace (`traceparent`).
 
 use axum::extract::{MatchedPath, Request};
 use axum::middleware::Next;

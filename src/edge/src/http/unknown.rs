@@ -63,7 +63,7 @@ pub(super) async fn report(mut request: Request, next: Next) -> Response {
 }
 
 async fn with_warnings(response: Response, names: &[String]) -> Response {
-    // Only JSON that is in memory already has a place for them. Exports and backups stay streams.
+    // Only buffered JSON can carry them. Exports and backups remain streams.
     let is_json =
         response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
     if !is_json || response.body().size_hint().exact().is_none() {

@@ -1,4 +1,4 @@
-//! What a user has: a queue, conversations and devices. Also requests on a user's behalf.
+//! Routes for a user's queue, conversations and devices, and for requests on a user's behalf.
 
 use std::sync::Arc;
 

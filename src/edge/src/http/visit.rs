@@ -20,7 +20,7 @@ use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use roost_api::health::{LIVENESS_PATH, READINESS_PATH};
 use roost_protocol::{ErrorBody, ErrorCode, WEBSOCKET_PATH};
-use roost_service::limits::TRANSFER_PATIENCE;
+use roost_service::limits::TRANSFER_TIMEOUT;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, Sleep, sleep_until};
 
@@ -28,7 +28,7 @@ use super::ApiError;
 use super::files::Transfer;
 use super::pace::{Pace, Phase};
 use crate::Context;
-use crate::bounds::places::{Origin, Place};
+use crate::bounds::places::{Origin, Slot};
 use crate::limits::MAX_HEAD_BYTES;
 use crate::listeners::origin::{FORWARDED_PROTO, asked_for};
 use crate::listeners::wire::Secured;
@@ -46,7 +46,7 @@ const ARRIVAL_PATHS: [&str; 3] = [LIVENESS_PATH, READINESS_PATH, WEBSOCKET_PATH]
 pub(super) type Routes = TowerToHyperService<axum::Router>;
 
 /// A client's origin and transport security.
-pub(super) struct Visitor {
+pub(super) struct ClientInfo {
     pub(super) origin: Origin,
     pub(super) secured: Secured,
     /// Whether it may do without TLS.
@@ -54,30 +54,30 @@ pub(super) struct Visitor {
 }
 
 /// A client, as long as its connection speaks HTTP.
-pub(super) struct Visit {
+pub(super) struct HttpClient {
     context: Arc<Context>,
     routes: Routes,
-    visitor: Visitor,
+    visitor: ClientInfo,
     pace: Pace,
-    stand: Mutex<Stand>,
+    held: Mutex<HeldSlot>,
 }
 
 /// The slot that a client holds.
-struct Stand {
-    place: Place,
-    at_door: bool,
+struct HeldSlot {
+    slot: Slot,
+    is_provisional: bool,
 }
 
-impl Visit {
+impl HttpClient {
     pub(super) fn new(
         context: Arc<Context>,
         routes: Routes,
-        visitor: Visitor,
-        place: Place,
+        client_info: ClientInfo,
+        slot: Slot,
         pace: Pace,
     ) -> Self {
-        let stand = Mutex::new(Stand { place, at_door: true });
-        Self { context, routes, visitor, pace, stand }
+        let held = Mutex::new(HeldSlot { slot, is_provisional: true });
+        Self { context, routes, visitor: client_info, pace, held }
     }
 
     pub(super) fn context(&self) -> &Arc<Context> {
@@ -108,12 +108,12 @@ impl Visit {
                 .with_status(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE)
                 .into_response());
         }
-        let seated = self.seat(Duration::ZERO).await;
+        let seated = self.acquire_slot(Duration::ZERO).await;
         // WeChat does not repeat a callback that is turned away.
         let at_door = !seated
             && (ARRIVAL_PATHS.contains(&request.uri().path())
                 || super::wechat::is_signed(&self.context, request.uri()));
-        let seated = seated || !at_door && self.seat(SLOT_TIMEOUT).await;
+        let seated = seated || !at_door && self.acquire_slot(SLOT_TIMEOUT).await;
         let mut response = if seated || at_door {
             self.routes.call(request).await?
         } else {
@@ -129,17 +129,17 @@ impl Visit {
     }
 
     /// Acquires an HTTP slot, with a timeout. Returns whether the client has one.
-    async fn seat(&self, max_wait: Duration) -> bool {
-        if !self.stand.lock().at_door {
+    async fn acquire_slot(&self, max_wait: Duration) -> bool {
+        if !self.held.lock().is_provisional {
             return true;
         }
         let http = &self.context.gate.http;
-        let place = match http.try_take(self.visitor.origin) {
+        let slot = match http.try_take(self.visitor.origin) {
             None if !max_wait.is_zero() => http.take(self.visitor.origin, max_wait).await,
-            place => place,
+            slot => slot,
         };
-        let Some(place) = place else { return false };
-        *self.stand.lock() = Stand { place, at_door: false };
+        let Some(slot) = slot else { return false };
+        *self.held.lock() = HeldSlot { slot, is_provisional: false };
         true
     }
 
@@ -147,19 +147,19 @@ impl Visit {
     fn limits(&self) -> (Option<Instant>, Option<Instant>) {
         let options = &self.context.options;
         let (phase, since) = self.pace.now();
-        let most = match phase {
+        let max = match phase {
             Phase::Idle => options.http_idle_timeout,
             Phase::Asking => options.connect_timeout,
             Phase::Working => return (None, None),
-            Phase::Answering if self.pace.is_transfer() => TRANSFER_PATIENCE,
+            Phase::Answering if self.pace.is_transfer() => TRANSFER_TIMEOUT,
             Phase::Answering => options.write_timeout,
         };
         let spare = match phase {
-            _ if self.stand.lock().at_door => Some(since + ARRIVAL_TIMEOUT),
+            _ if self.held.lock().is_provisional => Some(since + ARRIVAL_TIMEOUT),
             Phase::Idle => Some(since),
             _ => None,
         };
-        (spare, Some(since + most))
+        (spare, Some(since + max))
     }
 }
 
@@ -176,8 +176,8 @@ fn in_tls_only<B>(request: &Request<B>) -> Response {
     let wants_page = headers
         .get(ACCEPT)
         .is_some_and(|accept| accept.to_str().is_ok_and(|text| text.contains("text/html")));
-    let place = asked_for(headers).zip(request.uri().path_and_query());
-    let response = match place.filter(|_| wants_page && request.method() == Method::GET) {
+    let slot = asked_for(headers).zip(request.uri().path_and_query());
+    let response = match slot.filter(|_| wants_page && request.method() == Method::GET) {
         Some((host, path)) => Redirect::temporary(&format!("https://{host}{path}")).into_response(),
         None => {
             let message = "this node requires TLS for HTTP and WebSocket: use https:// and wss://";
@@ -195,15 +195,15 @@ pub(crate) fn overloaded(message: &str) -> ApiError {
 
 /// Enforces a connection's timeouts.
 pub(super) struct Watch {
-    visit: Arc<Visit>,
+    visit: Arc<HttpClient>,
     timer: Pin<Box<Sleep>>,
     /// Ready when another client needs the slot. Set only while the connection is evictable.
-    wanted: Option<Pin<Box<OwnedNotified>>>,
+    requested: Option<Pin<Box<OwnedNotified>>>,
 }
 
 impl Watch {
-    pub(super) fn over(visit: Arc<Visit>) -> Self {
-        Self { visit, timer: Box::pin(sleep_until(Instant::now())), wanted: None }
+    pub(super) fn for_client(client: Arc<HttpClient>) -> Self {
+        Self { visit: client, timer: Box::pin(sleep_until(Instant::now())), requested: None }
     }
 
     /// Ready when the connection must close. Poll it after anything that may change the phase.
@@ -219,8 +219,8 @@ impl Watch {
             }
             let dispensable = spare.is_some_and(|spare| spare <= now);
             if !dispensable {
-                self.wanted = None;
-            } else if self.poll_wanted(cx).is_ready() {
+                self.requested = None;
+            } else if self.poll_requested(cx).is_ready() {
                 return Poll::Ready(());
             }
             let Some(next) = spare.filter(|_| !dispensable).into_iter().chain(end).min() else {
@@ -235,15 +235,15 @@ impl Watch {
         }
     }
 
-    fn poll_wanted(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
+    fn poll_requested(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
         loop {
-            let stand = self.visit.stand.lock();
-            let wanted = self.wanted.get_or_insert_with(|| Box::pin(stand.place.wanted()));
-            if wanted.as_mut().poll(cx).is_pending() {
+            let held = self.visit.held.lock();
+            let requested = self.requested.get_or_insert_with(|| Box::pin(held.slot.requested()));
+            if requested.as_mut().poll(cx).is_pending() {
                 return Poll::Pending;
             }
-            self.wanted = None;
-            if stand.place.is_scarce() {
+            self.requested = None;
+            if held.slot.is_exhausted() {
                 return Poll::Ready(());
             }
         }

@@ -60,8 +60,8 @@ async fn set(
     State(context): State<Arc<Context>>,
     By(by): By<Admin>,
     Path(id): Path<String>,
-    JsonBody(wanted): JsonBody<NewWebhook>,
+    JsonBody(request): JsonBody<NewWebhook>,
 ) -> Result<(StatusCode, Json<WebhookSet>), ApiError> {
-    let set = context.set_webhook(&by, id, wanted).await?;
+    let set = context.set_webhook(&by, id, request).await?;
     Ok((if set.secret.is_some() { StatusCode::CREATED } else { StatusCode::OK }, Json(set)))
 }

@@ -96,7 +96,7 @@ async fn receive(
     Params(query): Params<WeChatQuery>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    // A client whose body ends early does not hear this.
+    // A client whose body ends early does not receive this.
     let body = to_bytes(request.into_body(), MAX_WECHAT_CALLBACK_BYTES).await.map_err(|_| {
         let why = format!("the callback is longer than {MAX_WECHAT_CALLBACK_BYTES} bytes");
         if context.is_from_wechat(&name, &query) {

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use tokio::sync::mpsc::OwnedPermit;
 use tokio::sync::mpsc::error::SendError;
 
-use super::transport::{Farewell, Inbound, Link, Outbox};
+use super::transport::{CloseReason, Inbound, Link, Outbox};
 use crate::bounds::load::Load;
 use crate::bounds::places::Origin;
 use crate::session::driver;
@@ -62,23 +62,23 @@ impl LocalEdge {
         let permit = self.context.gate.session(Origin::Free);
         let refused = permit.is_none().then_some(CloseCode::Overloaded);
         let context = Arc::clone(&self.context);
-        let link = Local { from_client, to_client, room: None, probe: false };
+        let link = Local { from_client, to_client, reservation: None, probe: false };
         driver::serve(context, link, Framing::Bare(encoding), refused).await;
     }
 
-    /// Tells sessions that the node stops, and waits for them to be gone, at most `grace` long.
+    /// Notifies sessions of the shutdown, and waits up to `grace` for them to end.
     pub async fn shutdown(&self, grace: Duration) {
         self.context.stop(grace).await;
     }
 }
 
 /// A pending reservation in the client's channel.
-type Room = Pin<Box<dyn Future<Output = Result<OwnedPermit<Bytes>, SendError<()>>> + Send>>;
+type Reservation = Pin<Box<dyn Future<Output = Result<OwnedPermit<Bytes>, SendError<()>>> + Send>>;
 
 struct Local {
     from_client: mpsc::Receiver<Bytes>,
     to_client: mpsc::Sender<Bytes>,
-    room: Option<Room>,
+    reservation: Option<Reservation>,
     probe: bool,
 }
 
@@ -100,9 +100,10 @@ impl Link for Local {
     ) -> Poll<io::Result<()>> {
         while self.probe || !outbox.is_empty() {
             let sender = &self.to_client;
-            let room = self.room.get_or_insert_with(|| Box::pin(sender.clone().reserve_owned()));
-            let permit = ready!(room.as_mut().poll(cx));
-            self.room = None;
+            let reservation =
+                self.reservation.get_or_insert_with(|| Box::pin(sender.clone().reserve_owned()));
+            let permit = ready!(reservation.as_mut().poll(cx));
+            self.reservation = None;
             let permit = permit.map_err(io::Error::other)?;
             // An empty frame serves as both ping and pong.
             let mut frame = [Bytes::new()];
@@ -120,5 +121,5 @@ impl Link for Local {
         self.probe = true;
     }
 
-    async fn close(self, _farewell: Farewell, _linger: Duration) {}
+    async fn close(self, _farewell: CloseReason, _linger: Duration) {}
 }

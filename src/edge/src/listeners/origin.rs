@@ -19,7 +19,7 @@ pub(crate) const FORWARDED_PROTO: &str = "x-forwarded-proto";
 pub(crate) fn may_speak(headers: &HeaderMap, context: &Context) -> bool {
     allowed(headers, &context.options.allowed_origins)
         || origin(headers).is_some_and(|(_, page)| {
-            members(context).iter().any(|member| is_same_place(member, page))
+            members(context).iter().any(|member| is_same_address(member, page))
         })
 }
 
@@ -73,8 +73,8 @@ pub(crate) fn others(context: &Context) -> Vec<String> {
     addresses(context, |node| node != own)
 }
 
-fn addresses(context: &Context, wanted: impl Fn(NodeId) -> bool) -> Vec<String> {
-    let addresses = context.client_addresses().filter(|(id, _)| wanted(*id)).map(|(_, it)| it);
+fn addresses(context: &Context, matches: impl Fn(NodeId) -> bool) -> Vec<String> {
+    let addresses = context.client_addresses().filter(|(id, _)| matches(*id)).map(|(_, it)| it);
     addresses.filter(|address| is_address(address) && !is_everywhere(address)).collect()
 }
 
@@ -90,7 +90,7 @@ fn is_everywhere(address: &str) -> bool {
 }
 
 /// Compares addresses, treating loopback names as equal.
-fn is_same_place(one: &str, other: &str) -> bool {
+fn is_same_address(one: &str, other: &str) -> bool {
     let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
     one.eq_ignore_ascii_case(other) || is_local(one) && is_local(other) && port(one) == port(other)
 }
@@ -145,11 +145,11 @@ mod tests {
 
     #[test]
     fn this_machine_has_several_names_and_others_have_one() {
-        assert!(is_same_place("127.0.0.1:7080", "localhost:7080"));
-        assert!(is_same_place("[::1]:7080", "127.0.0.1:7080"));
-        assert!(!is_same_place("127.0.0.1:7080", "localhost:7090"));
-        assert!(is_same_place("chat.example:7070", "Chat.example:7070"));
-        assert!(!is_same_place("10.0.0.1:7070", "10.0.0.2:7070"));
+        assert!(is_same_address("127.0.0.1:7080", "localhost:7080"));
+        assert!(is_same_address("[::1]:7080", "127.0.0.1:7080"));
+        assert!(!is_same_address("127.0.0.1:7080", "localhost:7090"));
+        assert!(is_same_address("chat.example:7070", "Chat.example:7070"));
+        assert!(!is_same_address("10.0.0.1:7070", "10.0.0.2:7070"));
     }
 
     #[test]

@@ -22,8 +22,8 @@ use roost_protocol::{ALPN, CloseCode, Framing};
 use socket2::SockRef;
 use tokio::time::timeout;
 
-use super::transport::{BURST_BYTES, Farewell, Inbound, Link, Outbox, Unfinished};
-use crate::bounds::places::{Origin, Place};
+use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, Unfinished};
+use crate::bounds::places::{Origin, Slot};
 use crate::session::driver;
 use crate::{Certificate, Context, EdgeError, EdgeOptions};
 
@@ -88,7 +88,7 @@ fn transport(options: &EdgeOptions) -> quinn::TransportConfig {
 /// Binds the listener.
 pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<Endpoint> {
     let socket = std::net::UdpSocket::bind(address)?;
-    // Linux gives as much as it allows; where another system refuses, its own size will do.
+    // Linux clamps the size. If another system rejects it, its default suffices.
     let _ = SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER_BYTES);
     let _ = SockRef::from(&socket).set_send_buffer_size(SOCKET_BUFFER_BYTES);
     let runtime = Arc::new(quinn::TokioRuntime);
@@ -105,8 +105,8 @@ pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
         }
         let origin = context.gate.origin(incoming.remote_address().ip());
         match context.gate.handshake(origin) {
-            Some(place) => {
-                let client = connection(Arc::clone(&context), incoming, origin, place);
+            Some(slot) => {
+                let client = connection(Arc::clone(&context), incoming, origin, slot);
                 tokio::spawn(client);
             }
             None => {
@@ -118,13 +118,13 @@ pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
 }
 
 /// Carries one connection, from its first packet.
-async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, handshake: Place) {
-    let patience = context.options.connect_timeout;
+async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, handshake: Slot) {
+    let time_limit = context.options.connect_timeout;
     let Ok(connecting) = incoming.accept() else { return };
-    let Ok(Ok(connection)) = timeout(patience, connecting).await else { return };
+    let Ok(Ok(connection)) = timeout(time_limit, connecting).await else { return };
     let permit = context.gate.quic(origin);
     // A client without a session slot keeps its handshake slot until the rejection is sent.
-    let (refused, _place) = if permit.is_some() {
+    let (refused, _slot) = if permit.is_some() {
         drop(handshake);
         (None, None)
     } else {
@@ -134,7 +134,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
         context.metrics.refused.inc();
     }
     // The stream shows itself with the client's first frame.
-    let Ok(Ok((send, recv))) = timeout(patience, connection.accept_bi()).await else {
+    let Ok(Ok((send, recv))) = timeout(time_limit, connection.accept_bi()).await else {
         connection.close(number(CloseCode::Idle), CloseCode::Idle.as_str().as_bytes());
         return;
     };
@@ -159,26 +159,31 @@ pub(crate) struct Quic {
     buffer: BytesMut,
     unfinished: Unfinished,
     /// Time for each part of a frame.
-    patience: Duration,
+    read_timeout: Duration,
     /// The count of received datagrams at the last liveness probe.
     asked: Option<u64>,
 }
 
 impl Quic {
-    fn new(connection: Connection, send: SendStream, recv: RecvStream, patience: Duration) -> Self {
+    fn new(
+        connection: Connection,
+        send: SendStream,
+        recv: RecvStream,
+        read_timeout: Duration,
+    ) -> Self {
         let (chunk, buffer, unfinished) = Default::default();
-        Self { connection, send, recv, chunk, buffer, unfinished, patience, asked: None }
+        Self { connection, send, recv, chunk, buffer, unfinished, read_timeout, asked: None }
     }
 
     /// Datagrams that came from the client so far.
-    fn came(&self) -> u64 {
+    fn datagrams_received(&self) -> u64 {
         self.connection.stats().udp_rx.datagrams
     }
 
     /// Lets the transport buffer little more than the path carries, since a response waits behind all of it.
     fn fit_send_window(&self) {
-        let wanted = self.connection.stats().path.cwnd.saturating_mul(2);
-        self.connection.set_send_window(wanted.clamp(MIN_SEND_WINDOW, MAX_SEND_WINDOW));
+        let target = self.connection.stats().path.cwnd.saturating_mul(2);
+        self.connection.set_send_window(target.clamp(MIN_SEND_WINDOW, MAX_SEND_WINDOW));
     }
 
     /// The next whole frame that is here.
@@ -198,7 +203,7 @@ impl Link for Quic {
     const WATCH_SILENCE: bool = false;
 
     fn poll_next(&mut self, cx: &mut TaskContext<'_>) -> Poll<Inbound> {
-        if self.asked.is_some_and(|asked| self.came() > asked) {
+        if self.asked.is_some_and(|asked| self.datagrams_received() > asked) {
             self.asked = None;
             return Poll::Ready(Inbound::Alive);
         }
@@ -211,7 +216,7 @@ impl Link for Quic {
                 Ok(None) => {}
                 Err(_) => return Poll::Ready(Inbound::Unreadable(CloseCode::FrameTooLarge)),
             }
-            if self.unfinished.is_late(!self.buffer.is_empty(), self.patience) {
+            if self.unfinished.is_late(!self.buffer.is_empty(), self.read_timeout) {
                 return Poll::Ready(Inbound::Unreadable(CloseCode::TooSlow));
             }
             if self.buffer.is_empty() {
@@ -252,11 +257,11 @@ impl Link for Quic {
 
     fn probe(&mut self) {
         // QUIC sends its own keep-alives; only the reply has to be noticed.
-        self.asked = self.asked.or_else(|| Some(self.came()));
+        self.asked = self.asked.or_else(|| Some(self.datagrams_received()));
     }
 
-    async fn close(mut self, farewell: Farewell, linger: Duration) {
-        let Some((code, message)) = farewell else { return };
+    async fn close(mut self, close_reason: CloseReason, linger: Duration) {
+        let Some((code, message)) = close_reason else { return };
         if self.send.finish().is_ok() {
             // Let the closing frame arrive before the connection closes.
             let _ = timeout(linger, self.send.stopped()).await;

@@ -24,7 +24,7 @@ pub(crate) const BURST_BYTES: usize = 16 * 1024;
 /// Each part of this size of an incoming frame restarts the frame's timeout.
 const PART_BYTES: usize = 16 * 1024;
 
-/// What a link read.
+/// Input read from a connection.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Inbound {
     Frame(Bytes),
@@ -76,7 +76,7 @@ impl Unfinished {
 }
 
 /// The close code and reason; `None` if the peer is gone.
-pub(crate) type Farewell = Option<(CloseCode, &'static str)>;
+pub(crate) type CloseReason = Option<(CloseCode, &'static str)>;
 
 /// A session's transport. It holds no buffers while idle.
 pub(crate) trait Link: Send + 'static {
@@ -94,7 +94,7 @@ pub(crate) trait Link: Send + 'static {
 
     /// Ends the connection with a code, after all that was sent, so that the peer can still read
     /// it. Waits for the peer at most `linger`.
-    fn close(self, farewell: Farewell, linger: Duration) -> impl Future<Output = ()> + Send;
+    fn close(self, close_reason: CloseReason, linger: Duration) -> impl Future<Output = ()> + Send;
 }
 
 /// Bytes that go out together.
@@ -105,7 +105,7 @@ struct Chunk {
     frame: Option<usize>,
 }
 
-/// What waits to be written, in order.
+/// The ordered queue of outgoing frames.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     chunks: VecDeque<Chunk>,
@@ -142,14 +142,14 @@ impl Outbox {
     }
 
     /// Fills the slice with the first chunks, and returns their count.
-    pub(crate) fn slices<'a>(&'a self, room: &mut [IoSlice<'a>]) -> usize {
-        let chunks = self.chunks.iter().zip(room);
+    pub(crate) fn slices<'a>(&'a self, buffer: &mut [IoSlice<'a>]) -> usize {
+        let chunks = self.chunks.iter().zip(buffer);
         chunks.map(|(chunk, slot)| *slot = IoSlice::new(&chunk.rest)).count()
     }
 
     /// Like [`Self::slices`], with reference-counted chunks.
-    pub(crate) fn shared(&self, room: &mut [Bytes]) -> usize {
-        let chunks = self.chunks.iter().zip(room);
+    pub(crate) fn shared(&self, buffer: &mut [Bytes]) -> usize {
+        let chunks = self.chunks.iter().zip(buffer);
         chunks.map(|(chunk, slot)| *slot = chunk.rest.clone()).count()
     }
 
@@ -202,9 +202,9 @@ mod tests {
     }
 
     fn waiting(outbox: &Outbox) -> Vec<String> {
-        let mut room = vec![Bytes::new(); 8];
-        let count = outbox.shared(&mut room);
-        room[..count].iter().map(|one| String::from_utf8(one.to_vec()).unwrap()).collect()
+        let mut buffer = vec![Bytes::new(); 8];
+        let count = outbox.shared(&mut buffer);
+        buffer[..count].iter().map(|one| String::from_utf8(one.to_vec()).unwrap()).collect()
     }
 
     #[test]
@@ -234,10 +234,10 @@ mod tests {
     }
 
     #[test]
-    fn a_write_takes_what_there_is_room_for() {
+    fn a_write_takes_what_there_is_space_for() {
         let outbox = outbox(&["a", "b", "c"]);
-        let mut room = [IoSlice::new(b""); 2];
-        assert_eq!(outbox.slices(&mut room), 2);
-        assert_eq!((&*room[0], &*room[1]), (&b"a"[..], &b"b"[..]));
+        let mut buffer = [IoSlice::new(b""); 2];
+        assert_eq!(outbox.slices(&mut buffer), 2);
+        assert_eq!((&*buffer[0], &*buffer[1]), (&b"a"[..], &b"b"[..]));
     }
 }

@@ -32,13 +32,13 @@ pub(crate) struct Wire {
 }
 
 enum State {
-    /// Nothing came yet.
+    /// No bytes have arrived yet.
     New(TcpStream, TlsAcceptor),
     Plain(TcpStream),
     Greeting(Box<Accept<TcpStream>>),
     Tls(Box<TlsStream<TcpStream>>),
     /// The handshake failed.
-    Over,
+    Failed,
 }
 
 impl Wire {
@@ -47,7 +47,7 @@ impl Wire {
         Self { state: State::New(stream, acceptor), secured }
     }
 
-    /// One that is known to be plain.
+    /// A connection known not to use TLS.
     #[cfg(test)]
     pub(crate) fn plain(stream: TcpStream) -> Self {
         Self { state: State::Plain(stream), secured: Secured::default() }
@@ -62,7 +62,7 @@ impl Wire {
                 tls.set_buffer_limit(Some(bytes));
                 limit_socket(stream, bytes);
             }
-            State::New(..) | State::Greeting(_) | State::Over => {}
+            State::New(..) | State::Greeting(_) | State::Failed => {}
         }
     }
 
@@ -71,7 +71,7 @@ impl Wire {
         if let State::New(stream, _) = &self.state {
             let mut first = [0];
             let came = ready!(stream.poll_peek(cx, &mut ReadBuf::new(&mut first)))?;
-            let begun = std::mem::replace(&mut self.state, State::Over);
+            let begun = std::mem::replace(&mut self.state, State::Failed);
             if let State::New(stream, acceptor) = begun {
                 self.state = if came > 0 && first == [HANDSHAKE] {
                     State::Greeting(Box::new(acceptor.accept(stream)))
@@ -82,7 +82,7 @@ impl Wire {
         }
         if let State::Greeting(greeting) = &mut self.state {
             let greeted = ready!(Pin::new(greeting.as_mut()).poll(cx));
-            self.state = State::Over;
+            self.state = State::Failed;
             self.state = State::Tls(Box::new(greeted?));
             self.secured.0.store(true, Ordering::Relaxed);
         }
@@ -107,7 +107,7 @@ macro_rules! pass_on {
         match &mut $self.get_mut().state {
             State::New($stream, _) | State::Plain($stream) => $call,
             State::Tls($stream) => $call,
-            State::Greeting(_) | State::Over => $else,
+            State::Greeting(_) | State::Failed => $else,
         }
     };
 }
@@ -116,10 +116,10 @@ impl AsyncRead for Wire {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        room: &mut ReadBuf<'_>,
+        buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         ready!(self.poll_known(cx))?;
-        pass_on!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_read(cx, room))
+        pass_on!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_read(cx, buffer))
     }
 }
 

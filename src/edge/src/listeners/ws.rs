@@ -30,10 +30,10 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 
 use super::origin;
-use super::transport::{BURST_BYTES, Farewell, Inbound, Link, Outbox, Unfinished};
+use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, Unfinished};
 use super::wire::Wire;
 use crate::Context;
-use crate::bounds::places::{Origin, Place};
+use crate::bounds::places::{Origin, Slot};
 use crate::http::route::{Route, get, group};
 use crate::http::{ApiError, Paced, overloaded};
 use crate::session::driver;
@@ -78,7 +78,7 @@ async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> R
         let message = "none of the offered subprotocols is supported";
         return ApiError::new(ErrorCode::BadRequest, message).into_response();
     };
-    let (mut response, places) = match shake_hands(&context, &request) {
+    let (mut response, slots) = match accept_handshake(&context, &request) {
         Ok(begun) => begun,
         Err(refusal) => return refusal,
     };
@@ -87,28 +87,28 @@ async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> R
         response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, name);
     }
     let upgraded = hyper::upgrade::on(&mut request);
-    tokio::spawn(connection(context, upgraded, encoding, places));
+    tokio::spawn(connection(context, upgraded, encoding, slots));
     response
 }
 
 /// Validates a handshake; returns its response and the connection's slots.
 #[expect(clippy::result_large_err, reason = "either is answered at once")]
-pub(crate) fn shake_hands(
+pub(crate) fn accept_handshake(
     context: &Context,
     request: &Request,
-) -> Result<(Response, (Place, Place)), Response> {
+) -> Result<(Response, (Slot, Slot)), Response> {
     let response = create_response_with_body(request, Body::empty).map_err(|_| no_handshake())?;
     let origin = request.extensions().get().copied().unwrap_or(Origin::Free);
     // Reject before the upgrade, so that the connection ends with the response.
-    let places = context.gate.websocket(origin).ok_or_else(|| {
+    let slots = context.gate.websocket(origin).ok_or_else(|| {
         context.metrics.refused.inc();
         overloaded("this node has too many clients").into_response()
     })?;
-    Ok((response, places))
+    Ok((response, slots))
 }
 
 /// The upgraded stream without its HTTP state, and any bytes already read.
-pub(crate) async fn taken_over(context: &Context, upgraded: OnUpgrade) -> Option<(Wire, Bytes)> {
+pub(crate) async fn into_stream(context: &Context, upgraded: OnUpgrade) -> Option<(Wire, Bytes)> {
     let upgraded = timeout(context.options.connect_timeout, upgraded).await.ok()?.ok()?;
     let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<Paced>>().ok()?;
     Some((io.into_inner().into_inner(), read_buf))
@@ -118,23 +118,23 @@ pub(crate) async fn taken_over(context: &Context, upgraded: OnUpgrade) -> Option
 fn no_handshake() -> Response {
     let refusal = ApiError::new(ErrorCode::BadRequest, "not a WebSocket handshake")
         .with_status(StatusCode::UPGRADE_REQUIRED);
-    let wanted = [(CONNECTION, "upgrade"), (UPGRADE, "websocket"), (SEC_WEBSOCKET_VERSION, "13")];
-    (wanted, refusal).into_response()
+    let expected = [(CONNECTION, "upgrade"), (UPGRADE, "websocket"), (SEC_WEBSOCKET_VERSION, "13")];
+    (expected, refusal).into_response()
 }
 
 async fn connection(
     context: Arc<Context>,
     upgraded: OnUpgrade,
     encoding: Encoding,
-    places: (Place, Place),
+    slots: (Slot, Slot),
 ) {
-    let Some((mut stream, read)) = taken_over(&context, upgraded).await else { return };
+    let Some((mut stream, read)) = into_stream(&context, upgraded).await else { return };
     stream.limit_unsent(BURST_BYTES);
     let link = WebSocket::new(stream, encoding, &read, context.options.idle_timeout);
     drop(read);
     let _open = context.metrics.connection("websocket");
     driver::serve(context, link, Framing::WebSocket(encoding), None).await;
-    drop(places);
+    drop(slots);
 }
 
 /// The encoding, and the subprotocol to name: the client's first that is spoken here, JSON if it
@@ -171,15 +171,15 @@ pub(crate) struct WebSocket {
     goodbye: Vec<u8>,
     unfinished: Unfinished,
     /// Time for each part of a frame.
-    patience: Duration,
+    read_timeout: Duration,
 }
 
 impl WebSocket {
-    fn new(stream: Wire, encoding: Encoding, read: &[u8], patience: Duration) -> Self {
+    fn new(stream: Wire, encoding: Encoding, read: &[u8], read_timeout: Duration) -> Self {
         let (decoder, buffer) = (WebSocketDecoder::default(), BytesMut::from(read));
         let unfinished = Unfinished::default();
         let (pong, ping, goodbye) = Default::default();
-        Self { stream, encoding, decoder, buffer, pong, ping, goodbye, unfinished, patience }
+        Self { stream, encoding, decoder, buffer, pong, ping, goodbye, unfinished, read_timeout }
     }
 
     /// Reads through the thread's shared buffer unless a frame is incomplete, so that idle connections hold no buffer.
@@ -191,12 +191,12 @@ impl WebSocket {
             // This future is cancel-safe.
             return pin!(self.stream.read_buf(&mut self.buffer)).poll(cx);
         }
-        READ_ROOM.with_borrow_mut(|room| {
-            room.resize(READ_BYTES, 0);
-            let mut room = ReadBuf::new(room);
-            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut room))?;
-            self.buffer = BytesMut::from(room.filled());
-            Poll::Ready(Ok(room.filled().len()))
+        READ_ROOM.with_borrow_mut(|buffer| {
+            buffer.resize(READ_BYTES, 0);
+            let mut buffer = ReadBuf::new(buffer);
+            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
+            self.buffer = BytesMut::from(buffer.filled());
+            Poll::Ready(Ok(buffer.filled().len()))
         })
     }
 
@@ -240,7 +240,7 @@ impl Link for WebSocket {
                 }
             }
             let begun = !self.buffer.is_empty() || self.decoder.within_message();
-            if self.unfinished.is_late(begun, self.patience) {
+            if self.unfinished.is_late(begun, self.read_timeout) {
                 return Poll::Ready(Inbound::Unreadable(CloseCode::TooSlow));
             }
             if self.buffer.is_empty() {
@@ -286,8 +286,8 @@ impl Link for WebSocket {
         self.ping = true;
     }
 
-    async fn close(mut self, farewell: Farewell, linger: Duration) {
-        let payload = match farewell {
+    async fn close(mut self, close_reason: CloseReason, linger: Duration) {
+        let payload = match close_reason {
             Some((code, reason)) => [&code.number().to_be_bytes(), reason.as_bytes()].concat(),
             // The peer closes: its close frame is answered.
             None => std::mem::take(&mut self.goodbye),
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_asks_for_answers_without_reading_them_is_owed_one_at_a_time() {
+    async fn a_client_that_does_not_read_has_one_pending_answer_at_a_time() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let _peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();

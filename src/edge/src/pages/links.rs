@@ -47,10 +47,10 @@ async fn create(
     State(context): State<Arc<Context>>,
     By(by): By<Admin>,
     headers: HeaderMap,
-    JsonBody(wanted): JsonBody<NewLink>,
+    JsonBody(request): JsonBody<NewLink>,
 ) -> Result<(StatusCode, Json<Link>), ApiError> {
     let url = origin::asked_for(&headers).map(|address| url(&headers, address));
-    Ok((StatusCode::CREATED, Json(context.create_link(&by, wanted, url.as_deref())?)))
+    Ok((StatusCode::CREATED, Json(context.create_link(&by, request, url.as_deref())?)))
 }
 
 async fn create_for_phone(
@@ -70,16 +70,16 @@ async fn create_for_phone(
 async fn begin(
     State(context): State<Arc<Context>>,
     headers: HeaderMap,
-    JsonBody(wanted): JsonBody<NewSession>,
+    JsonBody(request): JsonBody<NewSession>,
 ) -> Result<Json<Session>, ApiError> {
-    Ok(Json(context.begin_session(&wanted, nodes(&context, &headers))?))
+    Ok(Json(context.begin_session(&request, nodes(&context, &headers))?))
 }
 
 fn url(headers: &HeaderMap, address: &str) -> String {
     format!("{}://{address}", origin::scheme(headers))
 }
 
-/// Where a page finds the cluster's nodes: this one as the browser knows it, then the others.
+/// The node addresses for a page: first this node's, as the browser sees it, then the others.
 fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
     let own = origin::asked_for(headers).map(str::to_owned);
     own.into_iter().chain(origin::others(context)).collect()
@@ -87,9 +87,9 @@ fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
 
 /// The address for a phone: the one that the browser used or the advertised one, or else a local interface's.
 fn on_the_network(context: &Context, headers: &HeaderMap) -> Option<String> {
-    let told = context.client_addresses().find(|(id, _)| *id == context.node_id());
+    let received = context.client_addresses().find(|(id, _)| *id == context.node_id());
     let known = origin::asked_for(headers).map(str::to_owned);
-    let named = known.into_iter().chain(told.map(|(_, address)| address));
+    let named = known.into_iter().chain(received.map(|(_, address)| address));
     if let Some(address) = named.into_iter().find(|address| !origin::is_local(address)) {
         return Some(address);
     }

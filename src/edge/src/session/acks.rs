@@ -49,7 +49,7 @@ impl Acks {
         self.proposed = false;
     }
 
-    /// What to propose now; `known` is the newest sequence that surely exists.
+    /// The next acknowledgements to propose. `known` is the newest sequence known to exist.
     pub(crate) fn next(&mut self, known: u64) -> Option<AckRun> {
         if self.proposed {
             return None;

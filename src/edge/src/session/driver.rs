@@ -27,15 +27,15 @@ use roost_service::requests::submit::{Failure, Started};
 use roost_service::requests::table::answer;
 use tokio::time::{Instant, timeout};
 
-use super::early::Early;
+use super::early::EarlyFrames;
 use super::event::{Action, Event, Job};
 use super::machine::{Held, Session};
 use super::sources::{Running, Source};
-use super::timer::{Due, Timer};
+use super::timer::{Deadlines, Timer};
 use crate::Context;
 use crate::bounds::load::Period;
 use crate::bounds::unsent::UnsentBytes;
-use crate::listeners::transport::{Farewell, Inbound, Link, Outbox};
+use crate::listeners::transport::{CloseReason, Inbound, Link, Outbox};
 use crate::session::spans::Spans;
 
 /// Maximum events handled between writes.
@@ -60,7 +60,7 @@ struct Driver<L> {
     context: Arc<Context>,
     session: Session,
     link: L,
-    early: Early,
+    early: EarlyFrames,
     outbox: Outbox,
     unsent: UnsentBytes,
     running: Running<Done>,
@@ -68,11 +68,11 @@ struct Driver<L> {
     shutdown: Source,
     turns: Turns,
     notifier: Arc<Notifier>,
-    seat: Option<Registration>,
+    registration: Option<Registration>,
     /// Whether the device may have been removed unnoticed.
-    doubted: bool,
+    must_recheck_device: bool,
     device_session: Option<Arc<DeviceSession>>,
-    due: Due,
+    due: Deadlines,
     timer: Timer,
     /// The clock's reading when the task woke.
     now: Instant,
@@ -95,21 +95,21 @@ pub(crate) async fn serve<L: Link>(
     let linger = context.options.linger;
     let task = poll_fn(|cx| Poll::Ready(cx.waker().clone())).await;
     let mut driver = Box::new(Driver::new(Arc::clone(&context), link, framing, &task));
-    let farewell = match refused {
+    let close_reason = match refused {
         Some(code) => driver.step(Event::End(code)).break_value().flatten(),
         None => {
             let mut stopping = Box::pin(context.stopping());
             poll_fn(|cx| driver.poll(stopping.as_mut(), cx)).await
         }
     };
-    Box::pin(driver.finish(farewell, linger)).await;
+    Box::pin(driver.finish(close_reason, linger)).await;
 }
 
 impl<L: Link> Driver<L> {
     fn new(context: Arc<Context>, link: L, framing: Framing, task: &Waker) -> Self {
         let options = &context.options;
         let now = Instant::now();
-        let due = Due {
+        let due = Deadlines {
             alarm: now + options.connect_timeout,
             look: now + options.look_interval,
             probe: now + options.keep_alive,
@@ -120,7 +120,7 @@ impl<L: Link> Driver<L> {
         Self {
             session: Session::new(framing, rand::random()),
             link,
-            early: Early::default(),
+            early: EarlyFrames::default(),
             outbox: Outbox::default(),
             unsent: context.unsent.share(),
             running: Running::new(task),
@@ -128,8 +128,8 @@ impl<L: Link> Driver<L> {
             shutdown: Source::new(task),
             turns: Turns::default(),
             notifier: Arc::new(Notifier::default()),
-            seat: None,
-            doubted: false,
+            registration: None,
+            must_recheck_device: false,
             device_session: None,
             timer: Timer::at(due.first(), task),
             due,
@@ -148,24 +148,24 @@ impl<L: Link> Driver<L> {
         &mut self,
         stopping: Pin<&mut impl Future<Output = ()>>,
         cx: &mut TaskContext<'_>,
-    ) -> Poll<Farewell> {
+    ) -> Poll<CloseReason> {
         self.now = Instant::now();
         let load = &self.context.load;
         self.session.set_busy(load.is_busy(load.period(self.now)));
         if !self.stopping && self.shutdown.poll(|cx| stopping.poll(cx)).is_ready() {
             self.stopping = true;
             self.due.alarm = self.now + SHUTDOWN_TIMEOUT;
-            if let ControlFlow::Break(farewell) = self.step(Event::ShuttingDown) {
-                return Poll::Ready(farewell);
+            if let ControlFlow::Break(close_reason) = self.step(Event::ShuttingDown) {
+                return Poll::Ready(close_reason);
             }
         }
         match self.work(cx) {
-            ControlFlow::Break(farewell) => Poll::Ready(farewell),
+            ControlFlow::Break(close_reason) => Poll::Ready(close_reason),
             ControlFlow::Continue(()) => Poll::Pending,
         }
     }
 
-    fn work(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<Farewell> {
+    fn work(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<CloseReason> {
         let mut left = MAX_EVENTS;
         loop {
             while left > 0
@@ -187,7 +187,7 @@ impl<L: Link> Driver<L> {
         }
     }
 
-    fn poll_event(&mut self, cx: &mut TaskContext<'_>) -> Poll<ControlFlow<Farewell, Event>> {
+    fn poll_event(&mut self, cx: &mut TaskContext<'_>) -> Poll<ControlFlow<CloseReason, Event>> {
         if let Poll::Ready(done) = self.running.poll() {
             if self.session.is_throttled {
                 self.session.is_throttled = !self.context.is_within_share(&self.device().user);
@@ -202,9 +202,9 @@ impl<L: Link> Driver<L> {
                 Some(early) => early,
                 None => ready!(self.input.poll(|cx| self.link.poll_next(cx))),
             };
-            return Poll::Ready(self.heard(inbound));
+            return Poll::Ready(self.on_inbound(inbound));
         }
-        if self.session.is_admitting() && self.early.has_room() {
+        if self.session.is_admitting() && self.early.has_capacity() {
             let inbound = match ready!(self.input.poll(|cx| self.link.poll_next(cx))) {
                 early @ (Inbound::Frame(_) | Inbound::Unreadable(_)) => {
                     self.early.push(early);
@@ -212,24 +212,24 @@ impl<L: Link> Driver<L> {
                 }
                 other => other,
             };
-            return Poll::Ready(self.heard(inbound));
+            return Poll::Ready(self.on_inbound(inbound));
         }
         Poll::Pending
     }
 
     /// Feeds the state machine an event, and all that follows from it at once.
-    fn step(&mut self, event: Event) -> ControlFlow<Farewell> {
+    fn step(&mut self, event: Event) -> ControlFlow<CloseReason> {
         let mut actions = ACTIONS.take();
         let mut following = VecDeque::new();
         let mut next = Some(event);
         let mut flow = ControlFlow::Continue(());
         while let Some(event) = next.take().or_else(|| following.pop_front()) {
             self.spans.end(&self.context, &event);
-            self.session.set_room(self.unsent.room());
+            self.session.set_max_unsent(self.unsent.capacity());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
             self.unsent.set(self.session.unsent_bytes());
             flow = actions.drain(..).try_for_each(|action| {
-                self.carry_out(action).map_continue(|event| {
+                self.execute(action).map_continue(|event| {
                     match event {
                         // One event at a time needs no allocation.
                         Some(event) if next.is_none() && following.is_empty() => next = Some(event),
@@ -246,7 +246,7 @@ impl<L: Link> Driver<L> {
         flow
     }
 
-    fn heard(&mut self, inbound: Inbound) -> ControlFlow<Farewell, Event> {
+    fn on_inbound(&mut self, inbound: Inbound) -> ControlFlow<CloseReason, Event> {
         self.notifier.heard();
         if let Some(idle) = &mut self.due.idle {
             *idle = self.now + self.context.options.idle_timeout;
@@ -268,12 +268,13 @@ impl<L: Link> Driver<L> {
         match done {
             Done::Event(event) => event,
             Done::Admitted(admitted) => {
-                let Admitted { admission, seat, expires_at_ms, device_session } = *admitted;
+                let Admitted { admission, seat: registration, expires_at_ms, device_session } =
+                    *admitted;
                 match admission.window {
                     0 => self.notifier.be_quiet(),
                     _ => self.notifier.be_attentive(),
                 }
-                self.seat = Some(seat);
+                self.registration = Some(registration);
                 self.device_session = Some(device_session);
                 self.expires_at_ms = expires_at_ms;
                 if !self.stopping {
@@ -284,7 +285,7 @@ impl<L: Link> Driver<L> {
         }
     }
 
-    fn woken(&mut self, marks: Marks) -> ControlFlow<Farewell, Event> {
+    fn woken(&mut self, marks: Marks) -> ControlFlow<CloseReason, Event> {
         if let Some(code) = marks.end {
             return ControlFlow::Continue(Event::End(code));
         }
@@ -293,9 +294,9 @@ impl<L: Link> Driver<L> {
             // QUIC notices the answer only when it is polled.
             self.input.reset();
         }
-        self.doubted |= marks.replaced;
+        self.must_recheck_device |= marks.replaced;
         if marks.look {
-            let event = self.look();
+            let event = self.poll_queue();
             self.step(event)?;
         }
         if marks.longer {
@@ -308,7 +309,7 @@ impl<L: Link> Driver<L> {
     }
 
     /// Writes what waits; whether a frame of the session got out.
-    fn write(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<Farewell, bool> {
+    fn write(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<CloseReason, bool> {
         let rest = match self.link.poll_write(&mut self.outbox, cx) {
             Poll::Ready(Ok(())) => false,
             Poll::Ready(Err(_)) => return ControlFlow::Break(None),
@@ -318,7 +319,7 @@ impl<L: Link> Driver<L> {
         let has_advanced = self.outbox.take_advanced();
         let options = &self.context.options;
         if has_advanced && self.due.write.is_some() {
-            // The client made room, though it cannot answer a ping that waits behind a long frame.
+            // The client is reading, but cannot answer a ping that is queued behind a long frame.
             self.due.idle = self.due.idle.map(|_| self.now + options.idle_timeout);
         }
         if !rest {
@@ -337,7 +338,7 @@ impl<L: Link> Driver<L> {
     }
 
     /// Carries out an action; the event that follows from it at once, if there is one.
-    fn carry_out(&mut self, action: Action) -> ControlFlow<Farewell, Option<Event>> {
+    fn execute(&mut self, action: Action) -> ControlFlow<CloseReason, Option<Event>> {
         self.spans.begin(&self.context, &action, self.now);
         match action {
             Action::Send(frame) => {
@@ -441,19 +442,19 @@ impl<L: Link> Driver<L> {
     }
 
     /// Flushes the outbox, with a timeout, and closes the link.
-    async fn finish(mut self: Box<Self>, farewell: Farewell, linger: Duration) {
+    async fn finish(mut self: Box<Self>, close_reason: CloseReason, linger: Duration) {
         let _ = self.step(Event::Gone);
-        let Self { mut link, mut outbox, seat, running, .. } = *self;
+        let Self { mut link, mut outbox, registration, running, .. } = *self;
         // Unregister first, so that a client that reconnects at once does not collide with its old session.
-        drop((seat, running));
+        drop((registration, running));
         let rest: io::Result<()> =
             match timeout(linger, poll_fn(|cx| link.poll_write(&mut outbox, cx))).await {
                 Ok(written) => written,
-                Err(_) if farewell == Some(TOO_SLOW) => Ok(()),
+                Err(_) if close_reason == Some(TOO_SLOW) => Ok(()),
                 Err(_) => return,
             };
         if rest.is_ok() {
-            link.close(farewell, linger).await;
+            link.close(close_reason, linger).await;
         }
     }
 }

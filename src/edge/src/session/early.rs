@@ -7,21 +7,21 @@ use std::collections::VecDeque;
 
 use crate::listeners::transport::Inbound;
 
-/// Bytes that may wait; past that, the link is not read any more.
+/// Maximum buffered bytes, beyond which reading pauses.
 const MAX_BYTES: usize = 64 * 1024;
-/// What a frame costs besides its own bytes.
+/// Memory overhead per frame.
 const FRAME_BYTES: usize = 128;
 
 /// Frames that wait for the session, in order.
 #[derive(Debug, Default)]
-pub(super) struct Early {
+pub(super) struct EarlyFrames {
     waiting: VecDeque<Inbound>,
     bytes: usize,
 }
 
-impl Early {
+impl EarlyFrames {
     /// Whether more may be read.
-    pub(super) fn has_room(&self) -> bool {
+    pub(super) fn has_capacity(&self) -> bool {
         self.bytes < MAX_BYTES
     }
 

@@ -52,13 +52,13 @@ pub(crate) enum Event {
     Grew(u64),
     /// A hint that the queue grew by an unknown amount.
     Longer,
-    /// What the session holds back has waited long enough.
+    /// The hold timer has expired.
     Release,
     /// The queue may have grown unnoticed.
-    Look,
+    PollQueue,
     /// Something is in the mailbox.
     Mail,
-    /// What was in the mailbox.
+    /// Pushes taken from the mailbox.
     Pushes(Vec<Arc<Push>>),
     /// The transport wrote this much.
     Written { frames: usize, bytes: usize },
@@ -70,11 +70,11 @@ pub(crate) enum Event {
     Nothing,
     /// The time for `connect` is over.
     ConnectTimeout,
-    /// The node stops: what is under way may finish, nothing new begins.
+    /// The node is stopping: requests in flight may finish, and no new ones start.
     ShuttingDown,
 }
 
-/// What a command was for.
+/// The purpose of a submitted command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Job {
     /// One request.
@@ -83,7 +83,7 @@ pub(crate) enum Job {
     Acks {
         /// The requests.
         ids: Vec<u64>,
-        /// What they acknowledge.
+        /// The acknowledged sequence.
         seq: u64,
     },
 }

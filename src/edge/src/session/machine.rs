@@ -1,14 +1,14 @@
-//! The session as a state machine: events in, actions out. It knows no socket, clock or task.
+//! The session as a state machine: events in, actions out. It has no socket, clock or task.
 //!
-//! What it promises:
+//! Guarantees:
 //!
-//! - Commands leave in the order in which their requests came ([`Action::Submit`]).
+//! - Commands are submitted in request order ([`Action::Submit`]).
 //! - Every request that was read is answered once, unless the connection ends first.
 //! - Pushed items are dense and in order, within the window ([`PushWindow`]).
-//! - What is held back ([`hold`]) leaves with [`Event::Release`] at the latest.
+//! - Delayed output ([`hold`]) is sent with [`Event::Release`] at the latest.
 //! - Responses and other pushes overtake a [`backlog`] of items.
-//! - Reads reflect what this connection's own finished requests did.
-//! - What waits for a client that does not read is bounded: past [`MAX_QUEUED_BYTES`] no page is
+//! - Reads reflect this connection's completed writes.
+//! - Output for a client that does not read is bounded: past [`MAX_QUEUED_BYTES`] no page is
 //!   read for it, and past [`MAX_IN_FLIGHT`] answers, open or unsent, no request is read from it.
 
 mod backlog;
@@ -55,7 +55,7 @@ pub(crate) struct Session {
     queued_frames: usize,
     queued_bytes: usize,
     /// Unsent bytes past which nothing more is read for this connection now.
-    room: usize,
+    max_unsent: usize,
     /// The next attempt's ID.
     attempt: u64,
     /// Whether to close once nothing is in flight.
@@ -71,17 +71,17 @@ pub(crate) struct Session {
 
 #[derive(Debug)]
 enum Phase {
-    /// `connect` has not come.
+    /// Waiting for `connect`.
     Waiting,
     /// Admission is in progress; nothing is read meanwhile.
     Admitting,
     /// The client is connected.
     Open(Box<Open>),
-    /// Nothing happens any more.
+    /// The final state.
     Closed,
 }
 
-/// What belongs to a connected client.
+/// The state of a connected client.
 #[derive(Debug)]
 struct Open {
     push: PushWindow,
@@ -109,7 +109,7 @@ impl Session {
             in_flight: 0,
             queued_frames: 0,
             queued_bytes: 0,
-            room: MAX_QUEUED_BYTES,
+            max_unsent: MAX_QUEUED_BYTES,
             attempt: attempts,
             shutting_down: false,
             busy: false,
@@ -120,8 +120,8 @@ impl Session {
     }
 
     /// Sets the connection's limit of unsent bytes, capped at [`MAX_QUEUED_BYTES`].
-    pub(crate) fn set_room(&mut self, bytes: usize) {
-        self.room = bytes.min(MAX_QUEUED_BYTES);
+    pub(crate) fn set_max_unsent(&mut self, bytes: usize) {
+        self.max_unsent = bytes.min(MAX_QUEUED_BYTES);
     }
 
     /// Whether the next request may be read.
@@ -131,10 +131,10 @@ impl Session {
             self.is_throttled && matches!(&self.phase, Phase::Open(open) if open.hold.commands > 0);
         open && !waits
             && self.in_flight + self.queued_frames < MAX_IN_FLIGHT
-            && self.queued_bytes < self.room
+            && self.queued_bytes < self.max_unsent
     }
 
-    /// What was handed over and not written yet: frames and bytes.
+    /// The frames and bytes queued for writing.
     #[cfg(test)]
     pub(crate) fn queued(&self) -> (usize, usize) {
         (self.queued_frames, self.queued_bytes)
@@ -185,9 +185,9 @@ impl Session {
                     open.push.grew_longer();
                 }
             }
-            Event::Look => {
+            Event::PollQueue => {
                 if let Phase::Open(open) = &mut self.phase {
-                    open.push.look();
+                    open.push.request_poll();
                 }
             }
             Event::Mail => {
@@ -228,11 +228,11 @@ impl Session {
         if self.shutting_down && self.in_flight == 0 && !matches!(self.phase, Phase::Closed) {
             self.close(CloseCode::ShuttingDown, out);
         }
-        let room = self.queued_bytes < self.room;
+        let has_capacity = self.queued_bytes < self.max_unsent;
         let is_saturated = self.is_saturated();
         let Phase::Open(open) = &mut self.phase else { return };
         open.submit_acks(may_hold, out);
-        while room && open.reading < MAX_READS {
+        while has_capacity && open.reading < MAX_READS {
             // A query that notifies others must not overtake an earlier request.
             let is_due = |(_, request): &(u64, Request)| {
                 open.reading == 0 || request.kind().effect() != Effect::Relayed
@@ -244,17 +244,17 @@ impl Session {
             open.reading += 1;
             out.push(Action::Read { id, request, seen: open.seen });
         }
-        if room && !self.shutting_down && std::mem::take(&mut open.mail) {
+        if has_capacity && !self.shutting_down && std::mem::take(&mut open.mail) {
             out.push(Action::TakeMail);
         }
         if !open.holds_push(may_hold && self.queued_frames == 0)
-            && room
+            && has_capacity
             && !is_saturated
             && open.backlog.is_empty()
             && !self.shutting_down
-            && let Some(wanted) = open.push.next()
+            && let Some(read) = open.push.next()
         {
-            out.push(Action::ReadQueue { after: wanted.after, limit: wanted.limit });
+            out.push(Action::ReadQueue { after: read.after, limit: read.limit });
         }
     }
 
@@ -295,7 +295,7 @@ impl Session {
         self.numbers = numbers;
         let tail = connected.tail;
         let mut push = PushWindow::new(window, cursor, start, tail);
-        push.look();
+        push.request_poll();
         self.phase = Phase::Open(Box::new(Open {
             push,
             backlog: Backlog::default(),

@@ -1,8 +1,8 @@
 //! One client's connection, from its first frame to the closing one, on any transport.
 //!
-//! Reading order: [`event`] (what happens and what is done about it), [`machine`] (the state machine between the two, with
-//! [`window`] and [`acks`]), [`driver`] (the task that carries a session and calls the service, with its [`timer`], its
-//! [`spans`] and what came [`early`]).
+//! Reading order: [`event`] (inputs and actions), [`machine`] (the state machine between the two, with [`window`] and
+//! [`acks`]), [`driver`] (the task that runs a session and calls the service, with its [`timer`], its [`spans`] and
+//! [`early`] frames).
 
 pub(crate) mod event;
 pub(crate) mod window;

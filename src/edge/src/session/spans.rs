@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use crate::Context;
 use crate::session::event::{Action, Event, Job};
 
-/// Those under way, by the request's id. They end with the session at the latest.
+/// Open spans, by request ID. They end with the session at the latest.
 #[derive(Default)]
 pub(crate) struct Spans(Vec<(u64, Span)>);
 
@@ -49,8 +49,8 @@ impl Spans {
             }
             _ => return,
         };
-        let Some(place) = self.0.iter().position(|(traced, _)| traced == id) else { return };
-        let (_, mut span) = self.0.swap_remove(place);
+        let Some(position) = self.0.iter().position(|(traced, _)| traced == id) else { return };
+        let (_, mut span) = self.0.swap_remove(position);
         if self.0.is_empty() {
             // An idle connection holds no buffer.
             self.0 = Vec::new();

@@ -1,7 +1,6 @@
-//! The state machine, as scripts: what happens, and what is done about it.
+//! Scripted tests of the session state machine: events in, actions out.
 //!
-//! A step's actions are compared as text: `< …` is a frame to the client, the rest says what the
-//! task is asked to do.
+//! Actions are compared as text: `< …` is a frame to the client, and the rest are instructions to the driver task.
 
 mod hold;
 
@@ -68,7 +67,7 @@ impl Script {
         self.step(Event::Committed { job, result })
     }
 
-    /// The page that was asked for has these items.
+    /// Completes the pending read with these items.
     fn page(&mut self, seqs: impl IntoIterator<Item = u64>, tail: u64) -> Vec<String> {
         let items = seqs
             .into_iter()
@@ -252,7 +251,7 @@ fn sends_leave_in_order_and_are_answered_as_they_finish() {
 }
 
 #[test]
-fn a_failed_command_says_why_and_the_connection_goes_on() {
+fn a_failed_command_says_why_and_the_connection_continues() {
     let mut s = Script::connected(0, 0, 0);
     for (why, code) in [
         (SubmitError::Rejected(Rejection::NotAMember), "not_a_member"),
@@ -329,7 +328,7 @@ fn a_hint_wakes_the_push_and_a_late_one_does_nothing() {
     assert!(s.step(Event::Grew(3)).is_empty(), "one page at a time");
     assert_eq!(s.page(1..=3, 3), ["< items [1, 2, 3] tail 3"]);
     assert!(s.step(Event::Grew(3)).is_empty());
-    assert_eq!(s.step(Event::Look), ["read queue after 3, 7"]);
+    assert_eq!(s.step(Event::PollQueue), ["read queue after 3, 7"]);
 }
 
 #[test]
@@ -339,7 +338,7 @@ fn what_is_in_the_mailbox_waits_for_a_client_that_does_not_read() {
     let mut s = Script::connected(10, 0, 0);
     assert_eq!(s.step(Event::Mail), ["take mail"]);
     assert_eq!(s.step(Event::Pushes(vec![Arc::new(typing)])), [shown]);
-    s.0.set_room(1);
+    s.0.set_max_unsent(1);
     assert!(s.step(Event::Mail).is_empty());
     assert_eq!(s.written(), ["take mail"]);
     assert!(s.step(Event::Nothing).is_empty(), "it is taken once a mark");
@@ -349,7 +348,7 @@ fn what_is_in_the_mailbox_waits_for_a_client_that_does_not_read() {
 fn with_window_zero_nothing_is_pushed() {
     let mut s = Script::connected(0, 0, 5);
     assert!(s.step(Event::Grew(6)).is_empty());
-    assert!(s.step(Event::Look).is_empty());
+    assert!(s.step(Event::PollQueue).is_empty());
 }
 
 #[test]

@@ -13,8 +13,8 @@ use super::sources::Source;
 
 /// A session's deadlines.
 #[derive(Debug)]
-pub(super) struct Due {
-    /// When `connect` must have come, the token ends, or shutting down takes too long.
+pub(super) struct Deadlines {
+    /// The deadline for `connect`, token expiry or shutdown.
     pub(super) alarm: Instant,
     /// The next queue poll.
     pub(super) look: Instant,
@@ -24,11 +24,11 @@ pub(super) struct Due {
     pub(super) idle: Option<Instant>,
     /// The write timeout.
     pub(super) write: Option<Instant>,
-    /// When the session must release what it holds.
+    /// The deadline for delayed output.
     pub(super) release: Option<Instant>,
 }
 
-impl Due {
+impl Deadlines {
     /// The earliest deadline.
     pub(super) fn first(&self) -> Instant {
         let fixed = self.alarm.min(self.look).min(self.probe);

@@ -13,16 +13,16 @@ use roost_storage::planted::{self, Bug};
 
 /// A piece of the queue to read for pushing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Wanted {
+pub(crate) struct QueueRead {
     /// The items above this sequence.
     pub(crate) after: u64,
-    /// At most so many; 0 only to see where the queue begins.
+    /// Maximum items; 0 only reads the queue's head.
     pub(crate) limit: usize,
 }
 
 /// The queue was trimmed past the next item: a push would leave a hole.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Hole;
+pub(crate) struct Gap;
 
 /// One connection's position in its queue.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(crate) struct PushWindow {
     /// The newest item that is believed to exist.
     tail: u64,
     /// Whether to read even if nothing new is known.
-    look: bool,
+    must_poll: bool,
     /// Whether the queue is said to have grown beyond `tail`.
     longer: bool,
     /// How many items the page may have that is being read.
@@ -51,12 +51,12 @@ impl PushWindow {
     /// A window whose first item is `start` + 1.
     pub(crate) fn new(window: u64, cursor: u64, start: u64, tail: u64) -> Self {
         let (acknowledged, pushed) = (start, start);
-        let (silent, look, longer, reading) = (true, false, false, None);
-        Self { window, acknowledged, cursor, silent, pushed, tail, look, longer, reading }
+        let (silent, must_poll, longer, reading) = (true, false, false, None);
+        Self { window, acknowledged, cursor, silent, pushed, tail, must_poll, longer, reading }
     }
 
     /// How many items may be pushed now.
-    fn room(&self) -> u64 {
+    fn capacity(&self) -> u64 {
         let window = if planted::is(Bug::WindowIgnored) { u64::MAX } else { self.window };
         self.acknowledged.saturating_add(window).saturating_sub(self.pushed)
     }
@@ -79,19 +79,19 @@ impl PushWindow {
 
     /// Whether more than half of the window is free.
     pub(crate) fn is_wide_open(&self) -> bool {
-        self.window > 0 && self.room() > self.window / 2
+        self.window > 0 && self.capacity() > self.window / 2
     }
 
     /// Whether there is something to read now.
     pub(crate) fn is_due(&self) -> bool {
-        let grew = self.room() > 0 && (self.longer || self.tail > self.pushed);
-        self.reading.is_none() && self.window > 0 && (self.look || grew)
+        let grew = self.capacity() > 0 && (self.longer || self.tail > self.pushed);
+        self.reading.is_none() && self.window > 0 && (self.must_poll || grew)
     }
 
-    /// Something may have been missed: the queue is to be read again.
-    pub(crate) fn look(&mut self) {
-        self.look = true;
-        if self.silent && self.room() == 0 {
+    /// Schedules a queue read, since a wake-up may have been missed.
+    pub(crate) fn request_poll(&mut self) {
+        self.must_poll = true;
+        if self.silent && self.capacity() == 0 {
             self.acknowledged = self.acknowledged.max(self.cursor);
         }
     }
@@ -105,36 +105,34 @@ impl PushWindow {
         self.cursor = self.cursor.max(cursor);
     }
 
-    /// What to read now, if anything; the caller reports with [`PushWindow::page`] or
-    /// [`PushWindow::failed`].
-    pub(crate) fn next(&mut self) -> Option<Wanted> {
+    /// The next read, if one is due; the caller reports with [`PushWindow::page`] or [`PushWindow::failed`].
+    pub(crate) fn next(&mut self) -> Option<QueueRead> {
         if !self.is_due() {
             return None;
         }
-        (self.look, self.longer) = (false, false);
-        let limit = usize::try_from(self.room()).unwrap_or(MAX_PAGE).min(MAX_PAGE);
+        (self.must_poll, self.longer) = (false, false);
+        let limit = usize::try_from(self.capacity()).unwrap_or(MAX_PAGE).min(MAX_PAGE);
         self.reading = Some(limit);
-        Some(Wanted { after: self.pushed, limit })
+        Some(QueueRead { after: self.pushed, limit })
     }
 
-    /// The page that was asked for: its items' sequences, and the queue's head and tail then. Whether it
-    /// goes on where the last one ended.
+    /// Accepts the requested page, given its sequences and the queue's head and tail.
     ///
     /// # Errors
-    /// [`Hole`] if it does not: nothing of it may be pushed.
+    /// [`Gap`] if it does not continue the previous page. None of it may then be pushed.
     pub(crate) fn page(
         &mut self,
         head: u64,
         seqs: impl IntoIterator<Item = u64>,
         tail: u64,
-    ) -> Result<(), Hole> {
+    ) -> Result<(), Gap> {
         let (limit, before) = (self.reading.take(), self.pushed);
         if head > self.pushed + 1 {
-            return Err(Hole);
+            return Err(Gap);
         }
         for seq in seqs {
             if seq != self.pushed + 1 {
-                return Err(Hole);
+                return Err(Gap);
             }
             self.pushed = seq;
         }
@@ -147,7 +145,7 @@ impl PushWindow {
         Ok(())
     }
 
-    /// The page that was asked for could not be read; the next tick tries again.
+    /// Records a failed page read. The next tick retries.
     pub(crate) fn failed(&mut self) {
         self.reading = None;
         self.tail = self.pushed;
@@ -162,15 +160,15 @@ mod tests {
 
     /// Reads the window's next page out of a queue that holds 1..=tail.
     fn serve(window: &mut PushWindow, tail: u64) -> Vec<u64> {
-        let Some(wanted) = window.next() else { return Vec::new() };
-        let last = tail.min(wanted.after + wanted.limit as u64);
-        let seqs: Vec<u64> = (wanted.after + 1..=last).collect();
+        let Some(read) = window.next() else { return Vec::new() };
+        let last = tail.min(read.after + read.limit as u64);
+        let seqs: Vec<u64> = (read.after + 1..=last).collect();
         window.page(1, seqs.iter().copied(), tail).unwrap();
         seqs
     }
 
     #[test]
-    fn pushes_stop_at_the_window_and_go_on_with_acknowledgements() {
+    fn pushes_stop_at_the_window_and_continue_with_acknowledgements() {
         let mut window = PushWindow::new(3, 0, 0, 10);
         assert_eq!(serve(&mut window, 10), [1, 2, 3]);
         assert_eq!(window.next(), None);
@@ -181,33 +179,33 @@ mod tests {
     }
 
     #[test]
-    fn who_begins_far_below_the_cursor_has_a_window_too() {
+    fn a_client_that_starts_far_below_the_cursor_has_a_window_too() {
         let mut window = PushWindow::new(3, 50, 10, 60);
         assert_eq!(serve(&mut window, 60), [11, 12, 13]);
         assert_eq!(window.next(), None);
         window.acknowledge(12, 50);
         assert_eq!(serve(&mut window, 60), [14, 15]);
-        window.look();
+        window.request_poll();
         assert_eq!(serve(&mut window, 60), [0; 0], "it acknowledges, so it is waited for");
         window.acknowledge(15, 55);
         assert_eq!(serve(&mut window, 60).last(), Some(&58), "others acknowledged more meanwhile");
     }
 
     #[test]
-    fn who_acknowledges_nothing_twice_gets_all_up_to_the_cursor_at_the_next_look() {
+    fn a_client_that_does_not_acknowledge_again_gets_all_up_to_the_cursor_at_the_next_poll() {
         let mut window = PushWindow::new(3, 50, 10, 60);
-        window.look();
+        window.request_poll();
         assert_eq!(serve(&mut window, 60), [11, 12, 13]);
-        window.look();
+        window.request_poll();
         assert_eq!(serve(&mut window, 60).last(), Some(&53));
-        window.look();
+        window.request_poll();
         assert_eq!(serve(&mut window, 60), [0; 0]);
     }
 
     #[test]
     fn a_window_of_zero_never_reads() {
         let mut window = PushWindow::new(0, 0, 0, 10);
-        window.look();
+        window.request_poll();
         window.grew(20);
         assert_eq!(window.next(), None);
     }
@@ -215,11 +213,11 @@ mod tests {
     #[test]
     fn one_page_is_read_at_a_time() {
         let mut window = PushWindow::new(10, 0, 0, 5);
-        assert_eq!(window.next(), Some(Wanted { after: 0, limit: 10 }));
+        assert_eq!(window.next(), Some(QueueRead { after: 0, limit: 10 }));
         window.grew(7);
         assert_eq!(window.next(), None);
         window.page(1, [1, 2, 3, 4, 5], 5).unwrap();
-        assert_eq!(window.next(), Some(Wanted { after: 5, limit: 5 }));
+        assert_eq!(window.next(), Some(QueueRead { after: 5, limit: 5 }));
     }
 
     #[test]
@@ -242,7 +240,7 @@ mod tests {
         window.grew(3);
         assert_eq!(serve(&mut window, 0), Vec::<u64>::new());
         assert_eq!(window.next(), None);
-        window.look();
+        window.request_poll();
         assert!(window.next().is_some());
     }
 
@@ -250,30 +248,30 @@ mod tests {
     fn a_hole_is_never_pushed() {
         let mut window = PushWindow::new(10, 0, 0, 8);
         assert!(window.next().is_some());
-        assert_eq!(window.page(4, [4, 5], 8), Err(Hole));
+        assert_eq!(window.page(4, [4, 5], 8), Err(Gap));
     }
 
     #[test]
-    fn who_is_overtaken_while_its_window_is_full_is_found_at_the_next_look() {
+    fn being_overtaken_with_a_full_window_is_detected_at_the_next_poll() {
         let mut window = PushWindow::new(3, 0, 0, 8);
         assert_eq!(serve(&mut window, 8), [1, 2, 3]);
-        window.look();
-        assert_eq!(window.next(), Some(Wanted { after: 3, limit: 0 }));
+        window.request_poll();
+        assert_eq!(window.next(), Some(QueueRead { after: 3, limit: 0 }));
         window.page(4, [], 8).unwrap();
         window.acknowledge(1, 1);
         assert_eq!(serve(&mut window, 8), [4], "what it has not yet is not forgotten");
-        window.look();
+        window.request_poll();
         assert!(window.next().is_some());
-        assert_eq!(window.page(6, [], 8), Err(Hole));
+        assert_eq!(window.page(6, [], 8), Err(Gap));
     }
 
     #[test]
-    fn a_page_that_failed_is_read_again_at_the_next_look() {
+    fn a_failed_page_is_read_again_at_the_next_poll() {
         let mut window = PushWindow::new(10, 0, 0, 8);
         assert!(window.next().is_some());
         window.failed();
         assert_eq!(window.next(), None);
-        window.look();
+        window.request_poll();
         assert_eq!(serve(&mut window, 8), [1, 2, 3, 4, 5, 6, 7, 8]);
     }
 
@@ -281,7 +279,7 @@ mod tests {
     enum Step {
         /// The queue grows, with or without a hint.
         Grow(u64, bool),
-        Look,
+        PollQueue,
         Acknowledge(u64),
         Read,
     }
@@ -289,7 +287,7 @@ mod tests {
     fn steps() -> impl Strategy<Value = Vec<Step>> {
         let step = prop_oneof![
             (1..5u64, any::<bool>()).prop_map(|(by, hinted)| Step::Grow(by, hinted)),
-            Just(Step::Look),
+            Just(Step::PollQueue),
             (0..8u64).prop_map(Step::Acknowledge),
             Just(Step::Read),
         ];
@@ -316,7 +314,7 @@ mod tests {
                         tail += by;
                         if hinted { window.grew(tail); }
                     }
-                    Step::Look => window.look(),
+                    Step::PollQueue => window.request_poll(),
                     Step::Acknowledge(by) => {
                         acknowledged = pushed.min(acknowledged + by);
                         window.acknowledge(acknowledged, acknowledged);
@@ -324,9 +322,9 @@ mod tests {
                     Step::Read => read(&mut window, tail, &mut pushed, acknowledged),
                 }
             }
-            // Once all is acknowledged and looked at, nothing is left behind.
+            // After acknowledging and polling, every item is pushed.
             while pushed < tail {
-                window.look();
+                window.request_poll();
                 window.acknowledge(pushed, pushed);
                 acknowledged = pushed;
                 read(&mut window, tail, &mut pushed, acknowledged);

@@ -7,11 +7,11 @@ use roost_protocol::schema::{self, Found, INLINE};
 use utoipa::openapi::schema::{AdditionalProperties, AllOf, ArrayItems, Object, Schema};
 use utoipa::openapi::{Paths, Ref, RefOr};
 
-type Named = BTreeMap<String, RefOr<Schema>>;
+type SchemasByName = BTreeMap<String, RefOr<Schema>>;
 
 /// The description's named schemas. Also simplifies the parameters of `paths`.
-pub(super) fn finish(found: Found, paths: &mut Paths) -> Named {
-    let mut all = Named::new();
+pub(super) fn finish(found: Found, paths: &mut Paths) -> SchemasByName {
+    let mut all = SchemasByName::new();
     for (name, schema) in found {
         let known = all.entry(name.clone()).or_insert_with(|| schema.clone());
         assert!(*known == schema, "two types have the schema name `{name}`");
@@ -38,7 +38,7 @@ fn name(reference: &Ref) -> &str {
     reference.ref_location.rsplit('/').next().unwrap_or_default()
 }
 
-fn simplify(node: &mut RefOr<Schema>, all: &Named) {
+fn simplify(node: &mut RefOr<Schema>, all: &SchemasByName) {
     if let RefOr::T(Schema::OneOf(choice)) = node
         && let [RefOr::Ref(reference), _null] = choice.items.as_mut_slice()
         && !reference.description.is_empty()
@@ -87,7 +87,7 @@ fn simplify(node: &mut RefOr<Schema>, all: &Named) {
 }
 
 /// One object with the fields of all parts, if they are all objects.
-fn merged(parts: &AllOf, all: &Named) -> Option<Object> {
+fn merged(parts: &AllOf, all: &SchemasByName) -> Option<Object> {
     let mut whole = Object::new();
     whole.description.clone_from(&parts.description);
     for part in &parts.items {

@@ -19,7 +19,7 @@ use roost_service::Authenticated;
 use roost_service::files::Download;
 
 use super::Transfer;
-use super::headers::{self, Wanted};
+use super::headers::{self, RequestedRange};
 use crate::Context;
 use crate::http::ApiError;
 use crate::http::bind::bind;
@@ -55,11 +55,11 @@ async fn download(
     State(context): State<Arc<Context>>,
     By(by): By<Authenticated>,
     Path(id): Path<String>,
-    Params(place): Params<FilePlace>,
+    Params(location): Params<FilePlace>,
     request: Request,
 ) -> Result<Response, ApiError> {
     let head = request.into_parts().0;
-    respond(&head, context.find_download(&by, &id, &place).await?).await
+    respond(&head, context.find_download(&by, &id, &location).await?).await
 }
 
 async fn download_signed(
@@ -97,22 +97,25 @@ async fn respond(request: &Parts, mut download: Download) -> Result<Response, Ap
         request.method == Method::GET && text(IF_RANGE).is_none_or(|known| known == tag)
     });
     let value = |text: String| HeaderValue::try_from(text).ok();
-    let (status, range) = match range.map_or(Wanted::All, |range| headers::range(range, size)) {
-        Wanted::All => (StatusCode::OK, 0..size),
-        Wanted::Some(range) => {
-            let said = value(format!("bytes {}-{}/{size}", range.start, range.end - 1));
-            head.extend(said.map(|said| (CONTENT_RANGE, said)));
-            (StatusCode::PARTIAL_CONTENT, range)
-        }
-        Wanted::PastTheEnd => {
-            let why = ApiError::new(
-                ErrorCode::BadRequest,
-                format!("the range begins after the file's {size} bytes"),
-            );
-            let said = [(CONTENT_RANGE, format!("bytes */{size}"))];
-            return Ok((said, why.with_status(StatusCode::RANGE_NOT_SATISFIABLE)).into_response());
-        }
-    };
+    let (status, range) =
+        match range.map_or(RequestedRange::All, |range| headers::range(range, size)) {
+            RequestedRange::All => (StatusCode::OK, 0..size),
+            RequestedRange::Some(range) => {
+                let content_range =
+                    value(format!("bytes {}-{}/{size}", range.start, range.end - 1));
+                head.extend(content_range.map(|content_range| (CONTENT_RANGE, content_range)));
+                (StatusCode::PARTIAL_CONTENT, range)
+            }
+            RequestedRange::PastTheEnd => {
+                let why = ApiError::new(
+                    ErrorCode::BadRequest,
+                    format!("the range begins after the file's {size} bytes"),
+                );
+                let content_range = [(CONTENT_RANGE, format!("bytes */{size}"))];
+                return Ok((content_range, why.with_status(StatusCode::RANGE_NOT_SATISFIABLE))
+                    .into_response());
+            }
+        };
     head.insert(CONTENT_LENGTH, (range.end - range.start).into());
     let mut body = Body::empty();
     if request.method != Method::HEAD {

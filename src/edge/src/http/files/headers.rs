@@ -11,7 +11,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use roost_config::quote::is_control;
 use roost_protocol::current::Attachment;
 
-/// What RFC 8187 has encoded in a parameter's value, and a few more.
+/// The characters to percent-encode in a parameter value: a superset of RFC 8187's.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 pub(super) fn entity_tag(file: &Attachment) -> String {
@@ -84,9 +84,9 @@ pub(super) fn of(file: &Attachment, beginning: Option<&[u8]>) -> HeaderMap {
     all.into_iter().map(|(name, text)| (name, value(text))).collect()
 }
 
-/// What a `Range` header asks for.
+/// A parsed `Range` header.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum RequestedRange {
     /// It is malformed, or names several ranges.
     All,
     Some(Range<u64>),
@@ -94,7 +94,7 @@ pub(super) enum Wanted {
 }
 
 /// Reads a `Range` header (RFC 9110, section 14.1.2).
-pub(super) fn range(header: &str, size: u64) -> Wanted {
+pub(super) fn range(header: &str, size: u64) -> RequestedRange {
     // A number too long for 64 bits is past the end of any file.
     let number = |text: &str| {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -111,9 +111,9 @@ pub(super) fn range(header: &str, size: u64) -> Wanted {
         }
     });
     match range {
-        None => Wanted::All,
-        Some(range) if range.is_empty() => Wanted::PastTheEnd,
-        Some(range) => Wanted::Some(range),
+        None => RequestedRange::All,
+        Some(range) if range.is_empty() => RequestedRange::PastTheEnd,
+        Some(range) => RequestedRange::Some(range),
     }
 }
 
@@ -123,20 +123,20 @@ mod tests {
 
     #[test]
     fn one_range_is_cut_to_the_file_and_anything_else_means_all() {
-        for (header, wanted) in [
-            ("bytes=0-0", Wanted::Some(0..1)),
-            ("bytes=90-", Wanted::Some(90..100)),
-            ("Bytes=90-99999999999999999999999", Wanted::Some(90..100)),
-            ("bytes=-10", Wanted::Some(90..100)),
-            ("bytes=-1000", Wanted::Some(0..100)),
-            ("bytes=100-", Wanted::PastTheEnd),
-            ("bytes=-0", Wanted::PastTheEnd),
-            ("bytes=0-1,5-6", Wanted::All),
-            ("bytes=5-4", Wanted::All),
-            ("bytes=+1-2", Wanted::All),
-            ("lines=1-2", Wanted::All),
+        for (header, expected) in [
+            ("bytes=0-0", RequestedRange::Some(0..1)),
+            ("bytes=90-", RequestedRange::Some(90..100)),
+            ("Bytes=90-99999999999999999999999", RequestedRange::Some(90..100)),
+            ("bytes=-10", RequestedRange::Some(90..100)),
+            ("bytes=-1000", RequestedRange::Some(0..100)),
+            ("bytes=100-", RequestedRange::PastTheEnd),
+            ("bytes=-0", RequestedRange::PastTheEnd),
+            ("bytes=0-1,5-6", RequestedRange::All),
+            ("bytes=5-4", RequestedRange::All),
+            ("bytes=+1-2", RequestedRange::All),
+            ("lines=1-2", RequestedRange::All),
         ] {
-            assert_eq!(range(header, 100), wanted, "{header}");
+            assert_eq!(range(header, 100), expected, "{header}");
         }
     }
 

@@ -38,7 +38,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn upload(
     State(context): State<Arc<Context>>,
     By(by): By<Authenticated>,
-    Params(mut wanted): Params<NewFile>,
+    Params(mut params): Params<NewFile>,
     request: Request,
 ) -> Result<(StatusCode, Json<Uploaded>), ApiError> {
     let (head, body) = request.into_parts();
@@ -46,26 +46,26 @@ async fn upload(
         head.headers.get(CONTENT_TYPE).map(|value| String::from_utf8_lossy(value.as_bytes()));
     let boundary = content_type.as_deref().and_then(|text| multer::parse_boundary(text).ok());
     let body = if let Some(boundary) = boundary {
-        let size = wanted.size.ok_or_else(|| {
+        let size = params.size.ok_or_else(|| {
             ApiError::new(ErrorCode::BadRequest, "a form needs the parameter `size`")
         })?;
         let found =
             timeout(context.options.request_timeout, file_field(body, boundary, size)).await;
         let field = found.map_err(|_| ended_early())??;
-        wanted.name = wanted.name.or_else(|| field.file_name().map(Into::into));
-        wanted.content_type =
-            wanted.content_type.or_else(|| field.content_type().map(|it| it.as_ref().into()));
+        params.name = params.name.or_else(|| field.file_name().map(Into::into));
+        params.content_type =
+            params.content_type.or_else(|| field.content_type().map(|it| it.as_ref().into()));
         field.map_err(|_| malformed()).boxed()
     } else {
         let length = content_length(&head.headers);
-        if wanted.size.zip(length).is_some_and(|(size, length)| size != length) {
+        if params.size.zip(length).is_some_and(|(size, length)| size != length) {
             return Err(ApiError::new(ErrorCode::BadRequest, "`size` differs from Content-Length"));
         }
-        wanted.size = wanted.size.or(length);
-        wanted.content_type = wanted.content_type.or(content_type.map(Into::into));
+        params.size = params.size.or(length);
+        params.content_type = params.content_type.or(content_type.map(Into::into));
         bytes_of(body)
     };
-    let file = context.service.upload_file(&by, wanted, body).await?;
+    let file = context.service.upload_file(&by, params, body).await?;
     Ok((StatusCode::CREATED, Json(file.into())))
 }
 

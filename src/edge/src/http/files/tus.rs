@@ -118,7 +118,7 @@ fn check_version(headers: &HeaderMap) -> Result<(), ApiError> {
     }
 }
 
-/// What `Upload-Metadata` says. Names that are not known are ignored: clients add their own.
+/// Parses `Upload-Metadata`. Unknown names are ignored, since clients add their own.
 fn metadata(header: &[u8]) -> Result<NewFile, ApiError> {
     let malformed = |name: &str| bad(format!("Upload-Metadata: `{}` is malformed", excerpt(name)));
     let header = std::str::from_utf8(header).map_err(|_| bad("Upload-Metadata is not ASCII"))?;
@@ -167,13 +167,13 @@ async fn create(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     check_version(&headers)?;
-    let mut wanted = metadata(headers.get(METADATA).map_or(&[], HeaderValue::as_bytes))?;
-    wanted.size = Some(
+    let mut requested = metadata(headers.get(METADATA).map_or(&[], HeaderValue::as_bytes))?;
+    requested.size = Some(
         number(&headers, LENGTH)
             .ok_or_else(|| bad("Upload-Length is missing, or is not a number"))?,
     );
     let given = headers.get(METADATA).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let upload = context.create_upload(&by, wanted, given).await?;
+    let upload = context.create_upload(&by, requested, given).await?;
     Ok(progress(StatusCode::CREATED, &upload, &[(LOCATION, UPLOAD_PATH.fill([&upload.file.id]))]))
 }
 
@@ -213,10 +213,10 @@ async fn append(
     }
     let offset = number(&head.headers, OFFSET)
         .ok_or_else(|| bad("Upload-Offset is missing, or is not a number"))?;
-    let place = (offset, content_length(&head.headers));
+    let range = (offset, content_length(&head.headers));
     // On a task of its own, so that the bytes that came are kept if the connection breaks.
     let appended =
-        tokio::spawn(async move { context.continue_upload(&by, &id, place, bytes_of(body)).await });
+        tokio::spawn(async move { context.continue_upload(&by, &id, range, bytes_of(body)).await });
     match appended
         .await
         .map_err(|_| ApiError::new(ErrorCode::NotAvailable, "this node is shutting down"))?

@@ -1,4 +1,4 @@
-//! What a session's task does when its timer fires.
+//! The session driver's timer handling.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use roost_protocol::CloseCode;
 use roost_storage::planted::{self, Bug};
 
 use super::{Driver, TOO_SLOW};
-use crate::listeners::transport::{Farewell, Link};
+use crate::listeners::transport::{CloseReason, Link};
 use crate::session::event::Event;
 use crate::session::machine::Held;
 
@@ -19,8 +19,8 @@ const LONGEST_TIMER: Duration = Duration::from_secs(24 * 60 * 60);
 const ECHO_HOLD: Duration = Duration::from_millis(10);
 
 impl<L: Link> Driver<L> {
-    /// Does what is due by the clock; whether there was anything.
-    pub(super) fn poll_due(&mut self) -> ControlFlow<Farewell, bool> {
+    /// Handles expired deadlines. Returns whether there were any.
+    pub(super) fn poll_due(&mut self) -> ControlFlow<CloseReason, bool> {
         self.plan_release();
         let Poll::Ready(now) = self.timer.poll(self.due.first()) else {
             return ControlFlow::Continue(false);
@@ -46,7 +46,7 @@ impl<L: Link> Driver<L> {
         });
     }
 
-    fn due_now(&mut self) -> ControlFlow<Farewell> {
+    fn due_now(&mut self) -> ControlFlow<CloseReason> {
         let now = self.now;
         let context = Arc::clone(&self.context);
         if self.due.write.is_some_and(|at| at <= now) {
@@ -78,25 +78,25 @@ impl<L: Link> Driver<L> {
         if self.due.look <= now {
             self.due.look = now + context.options.look_interval;
             self.input.reset();
-            let event = self.look();
+            let event = self.poll_queue();
             self.step(if planted::is(Bug::HintLost) { Event::Nothing } else { event })?;
         }
         ControlFlow::Continue(())
     }
 
     /// Polls the queue. After a snapshot, first checks that the device is still valid.
-    pub(super) fn look(&mut self) -> Event {
-        if self.doubted
+    pub(super) fn poll_queue(&mut self) -> Event {
+        if self.must_recheck_device
             && let Some(device_session) = &self.device_session
             // If the store is unavailable, the next poll retries.
             && let Ok(removed) = device_session.has_ended(&self.context)
         {
-            self.doubted = false;
+            self.must_recheck_device = false;
             if removed {
                 return Event::End(CloseCode::Unauthorized);
             }
         }
-        Event::Look
+        Event::PollQueue
     }
 
     fn alarm(&mut self) -> Event {

@@ -1,10 +1,12 @@
-//! What a session holds back while its node is [busy](crate::bounds::load), to save commands and socket writes.
+//! Delays acknowledgements, replies and pushes while the node is [busy](crate::bounds::load), to save commands and
+//! socket writes.
 //!
 //! - An acknowledgement waits a moment, so that later ones replace it and others share its log entry.
 //! - Its reply, once committed, waits for the next frame, and shares that write.
 //! - A push waits for the reply that a writing client is about to get, and shares that write.
 //!
-//! Acknowledgements and their replies are not held for a client that has more to handle, or that needs room in its window.
+//! Acknowledgements and their replies are not held for a client that has more to handle, or that needs space in its
+//! window.
 
 use roost_cluster::{Committed, SubmitError};
 use roost_protocol::current::{RequestKind, Response};
@@ -17,7 +19,7 @@ use crate::session::event::Action;
 /// Acknowledgements that are held at most. They count as requests in flight.
 const MAX_HELD_ACKS: usize = 64;
 
-/// What a session holds, which decides for how long.
+/// The kind of delayed work, which determines the delay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Held {
     /// A push, for a client that has its reply and may write again.
@@ -46,7 +48,7 @@ pub(super) struct Hold {
 impl Open {
     /// Takes an acknowledgement in.
     pub(super) fn acknowledge(&mut self, id: u64, seq: u64, may_hold: bool) {
-        // One that is already due takes this one along.
+        // It joins an acknowledgement that is already due.
         let joins = self.hold.acks || self.acks.waiting() == 0;
         self.acks.push(id, seq);
         self.hold.acks = may_hold
@@ -75,12 +77,12 @@ impl Open {
 }
 
 impl Session {
-    /// Says whether the node is busy now.
+    /// Sets whether the node is busy.
     pub(crate) fn set_busy(&mut self, busy: bool) {
         self.busy = busy;
     }
 
-    /// What waits for [`Event::Release`](crate::session::event::Event::Release).
+    /// The work that waits for [`Event::Release`](crate::session::event::Event::Release).
     pub(crate) fn held(&self) -> Option<Held> {
         let Phase::Open(open) = &self.phase else { return None };
         match open.hold.push {

@@ -1,4 +1,4 @@
-//! What a session holds back on a busy node, and what it does not.
+//! Tests of delayed acknowledgements, replies and pushes on a busy node.
 
 use super::*;
 use crate::session::machine::Held;
