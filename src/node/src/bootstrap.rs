@@ -1,8 +1,8 @@
-//! Whether a node without data may found a cluster.
+//! Whether a node without data may bootstrap a cluster.
 //!
-//! An empty data folder may be a volume that was lost or not mounted. A node that founded a cluster on it would acknowledge
-//! messages that its former peers never see. So a node that has peers records them in its key folder, which is often on
-//! another volume, and no node founds a cluster with keys that show a membership.
+//! An empty data folder may be a volume that was lost or not mounted. A node that bootstrapped a cluster on it would
+//! acknowledge messages that its former peers never see. So a node that has peers records them in its key folder, which
+//! is often on another volume, and no node bootstraps a cluster with keys that show a membership.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,10 +16,10 @@ use serde::{Deserialize, Serialize};
 
 use super::IDENTITY_FILE;
 
-const ENDING: &str = "member";
+const EXTENSION: &str = "member";
 const VERSION: u32 = 1;
 
-/// What `node-<id>.member` holds.
+/// The contents of `node-<id>.member`.
 #[derive(Debug, Serialize, Deserialize)]
 struct Membership {
     version: u32,
@@ -30,7 +30,7 @@ struct Membership {
 
 /// Records in the key folder that a node has these peers, if that can be written.
 pub(crate) fn record(folder: &Path, node_id: u64, peers: BTreeMap<u64, String>) {
-    let path = folder.join(format!("node-{node_id}.{ENDING}"));
+    let path = folder.join(format!("node-{node_id}.{EXTENSION}"));
     let Ok(text) = toml::to_string(&Membership { version: VERSION, peers }) else { return };
     if roost_config::read_start(&path).is_ok_and(|known| known == text) {
         return;
@@ -51,7 +51,7 @@ fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
 
 /// The peers that the key folder has on record.
 pub(crate) fn recorded(config: &NodeConfig) -> BTreeMap<u64, String> {
-    let texts = files(&config.keys_folder(), ENDING)
+    let texts = files(&config.keys_folder(), EXTENSION)
         .into_iter()
         .flat_map(|path| roost_config::read_text(&path));
     let records = texts.flat_map(|text| toml::from_str::<Membership>(&text));
@@ -65,7 +65,7 @@ fn is_alone(config: &NodeConfig) -> bool {
 /// The files in the key folder that show an earlier membership.
 fn evidence(config: &NodeConfig) -> Vec<PathBuf> {
     let folder = config.keys_folder();
-    let mut found = files(&folder, ENDING);
+    let mut found = files(&folder, EXTENSION);
     // Earlier releases kept no record. With `peers`, founding asks the others first.
     if is_alone(config) {
         let has_joined = config.node_id != 1 && !folder.join("ca.key").exists();
@@ -76,7 +76,7 @@ fn evidence(config: &NodeConfig) -> Vec<PathBuf> {
     found
 }
 
-/// What a node may do if it turns out to have no Raft state.
+/// Whether a node without Raft state may bootstrap a cluster.
 pub(crate) fn allowed(config: &NodeConfig) -> Founding {
     if !config.found_cluster || !evidence(config).is_empty() {
         return Founding::Never;

@@ -181,7 +181,9 @@ impl Node {
         let started = Cluster::start(options, log, store.clone(), disk.clone(), hub.clone());
         let cluster = match started.await {
             Ok(cluster) => cluster,
-            Err(why) => return Err(repair::look_at_start(config, store, disk, why.into()).await),
+            Err(why) => {
+                return Err(repair::check_failed_start(config, store, disk, why.into()).await);
+            }
         };
         cluster.keep_out(lost);
         let jobs = cluster.jobs();
@@ -202,7 +204,7 @@ impl Node {
         match Edge::start(cluster.clone(), hub.clone(), auth, certificate, edge).await {
             Ok(edge) => {
                 let folder = data.to_owned();
-                edge.on_check_passed(move || repair_history::note_verified(&folder));
+                edge.on_check_passed(move || repair_history::record_verified(&folder));
                 Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, restart, _lock: lock })
             }
             Err(error) => {
@@ -241,7 +243,7 @@ impl Node {
             std::future::pending::<()>().await;
         }
         let reason = reason.unwrap_or_default();
-        repair::look(&self.cluster, &self.data, &self.disk, &reason).await;
+        repair::check_stopped(&self.cluster, &self.data, &self.disk, &reason).await;
         reason
     }
 
@@ -289,7 +291,7 @@ fn cluster_options(
         measure_room: Some(Arc::new({
             let limits = DiskLimits::from(config);
             move |store| {
-                quarantine::give_way(&limits);
+                quarantine::free_space(&limits);
                 limits
                     .usage(store, &shard_folder().join("log"))
                     .with_search(search.status().live_bytes)

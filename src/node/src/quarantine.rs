@@ -1,6 +1,6 @@
 //! Corrupt stores and logs that a repair replaced, kept for diagnosis.
 //!
-//! They are deleted first when space is short. The node calls [`give_way`] before each disk measurement, so they never
+//! They are deleted first when space is short. The node calls [`free_space`] before each disk measurement, so they never
 //! cause a refused write or an eviction.
 
 use std::fs::{self, File};
@@ -92,7 +92,7 @@ pub fn release(limits: &DiskLimits, needed: u64) {
 }
 
 /// Keeps copies only while there is also space for a second store, which a snapshot or a backup takes.
-pub(crate) fn give_way(limits: &DiskLimits) {
+pub(crate) fn free_space(limits: &DiskLimits) {
     if !copies(&limits.data).is_empty() {
         release(limits, allocated_bytes(&limits.data.join(shard_folder()).join("engine")));
     }
@@ -149,7 +149,7 @@ mod tests {
                 max_disk: Some(max_mib * MIB),
                 min_free: Some(0),
             };
-            give_way(&limits);
+            free_space(&limits);
             assert!(!limits.room().is_scarce(), "{max_mib} MiB");
             assert_eq!(kept(data), left, "{max_mib} MiB");
         }

@@ -30,12 +30,12 @@ impl Node {
         let mut addresses: BTreeSet<_> = bootstrap::recorded(config).into_values().collect();
         addresses.extend(config.peers.values().cloned());
         addresses.remove(&config.peer_address());
-        let mut told = BTreeSet::new();
+        let mut reported = BTreeSet::new();
         while config.rejoin && is_new && is_empty(&self.cluster) {
             for address in &addresses {
                 match attempt(config, &self.cluster, address).await {
                     Ok(Some(renumbered)) => return renumbered,
-                    Err(why) if told.insert(format!("{why:#}")) => {
+                    Err(why) if reported.insert(format!("{why:#}")) => {
                         tracing::info!("cannot rejoin through {address} yet: {why:#}");
                     }
                     Ok(None) | Err(_) => {}
@@ -52,7 +52,7 @@ fn is_empty(cluster: &Cluster) -> bool {
     status.last_log.is_none() && status.applied.is_none()
 }
 
-/// The member whose place this node takes. A successor that never started comes after its predecessor, and is found again
+/// The member that this node replaces. A successor that never started comes after its predecessor, and is found again
 /// through it.
 fn lost_member(
     config: &NodeConfig,

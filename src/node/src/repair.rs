@@ -42,7 +42,7 @@ const STATE_FILE: &str = "shards/0/neighbour.snap";
 const LOG_GONE: &str = "the files of the log are gone";
 /// Poll interval for membership changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How long peers are asked until one helps: they may be starting too.
+/// How long to retry peers, which may be starting too.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Retry interval for querying peers.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -53,18 +53,23 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub struct MetDamage;
 
 /// Writes a marker if the node stopped because it is outdated, or because its store is corrupt and it has peers.
-pub(crate) async fn look(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>, reason: &str) {
+pub(crate) async fn check_stopped(
+    cluster: &Cluster,
+    data: &Path,
+    disk: &Arc<dyn Disk>,
+    reason: &str,
+) {
     if let Some(why) = cluster.outdated() {
         if let Err(error) = replace(disk.as_ref(), OUTDATED_FILE, why) {
             tracing::error!(%error, "cannot write {OUTDATED_FILE}");
         }
     } else if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
-        note_any(cluster.store().clone(), data.to_owned(), disk.clone()).await;
+        record_any(cluster.store().clone(), data.to_owned(), disk.clone()).await;
     }
 }
 
 /// Checks for corruption after Raft failed to start; if found, the failure becomes [`MetDamage`].
-pub(crate) async fn look_at_start(
+pub(crate) async fn check_failed_start(
     config: &NodeConfig,
     store: Arc<Store>,
     disk: Arc<dyn Disk>,
@@ -72,7 +77,7 @@ pub(crate) async fn look_at_start(
 ) -> anyhow::Error {
     let may_repair =
         !helpers(config, known_peers(&config.data)).is_empty() && !is_full_disk(&failure);
-    if may_repair && note_any(store, config.data.clone(), disk).await {
+    if may_repair && record_any(store, config.data.clone(), disk).await {
         failure.context(MetDamage)
     } else {
         failure
@@ -80,16 +85,16 @@ pub(crate) async fn look_at_start(
 }
 
 /// Writes the marker if the store stopped on corruption; returns whether it did.
-async fn note_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
-    let looked = host::apart(move || {
-        store.damage().map(|damage| note(&data, disk.as_ref(), &Incident::now(&damage)))
+async fn record_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
+    let result = host::run_blocking(move || {
+        store.damage().map(|damage| write_marker(&data, disk.as_ref(), &Incident::now(&damage)))
     });
-    let Ok(Some(noted)) = looked.await else { return false };
+    let Ok(Some(noted)) = result.await else { return false };
     noted.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
 }
 
 /// Marks the store as corrupt.
-fn note(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()> {
+fn write_marker(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Result<()> {
     let mut repairs = Repairs::read(data);
     repairs.pending = Some(incident.clone());
     repairs.write(disk)?;
@@ -114,7 +119,7 @@ pub(crate) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
 }
 
 /// Forgets that the folder ever had a log.
-pub(crate) fn begin_anew(disk: &dyn Disk) -> anyhow::Result<()> {
+pub(crate) fn forget_log(disk: &dyn Disk) -> anyhow::Result<()> {
     forget(disk)?;
     remove(disk, PEERS_FILE)
 }
@@ -127,7 +132,7 @@ fn remove(disk: &dyn Disk, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Where the peers were. A file that can't be read is no reason to stop: it is written anew.
+/// The peers' last known addresses. An unreadable file is ignored, and rewritten later.
 fn known_peers(data: &Path) -> BTreeMap<u64, String> {
     addresses::read(data, PEERS_FILE).unwrap_or_else(|why| {
         tracing::warn!("{why:#}");
@@ -155,13 +160,13 @@ pub(crate) async fn record_peers(cluster: &Cluster, config: &NodeConfig, disk: &
         let now: BTreeMap<_, _> = nodes.map(|(id, node)| (id, node.peer_addr)).gather();
         if recorded != now && !now.is_empty() {
             let (folder, id, peers) = (config.keys_folder(), config.node_id, now.clone());
-            drop(host::apart(move || bootstrap::record(&folder, id, peers)).await);
+            drop(host::run_blocking(move || bootstrap::record(&folder, id, peers)).await);
             recorded.clone_from(&now);
         }
         if known != now && cluster.applied() > 0 {
             let disk = disk.clone();
             let write = move || addresses::write(disk.as_ref(), PEERS_FILE, &now).map(|()| now);
-            known = host::apart(write).await.ok().and_then(jobs::report).unwrap_or(known);
+            known = host::run_blocking(write).await.ok().and_then(jobs::report).unwrap_or(known);
         }
         jobs::tick().await;
     }
@@ -177,7 +182,7 @@ pub(crate) async fn open(
     let had_log = !known.is_empty();
     let peers = helpers(config, known);
     if let Ok(why) = roost_config::read_start(&config.data.join(OUTDATED_FILE)) {
-        return Err(give_up_copy(config, disk.as_ref(), options, peers, &why).await?.into());
+        return Err(abandon_copy(config, disk.as_ref(), options, peers, &why).await?.into());
     }
     let noted =
         roost_config::read_start(&config.data.join(NOTE_FILE)).ok().filter(|_| !peers.is_empty());
@@ -186,7 +191,9 @@ pub(crate) async fn open(
     let replacement = Replacement { config, disk, options, peers: &peers, incident: None };
     if pending.is_none() && config.data.join(replacement::MARKER).exists() {
         let files = allocated_bytes(&config.data.join(roost_storage::parts::FOLDER));
-        if replacement::given_up(&config.data).is_none() && !replacement.make_space(files).await? {
+        if replacement::abandoned_engine(&config.data).is_none()
+            && !replacement.make_space(files).await?
+        {
             remove(disk.as_ref(), replacement::MARKER)?;
         } else if let Ok(log) = open_log(disk).await {
             replacement.run(log).await?;
@@ -196,7 +203,7 @@ pub(crate) async fn open(
     }
     let incident = match pending {
         Some(incident) => incident,
-        None if replacement::given_up(&config.data).is_some() => Incident::now(LOG_GONE),
+        None if replacement::abandoned_engine(&config.data).is_some() => Incident::now(LOG_GONE),
         None => {
             // Another build's note is only a suspicion. If it misjudged the store, it did so on every node, and they would
             // all wait for each other's state.
@@ -230,7 +237,7 @@ pub(crate) async fn open(
         }
         opened => opened?,
     };
-    note(&config.data, disk.as_ref(), &incident)?;
+    write_marker(&config.data, disk.as_ref(), &incident)?;
     if engine::whose_files(&config.data.join(shard_folder()).join("engine"))
         == Some(EngineKind::Sled)
     {
@@ -247,7 +254,7 @@ pub(crate) async fn open(
             tracing::info!("this node's store has been repaired");
             return Ok(opened);
         }
-        Err(why) if replacement::given_up(&config.data).is_some() => return Err(why),
+        Err(why) if replacement::abandoned_engine(&config.data).is_some() => return Err(why),
         Err(why) => why,
     };
     if incident.fault.contains(DIVERGED) {
@@ -255,7 +262,7 @@ pub(crate) async fn open(
         return Err(why
             .context(format!("{}, and fetching a peer's state failed. {advice}", incident.fault)));
     }
-    // What was damaged may be a part that is seldom needed.
+    // The corruption may be in rarely read data.
     let opened = open_storage(config, disk).await;
     let opened = opened.with_context(|| format!("no peer has an intact state: {why:#}"))?;
     forget(disk.as_ref())?;
@@ -266,7 +273,7 @@ pub(crate) async fn open(
 }
 
 /// Gets a new ID for a node on an older copy of its directory: as with a lost log, it has forgotten its promises.
-async fn give_up_copy(
+async fn abandon_copy(
     config: &NodeConfig,
     disk: &dyn Disk,
     options: &ClusterOptions,
@@ -295,7 +302,7 @@ fn is_damage(failure: &anyhow::Error) -> bool {
 /// Opens the log alone, which must be there.
 async fn open_log(disk: &Arc<dyn Disk>) -> anyhow::Result<Arc<Log>> {
     let (disk, folder) = (disk.clone(), shard_folder().join("log"));
-    let opening = host::apart(move || Log::open(disk, &folder, LogOptions::default()));
+    let opening = host::run_blocking(move || Log::open(disk, &folder, LogOptions::default()));
     let log = opening.await??;
     if log.state().vote.is_none() {
         return Err(Fault::corrupt(LOG_GONE).into());
@@ -307,15 +314,15 @@ async fn open_log(disk: &Arc<dyn Disk>) -> anyhow::Result<Arc<Log>> {
 pub(crate) async fn with_retries<'a, T>(
     ask: impl Fn() -> BoxFuture<'a, Result<T, String>>,
 ) -> anyhow::Result<T> {
-    let (until, mut told) = (Instant::now() + RETRY_TIMEOUT, None);
+    let (until, mut reported) = (Instant::now() + RETRY_TIMEOUT, None);
     loop {
         match ask().await {
             Ok(answer) => return Ok(answer),
             Err(why) if Instant::now() > until => return Err(anyhow!(why)),
-            Err(why) if told.as_ref() == Some(&why) => {}
+            Err(why) if reported.as_ref() == Some(&why) => {}
             Err(why) => {
                 tracing::info!("no neighbour helps yet: {why}");
-                told = Some(why);
+                reported = Some(why);
             }
         }
         sleep(RETRY_INTERVAL).await;

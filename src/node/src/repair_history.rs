@@ -34,7 +34,7 @@ pub(crate) struct Incident {
 }
 
 impl Incident {
-    /// One that was found just now.
+    /// An incident at the current time.
     pub(crate) fn now(fault: &str) -> Self {
         Self { found_ms: roost_cluster::host::unix_ms(), fault: fault.to_owned(), verified: false }
     }
@@ -49,7 +49,7 @@ impl Incident {
     }
 }
 
-/// What the file holds.
+/// The file's contents.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Repairs {
     version: u32,
@@ -65,7 +65,7 @@ pub(crate) struct Repairs {
 }
 
 /// Notes that a node's store has passed a full check, so its repairs so far have helped.
-pub(crate) fn note_verified(data: &Path) {
+pub(crate) fn record_verified(data: &Path) {
     let mut repairs = Repairs::read(data);
     if repairs.repaired.iter().all(|incident| incident.verified) {
         return;
@@ -87,7 +87,7 @@ impl Repairs {
         }
     }
 
-    /// For sled, where unrelated damage has the same description: it drops what it cannot read, and says nothing.
+    /// For sled, where unrelated corruption has the same description: it silently drops unreadable data.
     pub(crate) fn set_verified_apart(&mut self) {
         self.verified_apart = true;
     }
@@ -176,7 +176,7 @@ mod tests {
         repairs.set_verified_apart();
         assert!(repairs.admit(&at(2, "a"), data).is_err());
         repairs.write(open_disk(data).unwrap().as_ref()).unwrap();
-        note_verified(data);
+        record_verified(data);
         let mut repairs = Repairs::read(data);
         assert!(repairs.admit(&at(2, "a"), data).is_err());
         repairs.set_verified_apart();

@@ -25,13 +25,13 @@ use tokio::time::{Instant, sleep};
 use super::repair_history::Incident;
 use super::{SHARD, quarantine, replace, shard_folder};
 
-/// Asks the next start to replace the store. Once the store is given up, it has [`GIVEN_UP`] and the engine's name.
+/// Asks the next start to replace the store. Once the store is given up, it has [`ABANDONED`] and the engine's name.
 pub(crate) const MARKER: &str = "replacing";
-const GIVEN_UP: &str = "without a store: ";
+const ABANDONED: &str = "without a store: ";
 /// The spool. It becomes the store's directory.
 pub(crate) const FOLDER: &str = "shards/0/transfer";
 pub(crate) const REASON: &str = "the leader's snapshot does not fit beside this node's store";
-/// How long peers are asked in vain, while the node still has a store to fall back on.
+/// How long to retry peers while the node still has a store to fall back on.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -49,11 +49,11 @@ fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
     let limits = DiskLimits::from(config);
     let (space, disk) = (limits.room(), DiskLimits { max_disk: None, ..limits }.room());
     // `max_disk` counts the files, which the measurement takes for another program's.
-    let most = config
+    let limit = config
         .max_disk
         .map_or(disk.most, |max| (max - max / 10).saturating_sub(files_bytes).min(disk.most));
     let total = (space.used + offer.store_bytes).saturating_sub(state + spool);
-    total > most - most / 20 && own > offer.store_bytes / 16 && total.saturating_sub(own) < most
+    total > limit - limit / 20 && own > offer.store_bytes / 16 && total.saturating_sub(own) < limit
 }
 
 /// Asks for a restart when a snapshot begins to arrive that needs the store's space.
@@ -93,13 +93,13 @@ pub(crate) struct Replacement<'a> {
     pub(crate) disk: &'a Arc<dyn Disk>,
     pub(crate) options: &'a ClusterOptions,
     pub(crate) peers: &'a BTreeMap<u64, String>,
-    /// What is wrong with the old store, which then goes into quarantine.
+    /// The old store's corruption, if it is to be quarantined.
     pub(crate) incident: Option<&'a Incident>,
 }
 
 /// The engine of the store that a data directory has given up, if it has.
-pub(crate) fn given_up(data: &Path) -> Option<engine::EngineKind> {
-    roost_config::read_start(&data.join(MARKER)).ok()?.strip_prefix(GIVEN_UP)?.trim().parse().ok()
+pub(crate) fn abandoned_engine(data: &Path) -> Option<engine::EngineKind> {
+    roost_config::read_start(&data.join(MARKER)).ok()?.strip_prefix(ABANDONED)?.trim().parse().ok()
 }
 
 impl Replacement<'_> {
@@ -108,14 +108,14 @@ impl Replacement<'_> {
         let (config, disk) = (self.config, self.disk.clone());
         self.discard_spool_if_full()?;
         quarantine::release(&config.into(), allocated_bytes(&folder(config, "engine")));
-        if given_up(&config.data).is_some() {
-            self.give_up_store()?;
+        if abandoned_engine(&config.data).is_some() {
+            self.abandon_store()?;
         }
-        let (mut until, mut told, mut lacked_bytes) = (None, String::new(), 0);
+        let (mut until, mut reported, mut lacked_bytes) = (None, String::new(), 0);
         let spool = loop {
-            let (began, least) =
+            let (began, min) =
                 (Instant::now(), log.state().purged.map_or(0, |purged| purged.index));
-            let why = match self.download(least, &mut lacked_bytes).await {
+            let why = match self.download(min, &mut lacked_bytes).await {
                 Ok(elected) => match self.verify(&log, elected).await? {
                     Ok(spool) => break spool,
                     Err(why) => why,
@@ -123,15 +123,15 @@ impl Replacement<'_> {
                 Err(why) => why,
             };
             let is_over = began > *until.get_or_insert_with(|| Instant::now() + RETRY_TIMEOUT);
-            if is_over && given_up(&config.data).is_none() {
+            if is_over && abandoned_engine(&config.data).is_none() {
                 return Err(why);
             }
-            if std::mem::replace(&mut told, format!("{why:#}")) != told {
-                tracing::info!("no neighbour helps yet: {told}");
+            if std::mem::replace(&mut reported, format!("{why:#}")) != reported {
+                tracing::info!("no neighbour helps yet: {reported}");
             }
             sleep(PAUSE).await;
         };
-        self.give_up_store()?;
+        self.abandon_store()?;
         spool.commit(SHARD)?;
         std::fs::rename(config.data.join(FOLDER), folder(config, "state"))?;
         Ok(disk.sync_dir(&shard_folder())?)
@@ -145,16 +145,16 @@ impl Replacement<'_> {
     /// After a download that filled the disk, the next one waits until `lacked_bytes` are free.
     async fn download(
         &self,
-        least: u64,
+        min: u64,
         lacked_bytes: &mut u64,
     ) -> anyhow::Result<Option<(u64, u64)>> {
-        if given_up(&self.config.data).is_none() {
+        if abandoned_engine(&self.config.data).is_none() {
             // Measured first, so that the leader's confirmation immediately precedes the deletion.
             let files = allocated_bytes(&self.config.data.join(parts::FOLDER));
             self.make_space(files).await?;
         }
         if self.free_bytes() >= *lacked_bytes {
-            let spooled = spool_state(self.options, self.peers, least, self.open_spool()?).await;
+            let spooled = spool_state(self.options, self.peers, min, self.open_spool()?).await;
             if !self.discard_spool_if_full()? {
                 *lacked_bytes = 0;
                 return spooled.map_err(|why| anyhow!(why));
@@ -187,7 +187,7 @@ impl Replacement<'_> {
         tracing::warn!(
             "deleting this node's store to make space for a peer's: a majority has the state without it"
         );
-        self.give_up_store()?;
+        self.abandon_store()?;
         quarantine::release(&self.config.into(), u64::MAX);
         Ok(true)
     }
@@ -199,7 +199,7 @@ impl Replacement<'_> {
         elected: Option<(u64, u64)>,
     ) -> anyhow::Result<anyhow::Result<Spool>> {
         let (mut spool, log, id) = (self.open_spool()?, log.clone(), self.config.node_id);
-        host::apart(move || match background::run(|| spool.verify(SHARD))? {
+        host::run_blocking(move || match background::run(|| spool.verify(SHARD))? {
             Ok(state) => {
                 recovery::take_over(
                     id,
@@ -215,16 +215,16 @@ impl Replacement<'_> {
     }
 
     /// Leaves an empty engine of the same kind. It may be repeated.
-    fn give_up_store(&self) -> anyhow::Result<()> {
+    fn abandon_store(&self) -> anyhow::Result<()> {
         let (data, engine) = (&self.config.data, folder(self.config, "engine"));
-        let known = given_up(data);
+        let known = abandoned_engine(data);
         let kind = self
             .config
             .engine
             .or(known)
             .or_else(|| engine::whose_files(&engine))
             .unwrap_or_default();
-        replace(&**self.disk, MARKER, &format!("{GIVEN_UP}{kind}"))?;
+        replace(&**self.disk, MARKER, &format!("{ABANDONED}{kind}"))?;
         if let Some(incident) = self.incident.filter(|_| known.is_none()) {
             quarantine::set_aside(data, &["engine", "state"], incident)?;
         }

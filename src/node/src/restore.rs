@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use roost_backups::{
-    FileSource, Outcome, Record, Schedule, Source, about_schedule, check_backup, check_part,
-    descendant,
+    FileSource, Outcome, Record, Schedule, Source, check_backup, check_part, descendant,
+    schedule_key,
 };
 use roost_cluster::{MemberNode, NodeId, recovery, replay};
 use roost_config::disk::{DiskLimits, remove_folder};
@@ -75,18 +75,18 @@ impl Saved {
 /// Gives the bytes of a part of an uploaded file, which match it; `None` if the backups lack them.
 pub type SavedPart<'a> = &'a dyn Fn(PartName, Part) -> anyhow::Result<Option<Vec<u8>>>;
 
-/// What a restore brought back.
+/// The result of a restore.
 #[derive(Debug)]
 pub struct Restored {
     /// The last entry of the old cluster.
     pub last: Option<LogPosition>,
-    /// What it holds.
+    /// The restored store's record counts.
     pub counts: Counts,
     /// The old cluster's token keys that stay valid.
     pub token_keys: Vec<String>,
     /// How many uploaded files it has.
     pub files: u64,
-    /// Those of them of which parts are missing.
+    /// The files with missing parts.
     pub missing_files: BTreeSet<FileId>,
 }
 
@@ -308,7 +308,7 @@ fn begin_history_with(
     // The key folder says which authority is trusted: it may be from another time than the backup.
     // And the old cluster's signed URLs are not valid here.
     for about in [authority_setting(), url_key_setting(), FileSource::about_node()] {
-        if store.view(|view| view.note(&about))?.is_some() {
+        if store.view(|view| view.metadata(&about))?.is_some() {
             first.push(Command::Note { about, value: None });
         }
     }
@@ -341,7 +341,7 @@ fn is_one_history(
 
 /// Commands that give the cluster its own id for backups, so that it neither continues nor prunes the old one's chains.
 fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
-    let old = store.view(|view| view.note(&Record::about()))?;
+    let old = store.view(|view| view.metadata(&Record::about()))?;
     let old: Record = old.and_then(|old| serde_json::from_slice(&old).ok()).unwrap_or_default();
     let Some(cluster) = old.cluster(&store.lineage()) else { return Ok(Vec::new()) };
     let new = Record { cluster: Some(descendant(&cluster)), key: old.key, ..Record::default() };
@@ -366,12 +366,12 @@ fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
         .collect();
     commands.extend(store.view(|view| roost_service::wechat::pause_all(view, PAUSED_BY_RESTORE))?);
     // Nor may it remove the old one's backups.
-    if let Some(note) = store.view(|view| view.note(&about_schedule()))?
-        && let Ok(schedule) = serde_json::from_slice::<Schedule>(&note)
+    if let Some(record) = store.view(|view| view.metadata(&schedule_key()))?
+        && let Ok(schedule) = serde_json::from_slice::<Schedule>(&record)
     {
         let paused = Schedule { paused: Some(PAUSED_BY_RESTORE.to_owned()), ..schedule };
         let value = Some(serde_json::to_vec(&paused)?.into());
-        commands.push(Command::Note { about: about_schedule(), value });
+        commands.push(Command::Note { about: schedule_key(), value });
     }
     Ok(commands)
 }

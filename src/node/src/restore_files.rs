@@ -18,7 +18,7 @@ use tokio::runtime::Handle;
 use super::{lock, open_disk, open_storage};
 
 const PAGE: usize = 256;
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// Retries of a failed page, after which the operator has to resume.
 const RETRIES: u64 = 5;
 
@@ -29,7 +29,7 @@ pub type SavedParts<'a> = &'a dyn Fn(&[(PartName, Part)]) -> anyhow::Result<Vec<
 pub type PutObject<'a> =
     &'a (dyn Fn(&Destination, ObjectName, Vec<u8>) -> anyhow::Result<()> + Sync);
 
-/// Where the bytes of files come from, and where they go.
+/// The source and destination of file contents.
 #[derive(Clone, Copy)]
 pub(crate) struct Pass<'a> {
     pub(crate) saved: SavedParts<'a>,
@@ -52,7 +52,7 @@ pub(crate) enum Scope<'a> {
 #[derive(Default)]
 pub(crate) struct RestoredFiles {
     pub(crate) count: u64,
-    /// Those that are incomplete.
+    /// The incomplete files.
     pub(crate) missing: BTreeSet<FileId>,
     pub(crate) destination: Option<Destination>,
 }
@@ -116,7 +116,7 @@ pub(crate) fn restore_files(
                 }
             }
         }
-        for batch in lacking.chunks(AT_ONCE) {
+        for batch in lacking.chunks(CONCURRENCY) {
             let mut found = (source.saved)(batch)?.into_iter();
             std::thread::scope(|scope| {
                 let mut writes = Vec::new();
@@ -150,7 +150,7 @@ pub async fn fetch_restored_files(
     let (_, store) = open_storage(config, &disk).await?;
     let reader = Arc::new(source.open(&store, &config.data.join(roost_service::BACKUP_DRAFTS))?);
     let (runtime, from, state) = (Handle::current(), reader.clone(), store.clone());
-    let on_disk = host::apart(move || {
+    let on_disk = host::run_blocking(move || {
         let saved: SavedParts<'_> = &|parts| {
             let read = runtime
                 .block_on(try_join_all(parts.iter().map(|(name, part)| from.read(*name, *part))));

@@ -23,9 +23,9 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 /// From this sync time on, a stall comes near the shortest election timeout. Faster disks avoid the cost of a handover.
 const SLOW_SYNC: Duration = Duration::from_millis(25);
 /// Poll interval of the measured sync time.
-const CHECK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Probe interval of an idle disk.
-const PROBE_EVERY: Duration = Duration::from_secs(2);
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Whether syncs are slow. Like the runtime that it protects, it belongs to the process.
 static IS_SLOW: AtomicBool = AtomicBool::new(false);
@@ -33,8 +33,10 @@ static IS_SLOW: AtomicBool = AtomicBool::new(false);
 /// Starts watching the disk that has this file.
 pub(crate) fn start(cluster: &Cluster, file: PathBuf) {
     let (jobs, probed) = (cluster.jobs(), (cluster.disk_writes().clone(), file));
-    jobs.spawn(Job::every("slow_disk", CHECK_EVERY), cluster.clone(), |it| watch(it).boxed());
-    jobs.spawn(Job::every("disk_probe", PROBE_EVERY), probed, |(it, file)| probe(it, file).boxed());
+    jobs.spawn(Job::every("slow_disk", CHECK_INTERVAL), cluster.clone(), |it| watch(it).boxed());
+    jobs.spawn(Job::every("disk_probe", PROBE_INTERVAL), probed, |(it, file)| {
+        probe(it, file).boxed()
+    });
 }
 
 /// Follows the node's measured sync time.
@@ -169,13 +171,13 @@ mod tests {
         let read = tokio::spawn(async move {
             let (beat, beats) = mpsc::channel();
             tokio::spawn(async move { beat.send(()) });
-            let mut heard = false;
+            let mut received = false;
             let mut wait = |_: &[u8], _: &[u8]| {
-                heard = beats.recv_timeout(Duration::from_secs(30)).is_ok();
+                received = beats.recv_timeout(Duration::from_secs(30)).is_ok();
                 ControlFlow::Break(())
             };
             engine.visit(b"a", b"b", Direction::Ascending, &mut wait).unwrap();
-            heard
+            received
         });
         assert!(read.await.unwrap(), "the only worker was blocked");
     }

@@ -41,7 +41,7 @@ impl StoppedNode {
         }
         let disk = open_disk(data)?;
         let lock = lock(data)?;
-        if super::replacement::given_up(data).is_some() {
+        if super::replacement::abandoned_engine(data).is_some() {
             bail!(
                 "this node is replacing its store by a peer's, and has none now; use another node"
             );

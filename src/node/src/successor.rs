@@ -1,7 +1,7 @@
-//! The data folder of a node that lost its log becomes its successor's ([`roost_cluster::name_successor`]).
+//! Converts the data folder of a node that lost its log to its successor's identity ([`roost_cluster::name_successor`]).
 //!
-//! Writing [`Successor`] decides it. Before that nothing is changed, and the next start asks again. After it the next start
-//! moves log and store into quarantine, and gives it the new identity last.
+//! Writing [`Successor`] is the commit point. Before it, nothing has changed, and the next start asks again. After it,
+//! the next start quarantines the log and the store, and writes the new identity last.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -67,6 +67,6 @@ pub(crate) fn move_in(disk: &dyn Disk, data: &Path, successor: &Successor) -> an
     let shard = shard_folder();
     remove_folder(&data.join(&shard)).context("cannot remove the corrupt log")?;
     disk.sync_dir(shard.parent().expect("shards have a folder"))?;
-    repair::begin_anew(disk)?;
+    repair::forget_log(disk)?;
     write_identity(disk, successor.node_id, store_id)
 }
