@@ -11,7 +11,7 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
 
-/// A token, and the authority of the cluster that it is for, where that is known.
+/// A token, and its cluster's certificate authority, if known.
 #[derive(Clone, Default)]
 pub struct Access {
     /// Empty for unauthenticated requests.

@@ -19,16 +19,16 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::access::Access;
-use super::connect::{DOWN_FOR, PATIENCE};
+use super::connect::{CALL_TIMEOUT, DOWN_FOR};
 use super::limits::{append_response, read_response};
 
 /// Time for one attempt.
-const ATTEMPT: Duration = Duration::from_secs(5);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a health probe, which a node answers within a second.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The first pause between attempts; it doubles up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
-const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Probes `/healthz` or `/readyz`; the error says why the probe failed.
 pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Result<(), String> {
@@ -40,7 +40,7 @@ pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Resul
     }
 }
 
-/// Why a call has no answer.
+/// A failed API call.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// A node refused it, and would again.
@@ -48,7 +48,7 @@ pub enum ApiError {
     Refused {
         /// The protocol's code.
         code: String,
-        /// What the node said.
+        /// The node's error message.
         message: String,
     },
     /// The setting has changed since it was read.
@@ -57,12 +57,12 @@ pub enum ApiError {
     /// No node answered in time; the last reason.
     #[error("no node answers: {0}")]
     NoAnswer(String),
-    /// A node answered something else than the API says.
+    /// A response does not match the API.
     #[error("unexpected response from {address}: {reason}")]
     Unexpected {
         /// Which node.
         address: String,
-        /// What is wrong with it.
+        /// The mismatch.
         reason: String,
     },
 }
@@ -86,7 +86,7 @@ pub(crate) struct Answer {
     pub(crate) headers: HeaderMap,
 }
 
-/// What one attempt gave.
+/// The outcome of one attempt.
 enum Attempt {
     Answered(Bytes, HeaderMap),
     Later { reason: String, after: Option<Duration>, down: bool },
@@ -118,11 +118,11 @@ pub struct Api {
     /// Whether nodes elsewhere are asked by HTTPS unless an address says otherwise.
     secured: bool,
     /// Whether any node ever answered.
-    met: Arc<AtomicBool>,
+    has_connected: Arc<AtomicBool>,
     /// Sent with each call.
     headers: HeaderMap,
-    /// How long one node may take to answer.
-    patience: Duration,
+    /// Response timeout for one node.
+    timeout: Duration,
     /// A call fails if a node asks for a longer pause.
     longest_wait: Duration,
 }
@@ -142,9 +142,9 @@ impl Api {
             addresses: addresses.into(),
             token: access.token.clone(),
             secured: !access.authorities.is_empty(),
-            met: Arc::default(),
+            has_connected: Arc::default(),
             headers: HeaderMap::new(),
-            patience: ATTEMPT,
+            timeout: ATTEMPT_TIMEOUT,
             longest_wait: Duration::MAX,
         })
     }
@@ -160,14 +160,14 @@ impl Api {
     }
 
     /// A handle whose calls fail at once if a node asks for a delay of seconds, as with a full disk.
-    pub(crate) fn impatient(&self) -> Self {
+    pub(crate) fn failing_fast(&self) -> Self {
         Self { longest_wait: Duration::from_secs(2), ..self.clone() }
     }
 
     /// Sets the timeout of each attempt.
     #[must_use]
-    pub fn waiting(self, patience: Duration) -> Self {
-        Self { patience, ..self }
+    pub fn waiting(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
     }
 
     /// The nodes' addresses.
@@ -195,7 +195,7 @@ impl Api {
             let (reason, after) =
                 match self.attempt(node, method.clone(), path, json.clone(), deadline).await {
                     Attempt::Answered(body, headers) => {
-                        self.met.store(true, Ordering::Relaxed);
+                        self.has_connected.store(true, Ordering::Relaxed);
                         return Ok(Answer { node, attempts, body, headers });
                     }
                     Attempt::Refused(error) => return Err(error),
@@ -208,14 +208,15 @@ impl Api {
             let round_is_over = (attempts as usize).is_multiple_of(self.addresses.len());
             let wait = after.unwrap_or(if round_is_over { pause } else { Duration::ZERO });
             // Nodes that answered before may return; if none ever did, give up early.
-            let hopeless =
-                all_down && !self.met.load(Ordering::Relaxed) && started.elapsed() >= DOWN_FOR;
+            let hopeless = all_down
+                && !self.has_connected.load(Ordering::Relaxed)
+                && started.elapsed() >= DOWN_FOR;
             if hopeless || wait > self.longest_wait || Instant::now() + wait >= deadline {
                 return Err(ApiError::NoAnswer(reason));
             }
             sleep(wait).await;
             if round_is_over {
-                pause = (pause * 2).min(LONGEST_PAUSE);
+                pause = (pause * 2).min(MAX_PAUSE);
             }
         }
     }
@@ -229,8 +230,8 @@ impl Api {
         json: Option<Bytes>,
         deadline: Instant,
     ) -> Result<T, ApiError> {
-        let answer = self.call(first, method, path, json, deadline).await?;
-        self.decode(&answer)
+        let response = self.call(first, method, path, json, deadline).await?;
+        self.decode(&response)
     }
 
     /// Calls without a body, for as long as a command waits.
@@ -239,7 +240,7 @@ impl Api {
         method: Method,
         path: &str,
     ) -> Result<T, ApiError> {
-        self.ask(0, method, path, None, Instant::now() + PATIENCE).await
+        self.ask(0, method, path, None, Instant::now() + CALL_TIMEOUT).await
     }
 
     /// Calls with a JSON body, for as long as a command waits.
@@ -250,10 +251,10 @@ impl Api {
         body: &impl Serialize,
     ) -> anyhow::Result<T> {
         let body = Some(serde_json::to_vec(body)?.into());
-        Ok(self.ask(0, method, path, body, Instant::now() + PATIENCE).await?)
+        Ok(self.ask(0, method, path, body, Instant::now() + CALL_TIMEOUT).await?)
     }
 
-    /// Reads an answer, borrowing from it where the type can.
+    /// Decodes a response, borrowing where possible.
     pub(crate) fn decode<'a, T: Deserialize<'a>>(&self, answer: &'a Answer) -> Result<T, ApiError> {
         serde_json::from_slice(&answer.body).map_err(|error| ApiError::Unexpected {
             address: self.addresses[answer.node].clone(),
@@ -294,7 +295,7 @@ impl Api {
         Ok(())
     }
 
-    /// The first of these nodes that begins an answer, and that answer.
+    /// The first of these nodes to start a response, with that response.
     async fn begin_download<'a>(
         &self,
         addresses: &'a [String],
@@ -305,7 +306,7 @@ impl Api {
         let mut reason = ApiError::NoAnswer("there is none".to_owned());
         for address in addresses {
             let request = self.send(address, |url| self.http.get(format!("{url}{path}")));
-            let answer = match timeout_at(Instant::now() + self.patience, request).await {
+            let answer = match timeout_at(Instant::now() + self.timeout, request).await {
                 Ok(Ok(answer)) if answer.status().is_success() => answer,
                 Ok(Ok(answer)) => {
                     let status = answer.status();
@@ -373,7 +374,7 @@ impl Api {
             let headers = response.headers().clone();
             anyhow::Ok((response.status(), headers, read_response(response).await?))
         };
-        let until = deadline.min(Instant::now() + self.patience);
+        let until = deadline.min(Instant::now() + self.timeout);
         match timeout_at(until, exchange).await {
             Ok(Ok((status, headers, body))) if status.is_success() => {
                 Attempt::Answered(body, headers)
@@ -459,7 +460,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_succeed_later_is_told_from_what_may_not() {
+    fn retryable_errors_are_distinguished_from_permanent_ones() {
         let later = r#"{"error":{"code":"not_available","message":"no leader","retry":true,"retry_after_ms":7}}"#;
         assert!(
             matches!(sorted(503, later), Attempt::Later { after: Some(after), .. } if after.as_millis() == 7)

@@ -17,13 +17,13 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::exit::{Cause, Failure};
 use super::output::{note, one_line};
 
-/// How long a call may take, with all repetitions.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout of a call, including retries.
+pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long nodes may be down before a command gives up on them: one that is just being started
 /// listens by then.
 pub(crate) const DOWN_FOR: Duration = Duration::from_secs(3);
 /// Shorter waits are not reported.
-const QUIET: Duration = Duration::from_secs(1);
+const REPORT_AFTER: Duration = Duration::from_secs(1);
 /// Interval of the TCP probes.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -39,7 +39,7 @@ pub(crate) fn wss(transport: Transport, trust: &Trust) -> Option<Wss> {
 /// another cluster.
 pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, Items)> {
     let started = Instant::now();
-    let mut prospects = Prospects::new(&options.endpoints);
+    let mut prospects = Reachability::new(&options.endpoints);
     let until = started + options.call_timeout;
     let is_quic = options.transport == Transport::Quic;
     let (client, items) = match wss(options.transport, &options.trust) {
@@ -47,7 +47,7 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
         None => Client::start(options)?,
     };
     let mut link = client.link();
-    let (mut next_look, mut told) = (started + POLL_INTERVAL, false);
+    let (mut next_poll, mut reported) = (started + POLL_INTERVAL, false);
     let mut last = None;
     loop {
         match &*link.borrow_and_update() {
@@ -57,25 +57,25 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
             Link::Connecting(Some(error)) => last = Some(error.clone()),
         }
         last.iter().for_each(|error| prospects.failed(error));
-        if let Some(failure) = prospects.hopeless() {
+        if let Some(failure) = prospects.permanent_failure() {
             return Err(failure.into());
         }
         if Instant::now() >= until {
             return Err(last.unwrap_or(ClientError::DeadlineExceeded).into());
         }
-        if !told && started.elapsed() >= QUIET {
+        if !reported && started.elapsed() >= REPORT_AFTER {
             let why = prospects.down().or(last.as_ref().map(ToString::to_string));
             let hint = if is_quic { "; if UDP is blocked, use --websocket" } else { "" };
             let why = why.unwrap_or_else(|| format!("no response yet{hint}"));
             note!("still trying to connect: {}", one_line(&why));
-            told = true;
+            reported = true;
         }
         tokio::select! {
             // The client's end is seen in its last state.
             _ = link.changed() => {}
-            () = sleep_until(next_look.min(until)) => {
-                prospects.look().await;
-                next_look = Instant::now() + POLL_INTERVAL;
+            () = sleep_until(next_poll.min(until)) => {
+                prospects.probe().await;
+                next_poll = Instant::now() + POLL_INTERVAL;
             }
         }
     }
@@ -88,7 +88,7 @@ pub(crate) async fn as_user<T>(
     options: &ClientOptions,
     work: impl AsyncFn(&Client) -> Result<T, ClientError>,
 ) -> anyhow::Result<T> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + CALL_TIMEOUT;
     loop {
         let done = async {
             let (client, _items) = connect(options.clone()).await?;
@@ -105,7 +105,7 @@ pub(crate) async fn as_user<T>(
     }
 }
 
-/// Whether another connection of the same device took the place of one's own.
+/// Whether another connection of the same device replaced this one.
 pub(crate) fn was_replaced(error: &anyhow::Error) -> bool {
     matches!(
         error.downcast_ref(),
@@ -114,16 +114,16 @@ pub(crate) fn was_replaced(error: &anyhow::Error) -> bool {
     )
 }
 
-/// What is known of nodes that were not reached.
-struct Prospects {
+/// The probe results for unreachable nodes.
+struct Reachability {
     endpoints: Vec<Endpoint>,
-    /// Where nothing listens: since when, and what the system says.
+    /// Addresses without a listener: since when, and the OS error.
     down: HashMap<String, (Instant, String)>,
     /// Which have a certificate that is not trusted, and why.
     strangers: HashMap<String, String>,
 }
 
-impl Prospects {
+impl Reachability {
     fn new(endpoints: &[Endpoint]) -> Self {
         Self { endpoints: endpoints.into(), down: HashMap::new(), strangers: HashMap::new() }
     }
@@ -138,7 +138,7 @@ impl Prospects {
     }
 
     /// Probes the nodes' TCP ports.
-    async fn look(&mut self) {
+    async fn probe(&mut self) {
         let tried = self.endpoints.iter().map(async |endpoint| {
             let address = (endpoint.host.as_str(), endpoint.port);
             let connected = timeout(POLL_INTERVAL, TcpStream::connect(address)).await;
@@ -154,7 +154,7 @@ impl Prospects {
         }
     }
 
-    /// Where nothing listens, in words.
+    /// Describes the addresses without a listener.
     fn down(&self) -> Option<String> {
         let mut down: Vec<_> =
             self.down.iter().map(|(endpoint, (_, why))| format!("{endpoint}: {why}")).collect();
@@ -163,7 +163,7 @@ impl Prospects {
     }
 
     /// Why there is no use in waiting, once that is so for every node.
-    fn hopeless(&self) -> Option<Failure> {
+    fn permanent_failure(&self) -> Option<Failure> {
         let lost = |endpoint: &Endpoint| {
             let endpoint = endpoint.to_string();
             self.strangers.contains_key(&endpoint)

@@ -35,11 +35,11 @@ use super::output::{announce, invocation, note};
 use super::search::enable_by_default;
 use super::target::{Folders, Target};
 use crate::output::data_flag;
-use keeper::{Event, Orders, keep, predecessor_ends};
+use keeper::{Controls, Event, await_predecessor, keep};
 
 mod keeper;
 
-/// What a node of `roost dev` says on stdout once it is ready.
+/// The line that a `roost dev` node prints once it is ready.
 pub const READY: &str = "ready";
 /// The stdout prefix, before a node ID, by which a chat page asks to kill that node.
 pub const KILL: &str = "kill ";
@@ -47,7 +47,7 @@ pub const KILL: &str = "kill ";
 const DEFAULT_LOG: &str = "warn,openraft=off";
 /// The default size of a new cluster.
 const DEFAULT_NODES: u16 = 3;
-/// Between one node's client port and the next one's.
+/// The distance between consecutive nodes' client ports.
 const PORT_STEP: u16 = 10;
 
 /// Run a local cluster for development
@@ -86,7 +86,7 @@ pub struct Dev {
     log: Option<String>,
 }
 
-/// What is asked for, with the file's settings.
+/// The requested cluster, merged with the file's settings.
 struct Cluster {
     nodes: Option<u16>,
     port: Option<u16>,
@@ -149,12 +149,12 @@ impl Cluster {
         let mut kills = BTreeMap::new();
         for node in &description.nodes {
             let command = self.node_command(node, &description)?;
-            let orders = Orders { stop: stopped.clone(), kill: Arc::new(Notify::new()) };
+            let orders = Controls { stop: stopped.clone(), kill: Arc::new(Notify::new()) };
             kills.insert(node.id, Arc::clone(&orders.kill));
             let (id, events) = (node.id, events.clone());
             let folder = folder_of(&self.data, id);
             host::spawn(async move {
-                predecessor_ends(&folder).await;
+                await_predecessor(&folder).await;
                 keep(id, command, orders, events).await;
             });
         }
@@ -226,7 +226,7 @@ impl Cluster {
         }
         let first = found.nodes.first().and_then(|node| node.client.parse::<SocketAddr>().ok());
         let port = first.with_context(|| format!("{folder}/{CLUSTER_FILE} names no node"))?.port();
-        if self.port.is_some_and(|wanted| wanted != port) {
+        if self.port.is_some_and(|requested| requested != port) {
             bail!("{folder} holds a cluster on port {port}; start it with --port {port}, {hint}");
         }
         Ok(Description { keys: "keys".into(), ..found })
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_start_goes_on_with_the_same_nodes() {
+    fn a_second_start_continues_with_the_same_nodes() {
         let temp = tempfile::tempdir().unwrap();
         let first = dev(5, 8000, temp.path()).prepare().unwrap();
         assert_eq!(dev(None, None, temp.path()).prepare().unwrap(), first);
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_of_another_kind_size_or_place_is_refused() {
+    fn a_folder_of_another_kind_size_or_address_is_refused() {
         let temp = tempfile::tempdir().unwrap();
         dev(3, 7070, temp.path()).prepare().unwrap();
         let refusal = |dev: Cluster| dev.prepare().unwrap_err().to_string();

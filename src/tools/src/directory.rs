@@ -40,11 +40,11 @@ impl Listing {
         let given = filters.iter().filter_map(|(name, text)| Some((name, text.as_deref()?)));
         let query: String = given.map(|(name, text)| format!("&{name}={}", escape(text))).collect();
         let (api, mut entries, mut after) = (self.target.api()?, Vec::new(), Some(String::new()));
-        while let Some(place) = after.as_ref().filter(|_| entries.len() < self.limit) {
+        while let Some(position) = after.as_ref().filter(|_| entries.len() < self.limit) {
             let limit = (self.limit - entries.len()).min(roost_storage::limits::MAX_PAGE);
             // Untyped, so that fields of newer nodes are printed too.
             let page: Value =
-                api.fetch(Method::GET, &format!("{path}?limit={limit}{query}{place}")).await?;
+                api.fetch(Method::GET, &format!("{path}?limit={limit}{query}{position}")).await?;
             entries.extend(page[field].as_array().into_iter().flatten().cloned());
             after = match &page["next"] {
                 Value::Null => None,

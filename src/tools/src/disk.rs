@@ -1,4 +1,4 @@
-//! `roost disk`: what happens when a node's disk is nearly full.
+//! `roost disk`: shows and sets the policy for nearly full disks.
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -40,20 +40,20 @@ pub struct Disk {
 impl Disk {
     /// Shows the settings, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
-        let mut wanted = DiskChange::default();
-        self.changes.iter().try_for_each(|change| apply(&mut wanted, change))?;
+        let mut request = DiskChange::default();
+        self.changes.iter().try_for_each(|change| apply(&mut request, change))?;
         if self.dry_run {
-            return self.count(&wanted).await;
+            return self.count(&request).await;
         }
         let api = self.target.api()?;
-        if let DiskChange { when_full: Some(WhenFull::LetGo), min_age_ms: Some(1..) } = wanted {
+        if let DiskChange { when_full: Some(WhenFull::LetGo), min_age_ms: Some(1..) } = request {
             // An older node refuses this. Given both, it would ignore the minimum age and evict.
-            let age = DiskChange { when_full: None, ..wanted };
+            let age = DiskChange { when_full: None, ..request };
             api.submit::<DiskSettings>(Method::PUT, DISK_PATH, &age).await?;
         }
         let DiskSettings { when_full, kept_from_ms, min_age_ms } = match self.changes.is_empty() {
             true => api.fetch(Method::GET, DISK_PATH).await?,
-            false => api.submit(Method::PUT, DISK_PATH, &wanted).await?,
+            false => api.submit(Method::PUT, DISK_PATH, &request).await?,
         };
         say!("when-full={}", if when_full == WhenFull::LetGo { "let-go" } else { "refuse" });
         if let Some(min_age_ms) = min_age_ms {
@@ -65,13 +65,13 @@ impl Disk {
         Ok(())
     }
 
-    /// Asks each node: the one that is shortest of space decides what all of them delete.
-    async fn count(&self, wanted: &DiskChange) -> anyhow::Result<()> {
+    /// Queries every node, since the fullest disk decides what all of them delete.
+    async fn count(&self, request: &DiskChange) -> anyhow::Result<()> {
         let access = self.target.access()?;
-        let (mut most, mut failure) = (None, None);
+        let (mut max, mut failure) = (None, None);
         for node in self.target.survey().await? {
             let api = Api::new(std::slice::from_ref(&node.address), &access)?;
-            let answer = match api.submit(Method::POST, DISK_DRY_RUN_PATH, wanted).await {
+            let answer = match api.submit(Method::POST, DISK_DRY_RUN_PATH, request).await {
                 Ok(answer) => answer,
                 Err(why) => {
                     note!("{} is not counted: {why:#}", node.address);
@@ -86,17 +86,17 @@ impl Disk {
             } else if let Some(why) = blocked.map(why_blocked) {
                 say!("node {node} is low on disk space, but would evict nothing: {why}");
             }
-            most = most.max(Some(messages));
+            max = max.max(Some(messages));
         }
-        if let (None, Some(failure)) = (most, failure) {
+        if let (None, Some(failure)) = (max, failure) {
             return Err(failure);
         }
-        say!("would delete {} messages now; nothing was changed", most.unwrap_or(0));
+        say!("would delete {} messages now; nothing was changed", max.unwrap_or(0));
         Ok(())
     }
 }
 
-/// The reason in words, with what to do about it.
+/// Describes the reason and its remedy.
 pub(crate) fn why_blocked(why: EvictionBlocked) -> impl std::fmt::Display {
     match why {
         EvictionBlocked::OtherFiles => roost_cluster::EvictionBlocked::OtherFiles,
@@ -106,15 +106,15 @@ pub(crate) fn why_blocked(why: EvictionBlocked) -> impl std::fmt::Display {
     }
 }
 
-fn apply(wanted: &mut DiskChange, change: &str) -> anyhow::Result<()> {
+fn apply(request: &mut DiskChange, change: &str) -> anyhow::Result<()> {
     let (name, value) = change.split_once('=').unwrap_or((change, ""));
     let plain = |word: &str| word.trim().to_lowercase().replace(['_', ' '], "-");
     match (plain(name).trim_matches('-'), plain(value).trim_matches('-')) {
-        ("when-full", "let-go" | "evict") => wanted.when_full = Some(WhenFull::LetGo),
-        ("when-full", "refuse") => wanted.when_full = Some(WhenFull::Refuse),
-        ("min-age", "none") => wanted.min_age_ms = Some(0),
+        ("when-full", "let-go" | "evict") => request.when_full = Some(WhenFull::LetGo),
+        ("when-full", "refuse") => request.when_full = Some(WhenFull::Refuse),
+        ("min-age", "none") => request.min_age_ms = Some(0),
         ("min-age", _) => {
-            wanted.min_age_ms =
+            request.min_age_ms =
                 Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
         }
         _ => bail!(
@@ -130,8 +130,8 @@ mod tests {
     use super::*;
 
     fn parse(change: &str) -> anyhow::Result<DiskChange> {
-        let mut wanted = DiskChange::default();
-        apply(&mut wanted, change).map(|()| wanted)
+        let mut request = DiskChange::default();
+        apply(&mut request, change).map(|()| request)
     }
 
     #[test]

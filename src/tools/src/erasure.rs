@@ -1,4 +1,4 @@
-//! `roost erasure`: by when deleted text leaves the nodes' files, and having that done now.
+//! `roost erasure`: sets the deadline for erasing deleted text from disk, or starts an erasure.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::target::Target;
 
 /// The poll interval of `--wait`.
 const POLL: Duration = Duration::from_millis(500);
-/// After so many polls, and each time again, `--wait` says what it waits for.
+/// Polls between progress messages of `--wait`.
 const POLLS_PER_NOTE: u32 = 60;
 const DAY_MS: u64 = 86_400_000;
 
@@ -74,9 +74,9 @@ impl Erasure {
                 nodes.show(status.requested_ms).await
             }
             ErasureCommand::Deadline { deadline_ms, target } => {
-                let mut wanted = ErasureSettings::default();
-                wanted.deadline_ms = deadline_ms;
-                print_deadline(&target.api()?.submit(Method::PUT, ERASURE_PATH, &wanted).await?);
+                let mut request = ErasureSettings::default();
+                request.deadline_ms = deadline_ms;
+                print_deadline(&target.api()?.submit(Method::PUT, ERASURE_PATH, &request).await?);
                 Ok(())
             }
         }

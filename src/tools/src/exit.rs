@@ -1,6 +1,6 @@
-//! How a command ends: one exit code for each cause that a script can act on.
+//! Exit codes: one for each cause that a script can act on.
 //!
-//! `roost --help` ends with them ([`CODES`]); `docs/command-line.md` says more.
+//! They are listed in `roost --help` ([`CODES`]) and `docs/command-line.md`.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use roost_config::ConfigError;
 
 use super::api::ApiError;
 
-/// What `roost --help` says of exit codes.
+/// The exit code section of `roost --help`.
 pub const CODES: &str = "\
 Exit codes:
   0  success
@@ -33,17 +33,17 @@ pub enum Cause {
     Usage,
     /// No node answers, or none can do it now. Nothing was done.
     Unreachable,
-    /// No, a bad or an expired token, or one that does not allow this.
+    /// The token is missing, invalid, expired or lacks the rights.
     Unauthorized,
-    /// A node refused it, and would again.
+    /// A node rejected the request permanently.
     Refused,
-    /// It may have been done.
+    /// The request may have taken effect.
     Unknown,
-    /// The cluster is not as it should be.
+    /// The cluster is unhealthy.
     Unhealthy,
     /// Settings that can't be used.
     Settings,
-    /// A signal came before the end; its number.
+    /// Interrupted by this signal.
     Signal(u8),
 }
 
@@ -81,7 +81,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// With what it says to people.
+    /// Creates an error with a human-readable message.
     pub fn new(cause: Cause, message: impl Into<String>) -> Self {
         Self { cause, message: message.into() }
     }
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cause_is_found_under_what_was_said_about_it() {
+    fn a_cause_is_found_below_added_context() {
         let refused = |code| ClientError::Refused(ErrorBody::new(code, "no"));
         for (error, code) in [
             (anyhow::anyhow!("anything"), 1),

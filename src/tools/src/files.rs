@@ -20,7 +20,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::api::{Api, ApiError};
-use crate::connect::PATIENCE;
+use crate::connect::CALL_TIMEOUT;
 
 const OFFSET: &str = "upload-offset";
 /// A request has this many bytes at first. It has twice as many after a quick one, and half as many after a slow one.
@@ -67,7 +67,7 @@ impl Outgoing {
             .collect();
         let headers =
             [("upload-length", self.size.to_string()), ("upload-metadata", metadata.join(","))];
-        let created = tus(&api.impatient(), Method::POST, UPLOADS_PATH, &headers, None).await?;
+        let created = tus(&api.failing_fast(), Method::POST, UPLOADS_PATH, &headers, None).await?;
         let location = created.get(LOCATION).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let id: FileId = location.rsplit('/').next().unwrap_or_default().parse()?;
         let (path, bar) = (UPLOAD_PATH.fill([&id]), self.progress_bar());
@@ -82,7 +82,7 @@ impl Outgoing {
                 (OFFSET, offset.to_string()),
                 (CONTENT_TYPE.as_str(), "application/offset+octet-stream".into()),
             ];
-            let began = Instant::now();
+            let started = Instant::now();
             offset = match tus(&api, Method::PATCH, &path, &headers, Some(bytes.into())).await {
                 Ok(answer) => offset_in(&answer)?,
                 // An attempt whose answer was lost may have stored some.
@@ -91,7 +91,7 @@ impl Outgoing {
                     _ => return Err(why),
                 },
             };
-            chunk = if began.elapsed() < QUICK { chunk * 2 } else { chunk / 2 }
+            chunk = if started.elapsed() < QUICK { chunk * 2 } else { chunk / 2 }
                 .clamp(MIN_CHUNK_BYTES, MAX_CHUNK_BYTES);
         }
         bar.finish_and_clear();
@@ -124,7 +124,7 @@ async fn tus(
     for (name, value) in headers {
         all.insert(*name, value.parse()?);
     }
-    let deadline = Instant::now() + REQUEST_TIMEOUT + PATIENCE;
+    let deadline = Instant::now() + REQUEST_TIMEOUT + CALL_TIMEOUT;
     Ok(api.with_headers(all).call(0, method, path, body, deadline).await?.headers)
 }
 

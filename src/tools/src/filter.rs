@@ -24,11 +24,11 @@ Examples:
   roost filter status")]
 pub struct Filter {
     #[command(subcommand)]
-    wish: Wish,
+    action: Action,
 }
 
 #[derive(Debug, Subcommand)]
-enum Wish {
+enum Action {
     /// Set or change the filter; a new filter's secret is printed once
     Set {
         /// The filter's URL
@@ -90,8 +90,8 @@ enum Kind {
 
 impl Filter {
     pub async fn run(self) -> anyhow::Result<()> {
-        let set: FilterSet = match self.wish {
-            Wish::Set { url, timeout_ms, otherwise, back_ends, kinds, target } => {
+        let set: FilterSet = match self.action {
+            Action::Set { url, timeout_ms, otherwise, back_ends: backends, kinds, target } => {
                 let otherwise = Some(match otherwise {
                     Otherwise::Pass => filter::Otherwise::Pass,
                     Otherwise::Refuse => filter::Otherwise::Refuse,
@@ -103,17 +103,17 @@ impl Filter {
                     Kind::Reaction => FilterKind::Reaction,
                 });
                 let (timeout_ms, kinds) = (Some(timeout_ms), kinds.collect());
-                let wanted = NewFilter { url, timeout_ms, otherwise, back_ends, kinds };
-                target.api()?.submit(Method::PUT, FILTER_PATH, &wanted).await?
+                let request = NewFilter { url, timeout_ms, otherwise, back_ends: backends, kinds };
+                target.api()?.submit(Method::PUT, FILTER_PATH, &request).await?
             }
-            Wish::Secret { target } => {
+            Action::Secret { target } => {
                 target.api()?.fetch(Method::POST, FILTER_SECRET_PATH).await?
             }
-            Wish::Remove { target } => {
+            Action::Remove { target } => {
                 target.api()?.fetch::<Removed>(Method::DELETE, FILTER_PATH).await?;
                 return Ok(());
             }
-            Wish::Status { json, target } => return show(&target, json).await,
+            Action::Status { json, target } => return show(&target, json).await,
         };
         set.secret.iter().for_each(|secret| say!("{secret}"));
         Ok(())

@@ -1,8 +1,7 @@
-//! What a data folder says of its cluster, so that commands on the same machine find it.
+//! Discovery files in a data folder, through which local commands find the cluster.
 //!
-//! `roost serve` leaves `node.toml` in its data folder, `roost dev` leaves `cluster.toml` in the
-//! folder above its nodes' own. Both have the same form: nodes with their addresses, and where the
-//! keys are. Neither holds a secret, and no node reads them back: they are for the command line.
+//! `roost serve` writes `node.toml` in its data folder, and `roost dev` writes `cluster.toml` above its nodes' folders.
+//! Both list node addresses and the key folder. They hold no secrets, and only the command line reads them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,9 +9,9 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 
-/// What `roost serve` leaves.
+/// Written by `roost serve`.
 pub const NODE_FILE: &str = "node.toml";
-/// What `roost dev` leaves.
+/// Written by `roost dev`.
 pub(crate) const CLUSTER_FILE: &str = "cluster.toml";
 
 /// A cluster, as its folder describes it.
@@ -36,7 +35,7 @@ pub struct NodeEntry {
 }
 
 impl Description {
-    /// What `folder` says: `cluster.toml` if it is there, else `node.toml`, else nothing.
+    /// Reads `cluster.toml` in `folder`, or else `node.toml`.
     pub(crate) fn find(folder: &Path) -> anyhow::Result<Option<Self>> {
         match Self::read(&folder.join(CLUSTER_FILE))? {
             Some(found) => Ok(Some(found)),

@@ -1,7 +1,6 @@
-//! `roost group`: conversations and who is in them.
+//! `roost group`: manages conversations and their members.
 //!
-//! What a user does is done as that user; members are changed as an administrator, who need not be
-//! one.
+//! User actions run as that user. Membership changes run as an administrator, who need not be a member.
 
 use std::time::Duration;
 
@@ -25,7 +24,7 @@ use roost_storage::model::{ConversationId, UserId};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::connect::{PATIENCE, as_user};
+use super::connect::{CALL_TIMEOUT, as_user};
 use super::directory;
 use super::output::{aligned, json_line, name, say, time};
 use super::target::{Actor, Target};
@@ -309,8 +308,8 @@ async fn create_keyed(
     terms: WholeTerms,
 ) -> anyhow::Result<Created> {
     let CreateConversation { kind, members, name, retention, client_id } = request;
-    let (owner, api) = actor.as_back_end()?;
-    let wanted = NewConversation {
+    let (owner, api) = actor.as_backend()?;
+    let params = NewConversation {
         owner: Some(owner.into()),
         kind,
         members,
@@ -322,7 +321,7 @@ async fn create_keyed(
         data: Default::default(),
         terms,
     };
-    api.submit(Method::POST, CONVERSATIONS_PATH, &wanted).await
+    api.submit(Method::POST, CONVERSATIONS_PATH, &params).await
 }
 
 impl Join {
@@ -339,7 +338,7 @@ impl ShowMembers {
     async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
         let path = CONVERSATION_PATH.fill([&self.conversation]);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + CALL_TIMEOUT;
         if self.json {
             // As the node has it, whatever its version.
             return json_line(&api.ask::<Value>(0, Method::GET, &path, None, deadline).await?);
@@ -390,15 +389,15 @@ impl Keep {
     async fn run(self) -> anyhow::Result<()> {
         let id = self.conversation.as_str();
         let path = RETENTION_PATH.fill([&id]);
-        let wanted = serde_json::json!(RetentionChange { retention: self.time });
+        let request = serde_json::json!(RetentionChange { retention: self.time });
         if self.dry_run {
             let path = RETENTION_DRY_RUN_PATH.fill([&id]);
-            let answer = ask(&self.target.api()?, Method::POST, &path, Some(wanted)).await?;
-            let RetentionForecast { messages } = serde_json::from_slice(&answer)?;
+            let response = ask(&self.target.api()?, Method::POST, &path, Some(request)).await?;
+            let RetentionForecast { messages } = serde_json::from_slice(&response)?;
             say!("would delete {messages} messages now; nothing was changed");
             return Ok(());
         }
-        ask(&self.target.api()?, Method::PUT, &path, Some(wanted)).await?;
+        ask(&self.target.api()?, Method::PUT, &path, Some(request)).await?;
         say!("{} was changed", name(id));
         Ok(())
     }
@@ -410,7 +409,7 @@ impl Change {
         let mut count = 0;
         for member in &self.members {
             let path = MEMBER_PATH.fill([&self.conversation, member]);
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + CALL_TIMEOUT;
             let now: MembersCount = api.ask(0, method.clone(), &path, None, deadline).await?;
             count = now.members;
         }

@@ -17,7 +17,7 @@ use super::output::say;
 use super::target::{Folders, Target, without_scheme};
 
 /// How long a host may take to refuse a connection.
-const REFUSAL: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Check the health of this machine's node
 ///
@@ -54,8 +54,8 @@ impl Health {
         let path = if self.ready { READINESS_PATH } else { LIVENESS_PATH };
         let (guest, live) = (&guest, self.live);
         let answers = join_all(addresses.iter().map(|address| async move {
-            let answer = is_good(address, path, guest).await;
-            if answer.is_err() && live && is_closed(address).await { Ok(()) } else { answer }
+            let response = is_good(address, path, guest).await;
+            if response.is_err() && live && is_closed(address).await { Ok(()) } else { response }
         }))
         .await;
         let ill: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
@@ -69,6 +69,6 @@ impl Health {
 
 /// Whether nothing listens at this address.
 async fn is_closed(address: &str) -> bool {
-    let connected = timeout(REFUSAL, TcpStream::connect(without_scheme(address))).await;
+    let connected = timeout(CONNECT_TIMEOUT, TcpStream::connect(without_scheme(address))).await;
     matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
 }

@@ -1,4 +1,4 @@
-//! `roost history`: what was said in a conversation.
+//! `roost history`: prints a conversation's messages.
 
 use clap::Args;
 use roost_client::protocol::limits::MAX_PAGE;
@@ -9,7 +9,7 @@ use roost_storage::model::ConversationId;
 
 use super::connect::as_user;
 use super::output::{json_line, say, time};
-use super::tail::said;
+use super::tail::message_text;
 use super::target::Actor;
 
 /// Show a conversation's messages
@@ -52,7 +52,7 @@ impl History {
             if self.json {
                 json_line(&message)?;
             } else {
-                say!("{} {} {}", message.seq, time(message.at_ms), said(&message));
+                say!("{} {} {}", message.seq, time(message.at_ms), message_text(&message));
             }
         }
         Ok(())

@@ -9,12 +9,12 @@ use roost_config::host_of;
 use rustls::pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
 
-/// What a new node is given.
+/// The data that a new node needs to join.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Invitation {
     /// The client address of the node that certifies, `host:port`.
     pub address: String,
-    /// What admits the node, once.
+    /// The single-use join secret.
     pub secret: String,
     /// The SHA-256 of the authority's certificate.
     pub authority: String,

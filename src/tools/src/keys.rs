@@ -10,7 +10,7 @@ use roost_config::keys::ClusterKeys;
 use roost_config::{DEFAULT_DATA, NodeConfig, Peers, host_of, path_parser};
 use tokio::time::Instant;
 
-use super::connect::PATIENCE;
+use super::connect::CALL_TIMEOUT;
 use super::output::say;
 use super::rotate_ca::RotateCa;
 use super::target::Target;
@@ -93,7 +93,7 @@ async fn retire(kid: Option<String>, target: &Target) -> anyhow::Result<()> {
         None => target.folders.open_keys()?.token().kid.clone(),
     };
     let path = TOKEN_KEY_PATH.fill([&kid]);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + CALL_TIMEOUT;
     target.api()?.ask::<TokenKeyRetired>(0, Method::DELETE, &path, None, deadline).await?;
     say!("tokens that {kid} signed are refused from now on");
     Ok(())

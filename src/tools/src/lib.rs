@@ -1,9 +1,8 @@
 //! The commands that work from outside a node: those that speak to a cluster, and `dev`, `bench`, `replay` and `prove`.
 //!
 //! Each command has one module, with its arguments and what they do. They share [`output`] (printing), [`exit`] (exit
-//! statuses), [`folder`] (what a data directory says of its cluster), [`target`] (which nodes a command speaks to, and as
-//! whom), [`connect`] (the client protocol), [`access`] (which certificates it trusts), [`api`] (HTTP) and [`survey`] (the
-//! status of all nodes).
+//! statuses), [`folder`] (discovery files), [`target`] (addresses and credentials), [`connect`] (the client protocol),
+//! [`access`] (which certificates it trusts), [`api`] (HTTP) and [`survey`] (the status of all nodes).
 
 pub mod access;
 pub mod api;

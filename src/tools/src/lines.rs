@@ -39,7 +39,7 @@ pub(crate) fn begun<'a>(
 /// The lines of a text.
 pub(crate) struct Lines<'a> {
     input: Box<dyn BufRead + 'a>,
-    /// What ends a line, unless it follows `\r`.
+    /// The line terminator, unless it follows `\r`.
     end: u8,
 }
 
@@ -67,15 +67,15 @@ impl<'a> Lines<'a> {
         Ok(Self { input: Box::new(Cursor::new(start).chain(input)), end })
     }
 
-    /// Reads the next line, of `most` bytes at most, with `\n` for its end if it has one; whether there
-    /// was one.
-    pub(crate) fn next(&mut self, line: &mut Vec<u8>, most: u64) -> anyhow::Result<bool> {
+    /// Reads the next line of at most `max` bytes, with its ending normalized to a line feed. Returns whether there was
+    /// one.
+    pub(crate) fn next(&mut self, line: &mut Vec<u8>, max: u64) -> anyhow::Result<bool> {
         line.clear();
-        if self.input.by_ref().take(most).read_until(self.end, line)? == 0 {
+        if self.input.by_ref().take(max).read_until(self.end, line)? == 0 {
             return Ok(false);
         }
-        if line.len() as u64 == most && line.last() != Some(&self.end) {
-            bail!("it has more than {most} bytes");
+        if line.len() as u64 == max && line.last() != Some(&self.end) {
+            bail!("it has more than {max} bytes");
         }
         if self.end == b'\r' {
             if line.contains(&b'\n') {

@@ -1,4 +1,4 @@
-//! `roost node`: which nodes belong to the cluster, and which one leads.
+//! `roost node`: manages cluster membership and leadership.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -38,11 +38,11 @@ Examples:
   roost node lead 2 --data /var/lib/roost")]
 pub struct Node {
     #[command(subcommand)]
-    wish: Wish,
+    action: Action,
 }
 
 #[derive(Debug, Subcommand)]
-enum Wish {
+enum Action {
     /// Add a new node that is already running, and wait until it is a member
     Add {
         /// The new node's ID, higher than any that the cluster has ever used
@@ -132,22 +132,22 @@ enum Wish {
 
 impl Node {
     pub async fn run(self) -> anyhow::Result<()> {
-        match self.wish {
-            Wish::Add { node, peer_addr, replica, target } => {
+        match self.action {
+            Action::Add { node, peer_addr, replica, target } => {
                 add(NewNode { node, peer_addr, replica }, &target).await
             }
-            Wish::Promote { node, target } => promote(node, &target).await,
-            Wish::Demote { node, target } => {
+            Action::Promote { node, target } => promote(node, &target).await,
+            Action::Demote { node, target } => {
                 let path = DEMOTE_PATH.fill([&node]);
                 let _: RoleChanged = target.api()?.fetch(Method::POST, &path).await?;
                 say!("node {node} is now a replica");
                 Ok(())
             }
-            Wish::Invite { lasts, target } => invite(None, false, lasts, &target).await,
-            Wish::Replace { node, retire_keys, lasts, target } => {
+            Action::Invite { lasts, target } => invite(None, false, lasts, &target).await,
+            Action::Replace { node, retire_keys, lasts, target } => {
                 invite(Some(node), retire_keys, lasts, &target).await
             }
-            Wish::Move { node, peer_addr, target } => {
+            Action::Move { node, peer_addr, target } => {
                 check_address(&peer_addr)?;
                 let path = NODE_PATH.fill([&node]);
                 let NodeMoved { peer_addr, .. } =
@@ -155,8 +155,10 @@ impl Node {
                 say!("the peer address of node {node} is now {peer_addr}");
                 Ok(())
             }
-            Wish::Remove { node, retire_keys, target } => remove(node, retire_keys, &target).await,
-            Wish::Lead { node, target } => {
+            Action::Remove { node, retire_keys, target } => {
+                remove(node, retire_keys, &target).await
+            }
+            Action::Lead { node, target } => {
                 let _: LeaderMoved =
                     target.api()?.submit(Method::POST, LEADER_PATH, &NewLeader { node }).await?;
                 say!("node {node} leads");
@@ -201,8 +203,8 @@ async fn invite(
             "a cluster has at most {MAX_NODES} nodes, voters and replicas together: remove a node first"
         );
     }
-    let told = cluster.nodes.get(&cluster.node).map(|member| member.client_addr.clone());
-    let address = told.context("the node did not report its address")?;
+    let reported = cluster.nodes.get(&cluster.node).map(|member| member.client_addr.clone());
+    let address = reported.context("the node did not report its address")?;
     let address = match address.parse::<SocketAddr>() {
         Ok(any) if any.ip().is_unspecified() => own_address(any.port())?,
         _ => address,
@@ -244,9 +246,9 @@ fn check_address(peer_addr: &str) -> anyhow::Result<()> {
 }
 
 async fn promote(node: u64, target: &Target) -> anyhow::Result<()> {
-    let (path, mut told) = (PROMOTE_PATH.fill([&node]), false);
+    let (path, mut reported) = (PROMOTE_PATH.fill([&node]), false);
     while !target.api()?.fetch::<RoleChanged>(Method::POST, &path).await?.voter {
-        if !std::mem::replace(&mut told, true) {
+        if !std::mem::replace(&mut reported, true) {
             note!("node {node} is catching up …");
         }
         sleep(PAUSE).await;
@@ -255,25 +257,25 @@ async fn promote(node: u64, target: &Target) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn add(wish: NewNode, target: &Target) -> anyhow::Result<()> {
-    check_address(&wish.peer_addr)?;
-    let node = wish.node;
-    if wish.replica {
+async fn add(request: NewNode, target: &Target) -> anyhow::Result<()> {
+    check_address(&request.peer_addr)?;
+    let node = request.node;
+    if request.replica {
         // An older node would ignore that, and add a voter.
         let cluster: NodeStatus = target.api()?.fetch(Method::GET, CLUSTER_PATH).await?;
         if cluster.rules < Some(REPLICAS) {
             bail!("replicas require state machine version {REPLICAS}: upgrade all nodes first");
         }
     }
-    let mut told = false;
+    let mut reported = false;
     loop {
-        let added: NodeAdded = target.api()?.submit(Method::POST, NODES_PATH, &wish).await?;
+        let added: NodeAdded = target.api()?.submit(Method::POST, NODES_PATH, &request).await?;
         if added.is_done() {
             let role = if added.replica { "a replica in" } else { "a voting member of" };
             say!("node {node} is now {role} the cluster");
             return Ok(());
         }
-        if !std::mem::replace(&mut told, true) {
+        if !std::mem::replace(&mut reported, true) {
             note!("node {node} is catching up …");
         }
         sleep(PAUSE).await;

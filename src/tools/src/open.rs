@@ -1,4 +1,4 @@
-//! `roost open`: a link that signs a browser in, and what a starting node says of its pages.
+//! `roost open`: prints a browser sign-in link. Also the page links that a starting node prints.
 
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
@@ -10,7 +10,7 @@ use roost_api::pages::{LINKS_PATH, Link, NewLink, WebPage};
 use tokio::time::Instant;
 
 use super::api::Api;
-use super::connect::PATIENCE;
+use super::connect::CALL_TIMEOUT;
 use super::output::{announce, invocation, say};
 use super::target::{Folders, Target};
 use crate::output::data_flag;
@@ -43,10 +43,10 @@ impl Open {
 }
 
 async fn link(api: &Api, page: WebPage) -> anyhow::Result<String> {
-    let wish = Bytes::from(serde_json::to_vec(&NewLink { page })?);
-    let deadline = Instant::now() + PATIENCE;
-    let answer = api.call(0, Method::POST, LINKS_PATH, Some(wish), deadline).await?;
-    Ok(serde_json::from_slice::<Link>(&answer.body)?.url)
+    let request = Bytes::from(serde_json::to_vec(&NewLink { page })?);
+    let deadline = Instant::now() + CALL_TIMEOUT;
+    let response = api.call(0, Method::POST, LINKS_PATH, Some(request), deadline).await?;
+    Ok(serde_json::from_slice::<Link>(&response.body)?.url)
 }
 
 /// Prints the pages' address. The sign-in link is a secret, so it goes only to a terminal, never into a journal.

@@ -22,7 +22,7 @@ macro_rules! say {
     ($($argument:tt)*) => { $crate::output::line(format_args!($($argument)*)) };
 }
 
-/// Prints a line to stdout, for a command that goes on whether or not it can.
+/// Prints a line to stdout, ignoring write errors.
 #[macro_export]
 macro_rules! announce {
     ($($argument:tt)*) => { $crate::output::announce_line(format_args!($($argument)*)) };
@@ -105,11 +105,11 @@ pub fn note_line(text: std::fmt::Arguments<'_>) {
 
 /// Says why a command failed, in one line of bounded length.
 pub fn complain(error: &anyhow::Error) {
-    note!("roost: {}", abridge(text(&one_line(&in_words(error))).into_owned()));
+    note!("roost: {}", abridge(text(&one_line(&describe(error))).into_owned()));
 }
 
 /// An error with its causes, omitting those that its message already includes.
-fn in_words(error: &anyhow::Error) -> String {
+fn describe(error: &anyhow::Error) -> String {
     let mut text = String::new();
     for cause in error.chain().map(ToString::to_string) {
         if text.is_empty() {
@@ -136,7 +136,7 @@ pub(crate) fn text(text: &str) -> Cow<'_, str> {
     escape(text)
 }
 
-/// A name that a user chose, as one word: in quotes where it would look like something else.
+/// Formats a user-chosen name, quoted if it would be ambiguous.
 pub fn name(name: &str) -> Cow<'_, str> {
     let invisible =
         |c: char| matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}');
@@ -230,7 +230,7 @@ mod tests {
     #[test]
     fn a_cause_is_said_once() {
         let error = anyhow::anyhow!("busy").context("cannot listen: busy").context("no node");
-        assert_eq!(in_words(&error), "no node: cannot listen: busy");
+        assert_eq!(describe(&error), "no node: cannot listen: busy");
     }
 
     #[test]
@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_one_word_that_says_what_it_is() {
+    fn a_name_is_printed_as_one_unambiguous_word() {
         for plain in
             ["alice", "user:example.org", "ann@example.org", "Jürgen", "小明", "-x", "a\\b"]
         {

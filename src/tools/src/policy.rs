@@ -61,7 +61,7 @@ impl Policy {
     }
 }
 
-/// A change as it is typed; names are those that the cluster has.
+/// Parses a change, checking its name against the cluster's policies.
 fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<(String, Value)> {
     let all = || known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
     let Some((name, value)) = change.split_once('=') else {

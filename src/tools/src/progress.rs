@@ -1,4 +1,4 @@
-//! How far a long step is: a bar on a terminal, a line now and then elsewhere.
+//! Progress display: a bar on a terminal, and periodic lines elsewhere.
 
 use std::io::IsTerminal as _;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,7 +8,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::output::{note, number};
 
-/// Between two lines without a terminal.
+/// Interval between progress lines without a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Counts steps; shared by the tasks that make them.
@@ -48,7 +48,7 @@ impl Progress {
         }
     }
 
-    /// Takes the bar away.
+    /// Removes the bar.
     pub(crate) fn finish(&self) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();

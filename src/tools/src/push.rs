@@ -199,12 +199,12 @@ impl Named {
 impl Set {
     async fn run(self) -> anyhow::Result<()> {
         let read = |flag: &str, path: &Path| {
-            // The path is not shown: somebody may have given the secret itself in its place.
+            // The path is not shown, in case the secret itself was passed by mistake.
             read_text(path)
                 .map(|text| text.to_string())
                 .with_context(|| format!("cannot read the file of --{flag}"))
         };
-        let wanted = NewSender {
+        let request = NewSender {
             kind: match self.kind {
                 Kind::WebPush => SenderKind::WebPush,
                 Kind::Apns => SenderKind::Apns,
@@ -233,7 +233,7 @@ impl Set {
             .sender
             .target
             .api()?
-            .submit(Method::PUT, &SENDER_PATH.fill([&self.sender.name]), &wanted)
+            .submit(Method::PUT, &SENDER_PATH.fill([&self.sender.name]), &request)
             .await?;
         if let Some(why) = &set.unchecked {
             note!("the credentials are stored, but could not be checked: {}", text(why));

@@ -1,4 +1,4 @@
-//! `roost queue`: how much of users' queues is kept.
+//! `roost queue`: shows and sets queue retention limits.
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -41,7 +41,7 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Shows how much is kept, after the changes if there are any.
+    /// Applies any changes, and prints the limits.
     pub async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
         let (shown, set, dry_run) = match &self.user {

@@ -21,11 +21,11 @@ use tokio::time::{Instant, sleep};
 const SPIN_TIME: Duration = Duration::from_micros(200);
 /// Poll interval for a slower reader.
 const PAUSE: Duration = Duration::from_millis(1);
-const LONGEST_PAUSE: Duration = Duration::from_millis(32);
+const MAX_PAUSE: Duration = Duration::from_millis(32);
 
-/// Whoever reads stdout.
+/// The consumer of stdout.
 pub(crate) struct Reader {
-    /// Tells when the other end is closed; writes nothing. Files have no such end.
+    /// Used only to detect that a pipe's reader has closed. `None` for files.
     watched: Option<Sender>,
     is_pipe: bool,
     /// The last item that was written; locked while one is.
@@ -44,7 +44,7 @@ impl Reader {
         }
     }
 
-    /// Waits until nobody reads any more.
+    /// Waits until the reader closes the pipe.
     pub(crate) async fn gone(&self) {
         match &self.watched {
             Some(watched) if watched.ready(Interest::ERROR).await.is_ok() => {}
@@ -56,9 +56,9 @@ impl Reader {
     ///
     /// # Errors
     /// It can't be written.
-    pub(crate) async fn give(&self, item: u64, line: String) -> io::Result<bool> {
+    pub(crate) async fn write_item(&self, item: u64, line: String) -> io::Result<bool> {
         let mut written = self.written.clone().lock_owned().await;
-        let writing = host::apart(move || {
+        let writing = host::run_blocking(move || {
             let mut stdout = io::stdout().lock();
             writeln!(stdout, "{line}").and_then(|()| stdout.flush())?;
             *written = Some(item);
@@ -70,14 +70,14 @@ impl Reader {
         }
     }
 
-    /// The last item that was written, if all of them are read. It waits for one that is being written:
-    /// its reader may have left with it already.
+    /// The last written item, if all output was consumed. Waits for a write in progress, since the reader may already
+    /// have exited with it.
     pub(crate) async fn last_read(&self) -> Option<u64> {
         let written = self.written.lock().await;
         written.filter(|_| self.has_all())
     }
 
-    /// Waits until all that was written is read; whether it was.
+    /// Waits for the reader to consume all output. Returns whether it did.
     pub(crate) async fn taken(&self) -> bool {
         tokio::select! {
             () = self.emptied() => true,
@@ -87,7 +87,7 @@ impl Reader {
 
     /// Whether all that was written is read.
     fn has_all(&self) -> bool {
-        // A system that can't tell counts what was written as read.
+        // If the OS cannot report unread bytes, written output counts as read.
         !(self.is_pipe && ioctl_fionread(io::stdout()).is_ok_and(|unread| unread > 0))
     }
 
@@ -99,7 +99,7 @@ impl Reader {
                 tokio::task::yield_now().await;
             } else {
                 sleep(pause).await;
-                pause = (pause * 2).min(LONGEST_PAUSE);
+                pause = (pause * 2).min(MAX_PAUSE);
             }
         }
     }

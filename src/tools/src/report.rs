@@ -1,4 +1,4 @@
-//! `roost report`: what users have reported.
+//! `roost report`: moderates user reports.
 
 use clap::{Args, Subcommand};
 use reqwest::Method;
@@ -8,7 +8,7 @@ use roost_storage::reports::REPORTER_TEXT;
 
 use super::directory::{Listing, cell};
 use super::output::{name, say, time};
-use super::tail::said;
+use super::tail::message_text;
 use super::target::Target;
 use super::webhook::ask;
 
@@ -66,7 +66,7 @@ fn row(report: reports::Report) -> [String; 6] {
         |(conversation, message)| {
             let text = match message.expires_at_ms {
                 Some(0) => "[no copy]".to_owned(),
-                _ => said(&message.clone().into()),
+                _ => message_text(&message.clone().into()),
             };
             let seen = message.data.get(REPORTER_TEXT).map_or_else(String::new, |seen| {
                 format!(" [reporter's text, unverified: {}]", cell(Some(seen)))

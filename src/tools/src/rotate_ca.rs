@@ -10,7 +10,7 @@ use roost_api::authority::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::connect::PATIENCE;
+use super::connect::CALL_TIMEOUT;
 use super::exit::{Cause, Failure};
 use super::output::{name, note, say};
 use super::target::Target;
@@ -65,7 +65,7 @@ impl RotateCa {
         let Self { action, target } = self;
         // The key folder changes meanwhile, and with it whom this command trusts.
         let ask = async |method, path: &str| -> anyhow::Result<Ca> {
-            Ok(target.api()?.ask(0, method, path, None, Instant::now() + PATIENCE).await?)
+            Ok(target.api()?.ask(0, method, path, None, Instant::now() + CALL_TIMEOUT).await?)
         };
         let mut ca = match action {
             Action::Start => ask(Method::POST, CA_ROTATION_PATH).await?,

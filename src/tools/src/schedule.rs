@@ -1,4 +1,4 @@
-//! `roost backup schedule`: the backups that the cluster makes by itself.
+//! `roost backup schedule`: manages automatic backups.
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -35,8 +35,9 @@ impl Schedule {
     /// Shows the schedule, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
-        let changed =
-            |kept: &mut BackupSchedule| self.changes.iter().try_for_each(|wish| change(kept, wish));
+        let changed = |kept: &mut BackupSchedule| {
+            self.changes.iter().try_for_each(|argument| change(kept, argument))
+        };
         let Backups { schedule: kept, cluster, last, last_log } = match self.changes.is_empty() {
             true => api.fetch(Method::GET, BACKUPS_PATH).await?,
             false => setting::change(&api, (BACKUPS_PATH, BACKUPS_PATH), changed).await?,
@@ -75,12 +76,12 @@ impl Schedule {
     }
 }
 
-fn change(kept: &mut BackupSchedule, wish: &str) -> anyhow::Result<()> {
-    let (name, value) = wish.split_once('=').unwrap_or((wish, ""));
+fn change(kept: &mut BackupSchedule, argument: &str) -> anyhow::Result<()> {
+    let (name, value) = argument.split_once('=').unwrap_or((argument, ""));
     let (name, value) = (name.trim().to_lowercase(), value.trim());
     let word = value.to_lowercase();
-    let yes = || setting::yes_or_no(value).with_context(|| format!("`{wish}`"));
-    let ms = || roost_config::duration::millis(value).with_context(|| format!("`{wish}`"));
+    let yes = || setting::yes_or_no(value).with_context(|| format!("`{argument}`"));
+    let ms = || roost_config::duration::millis(value).with_context(|| format!("`{argument}`"));
     match name.as_str() {
         "to" if word == "none" => kept.to = None,
         "to" if value.contains("://") => kept.to = Some(value.to_owned()),
@@ -92,10 +93,12 @@ fn change(kept: &mut BackupSchedule, wish: &str) -> anyhow::Result<()> {
         "every" => kept.every_ms = ms()?,
         "log" if word == "none" => kept.log_ms = None,
         "log" => kept.log_ms = Some(ms()?),
-        "keep" => kept.keep = word.parse().with_context(|| format!("`{wish}`"))?,
+        "keep" => kept.keep = word.parse().with_context(|| format!("`{argument}`"))?,
         "encrypt" => kept.encrypt = yes()?,
         "paused" => kept.paused = yes()?.then(|| "somebody said so".to_owned()),
-        _ => bail!("invalid change `{wish}`: use to=, every=, log=, keep=, encrypt= or paused="),
+        _ => {
+            bail!("invalid change `{argument}`: use to=, every=, log=, keep=, encrypt= or paused=")
+        }
     }
     Ok(())
 }
@@ -107,16 +110,16 @@ mod tests {
     #[test]
     fn a_change_is_read_as_people_type_it() {
         let mut kept = BackupSchedule::default();
-        for wish in
+        for argument in
             [" To = /mnt/My Backups", "every=6h", "log=1MIN", "KEEP=3", "encrypt=Yes", "paused=yes"]
         {
-            change(&mut kept, wish).unwrap();
+            change(&mut kept, argument).unwrap();
         }
         assert_eq!((kept.to.as_deref(), kept.keep), (Some("/mnt/My Backups"), 3));
         assert!(kept.every_ms == 6 * 3_600_000 && kept.encrypt && kept.paused.is_some());
         assert_eq!(kept.log_ms, Some(60_000));
-        for wish in ["paused=no", "log=none"] {
-            change(&mut kept, wish).unwrap();
+        for argument in ["paused=no", "log=none"] {
+            change(&mut kept, argument).unwrap();
         }
         assert_eq!((kept.paused, kept.log_ms), (None, None));
         kept = BackupSchedule::default();

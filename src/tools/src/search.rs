@@ -165,18 +165,18 @@ impl Search {
         &self,
         ask: impl AsyncFn(added::Search) -> Result<SearchPage, E>,
     ) -> Result<Vec<SearchPage>, E> {
-        let mut wanted = added::Search::new(self.words.join(" "));
-        wanted.conversation = self.conversation.clone().map(CompactString::from);
-        wanted.sender = self.sender.clone().map(CompactString::from);
-        (wanted.from_ms, wanted.to_ms) = (self.since, self.until);
+        let mut request = added::Search::new(self.words.join(" "));
+        request.conversation = self.conversation.clone().map(CompactString::from);
+        request.sender = self.sender.clone().map(CompactString::from);
+        (request.from_ms, request.to_ms) = (self.since, self.until);
         let (mut pages, mut missing) = (Vec::new(), self.limit);
         loop {
-            wanted.limit = Some(missing.min(MAX_SEARCH_HITS as u32));
-            let page = ask(wanted.clone()).await?;
+            request.limit = Some(missing.min(MAX_SEARCH_HITS as u32));
+            let page = ask(request.clone()).await?;
             missing = missing.saturating_sub(page.hits.len() as u32);
-            wanted.after.clone_from(&page.next);
+            request.after.clone_from(&page.next);
             pages.push(page);
-            if missing == 0 || wanted.after.is_none() {
+            if missing == 0 || request.after.is_none() {
                 return Ok(pages);
             }
         }
@@ -263,9 +263,9 @@ fn moment(typed: &str, time_of_day: &str) -> anyhow::Result<u64> {
 
 /// Turns search on or off for a cluster.
 async fn set(api: &Api, enabled: bool) -> anyhow::Result<()> {
-    let mut wanted = SearchSettings::default();
-    wanted.enabled = enabled;
-    api.submit::<SearchSettings>(Method::PUT, SEARCH_SETTINGS_PATH, &wanted).await.map(drop)
+    let mut request = SearchSettings::default();
+    request.enabled = enabled;
+    api.submit::<SearchSettings>(Method::PUT, SEARCH_SETTINGS_PATH, &request).await.map(drop)
 }
 
 /// Turns search on, unless somebody has set it before.

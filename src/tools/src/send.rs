@@ -1,4 +1,4 @@
-//! `roost send`: one message.
+//! `roost send`: sends one message.
 
 use std::io::Read as _;
 use std::path::PathBuf;
@@ -139,8 +139,8 @@ impl Send {
         conversation: &ConversationId,
         message: SendMessage,
     ) -> anyhow::Result<Sent> {
-        let (sender, api) = self.actor.as_back_end()?;
-        let wanted = NewMessage {
+        let (sender, api) = self.actor.as_backend()?;
+        let request = NewMessage {
             sender: Some(sender.into()),
             client_id: message.client_id,
             body_base64: Some(BASE64.encode(message.body.as_bytes())),
@@ -150,7 +150,7 @@ impl Send {
             ..NewMessage::default()
         };
         let path = MESSAGES_PATH.fill([&conversation]);
-        api.submit(Method::POST, &path, &wanted).await
+        api.submit(Method::POST, &path, &request).await
     }
 
     /// Uploads the files. Their client IDs follow from the message's, so a repeated command resumes or finds them.
@@ -162,8 +162,8 @@ impl Send {
         let files =
             self.file.iter().map(|path| Outgoing::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut uploaded = Vec::new();
-        for (place, (file, path)) in files.iter().zip(&self.file).enumerate() {
-            let own_id = HEXLOWER.encode(&Sha256::digest(format!("{place} {client_id}"))[..16]);
+        for (index, (file, path)) in files.iter().zip(&self.file).enumerate() {
+            let own_id = HEXLOWER.encode(&Sha256::digest(format!("{index} {client_id}"))[..16]);
             let id = file.upload(&self.actor.api()?, &own_id).await;
             uploaded.push(FileRef::uploaded(
                 id.with_context(|| format!("{} was not sent", path.display()))?.to_string(),
@@ -177,10 +177,10 @@ fn body(text: String) -> anyhow::Result<Body> {
     let bytes = match text.as_str() {
         "-" => {
             let mut bytes = Vec::new();
-            let most = MAX_BODY_BYTES as u64 + 1;
+            let max = MAX_BODY_BYTES as u64 + 1;
             std::io::stdin()
                 .lock()
-                .take(most)
+                .take(max)
                 .read_to_end(&mut bytes)
                 .context("cannot read stdin")?;
             // Empty input usually means that the program before the pipe failed.

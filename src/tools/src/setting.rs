@@ -1,4 +1,4 @@
-//! Changing a part of a cluster setting over HTTP without losing somebody else's change of another part.
+//! Read-modify-write of a cluster setting over HTTP, without losing concurrent changes.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use tokio::time::{Instant, sleep};
 
 use super::api::{Api, ApiError};
-use super::connect::PATIENCE;
+use super::connect::CALL_TIMEOUT;
 
 /// The longest pause after a conflict, in milliseconds.
 const LONGEST_PAUSE_MS: u64 = 50;
@@ -24,12 +24,13 @@ pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>
     (shown, set): (&str, &str),
     change: impl Fn(&mut T) -> anyhow::Result<()>,
 ) -> anyhow::Result<R> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + CALL_TIMEOUT;
     loop {
-        let read = api.call(0, Method::GET, shown, None, Instant::now() + PATIENCE).await?;
-        let wanted = Some(changed(&read.body, &change)?);
+        let read = api.call(0, Method::GET, shown, None, Instant::now() + CALL_TIMEOUT).await?;
+        let requested = Some(changed(&read.body, &change)?);
         let api = api.if_match(read.headers.get(reqwest::header::ETAG).cloned());
-        match api.call(read.node, Method::PUT, set, wanted, Instant::now() + PATIENCE).await {
+        match api.call(read.node, Method::PUT, set, requested, Instant::now() + CALL_TIMEOUT).await
+        {
             Err(ApiError::Changed) if Instant::now() < deadline => {}
             Err(ApiError::Changed) => {
                 bail!("this setting keeps being changed concurrently: try again")

@@ -65,7 +65,7 @@ impl Status {
             sleep(RETRY_INTERVAL).await;
             answers = self.target.survey().await?;
         }
-        let troubles = troubles(&answers);
+        let troubles = problems(&answers);
         if self.json {
             pretty_json(&answers)?;
         } else {
@@ -81,7 +81,7 @@ impl Status {
     }
 }
 
-pub(crate) fn verdict(answers: &[Answer], troubles: usize) -> Option<Failure> {
+pub(crate) fn verdict(answers: &[Answer], problems: usize) -> Option<Failure> {
     let (cause, message) = if answers.iter().all(|answer| answer.refuses) {
         (
             Cause::Unauthorized,
@@ -91,7 +91,7 @@ pub(crate) fn verdict(answers: &[Answer], troubles: usize) -> Option<Failure> {
         let hint = "is one running? (start one with `roost serve` or `roost dev`, or specify it with \
              --addr or --data)";
         (Cause::Unreachable, format!("no node answers; {hint}"))
-    } else if troubles > 0 {
+    } else if problems > 0 {
         (Cause::Unhealthy, "this cluster needs attention: see above".to_owned())
     } else {
         return None;
@@ -173,26 +173,26 @@ pub(crate) fn replicas(answers: &[Answer]) -> BTreeSet<u64> {
     members.filter(|(_, member)| member.replica).map(|(id, _)| *id).collect()
 }
 
-/// What the nodes that answer say.
+/// The statuses of the nodes that responded.
 pub(crate) fn statuses(answers: &[Answer]) -> impl Iterator<Item = &NodeStatus> {
     answers.iter().filter_map(|answer| answer.status.as_ref())
 }
 
 /// A problem that needs an operator, and its remedy.
 #[derive(Debug)]
-pub(crate) struct Trouble {
+pub(crate) struct Problem {
     pub(crate) what: String,
-    pub(crate) to_do: String,
+    pub(crate) remedy: String,
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}. {}", self.what, self.to_do)
+        write!(f, "{}. {}", self.what, self.remedy)
     }
 }
 
-fn trouble(what: impl Into<String>, to_do: impl Into<String>) -> Trouble {
-    Trouble { what: what.into(), to_do: to_do.into() }
+fn problem(what: impl Into<String>, to_do: impl Into<String>) -> Problem {
+    Problem { what: what.into(), remedy: to_do.into() }
 }
 
 /// The nodes that cannot reach a peer that answers here, each with that peer.
@@ -206,20 +206,20 @@ fn cut_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
 }
 
 /// The problems that need an operator.
-pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
-    let mut troubles: Vec<Trouble> = answers.iter().filter_map(|it| silence(it, answers)).collect();
+pub(crate) fn problems(answers: &[Answer]) -> Vec<Problem> {
+    let mut problems: Vec<Problem> = answers.iter().filter_map(|it| silence(it, answers)).collect();
     for status in statuses(answers) {
         let cut = cut_links(answers).filter(|(node, _)| *node == status.node);
         let cut = cut.map(|(_, peer)| {
-            trouble(format!("it cannot reach node {peer}"), "Check the network between them")
+            problem(format!("it cannot reach node {peer}"), "Check the network between them")
         });
-        for Trouble { what, to_do } in warnings(status).chain(cut) {
-            troubles.push(trouble(format!("node {}: {what}", status.node), to_do));
+        for Problem { what, remedy } in warnings(status).chain(cut) {
+            problems.push(problem(format!("node {}: {what}", status.node), remedy));
         }
     }
     let outdated: BTreeSet<_> = statuses(answers).flat_map(|it| &it.outdated_nodes).collect();
-    troubles.extend(outdated.into_iter().map(|node| {
-        trouble(
+    problems.extend(outdated.into_iter().map(|node| {
+        problem(
             format!(
                 "node {node} runs on an older copy of its data directory, and its votes are refused"
             ),
@@ -229,26 +229,26 @@ pub(crate) fn troubles(answers: &[Answer]) -> Vec<Trouble> {
             ),
         )
     }));
-    troubles.extend(difference(answers));
+    problems.extend(difference(answers));
     if let Some(BackupHealth { state: BackupState::Failing, reason, .. }) = backups(answers) {
         let why = super::output::one_line(reason.as_deref().unwrap_or_default());
-        let to_do = "Fix the cause; the leader retries within ten minutes";
-        troubles.push(trouble(format!("scheduled backups fail: {why}"), to_do));
+        let remedy = "Fix the cause; the leader retries within ten minutes";
+        problems.push(problem(format!("scheduled backups fail: {why}"), remedy));
     }
-    troubles
+    problems
 }
 
-/// The warnings that the nodes report, each once. They are no [`troubles`]: none is a reason to postpone a restart.
-pub(crate) fn notices(answers: &[Answer]) -> Vec<Trouble> {
+/// The warnings that the nodes report, each once. They are no [`problems`]: none is a reason to postpone a restart.
+pub(crate) fn notices(answers: &[Answer]) -> Vec<Problem> {
     notices_where(answers, |_| true)
 }
 
 /// Those about a push sender or a WeChat bridge. `caller` begins their codes.
-pub(crate) fn failures(answers: &[Answer], caller: &str, name: &str) -> Vec<Trouble> {
+pub(crate) fn failures(answers: &[Answer], caller: &str, name: &str) -> Vec<Problem> {
     notices_where(answers, |it| it.code.starts_with(caller) && it.name.as_deref() == Some(name))
 }
 
-fn notices_where(answers: &[Answer], is_wanted: impl Fn(&Warning) -> bool) -> Vec<Trouble> {
+fn notices_where(answers: &[Answer], is_wanted: impl Fn(&Warning) -> bool) -> Vec<Problem> {
     let mut nodes = BTreeMap::<_, Vec<String>>::new();
     for status in statuses(answers) {
         for warning in status.warnings.iter().filter(|it| is_wanted(it)) {
@@ -260,22 +260,22 @@ fn notices_where(answers: &[Answer], is_wanted: impl Fn(&Warning) -> bool) -> Ve
         let plural = if nodes.len() > 1 { "s" } else { "" };
         // A message may quote an outside service.
         let [message, action] = [message, action].map(|text| text.replace(char::is_control, " "));
-        trouble(format!("node{plural} {}: {message}", nodes.join(", ")), action)
+        problem(format!("node{plural} {}: {message}", nodes.join(", ")), action)
     });
     notices.collect()
 }
 
-/// How many of those warnings are about something that already fails.
+/// The number of warnings that report a current failure.
 pub(crate) fn unhealthy(answers: &[Answer]) -> usize {
     statuses(answers).flat_map(|status| &status.warnings).filter(|it| it.unhealthy).count()
 }
 
 /// The problem of a node that returned no status.
-fn silence(answer: &Answer, all: &[Answer]) -> Option<Trouble> {
+fn silence(answer: &Answer, all: &[Answer]) -> Option<Problem> {
     let why = answer.error.as_ref()?;
     if answer.refuses {
         let what = format!("{} refuses the token: {why}", answer.address);
-        return Some(trouble(what, "Specify this cluster's keys with --keys or --data"));
+        return Some(problem(what, "Specify this cluster's keys with --keys or --data"));
     }
     let what = format!("{} does not answer: {why}", answer.address);
     let mut transfers =
@@ -284,7 +284,7 @@ fn silence(answer: &Answer, all: &[Answer]) -> Option<Trouble> {
         .node()
         .is_some_and(|node| transfers.any(|it| it.message.contains(&format!("node {node}:"))))
     {
-        return Some(trouble(
+        return Some(problem(
             what,
             "It may be repairing its store: wait while that transfer advances, and start it otherwise",
         ));
@@ -292,38 +292,38 @@ fn silence(answer: &Answer, all: &[Answer]) -> Option<Trouble> {
     let instead = answer.node().map_or(String::new(), |node| {
         format!("; if its disk is lost, replace it: roost node replace {node}")
     });
-    Some(trouble(what, format!("Start that node{instead}")))
+    Some(problem(what, format!("Start that node{instead}")))
 }
 
 /// How full a node's disk is.
-pub(crate) fn room(status: &NodeStatus) -> Option<DiskSpace> {
-    status.room.map(|room| DiskSpace { used: room.used, most: room.most })
+pub(crate) fn disk_usage(status: &NodeStatus) -> Option<DiskSpace> {
+    status.room.map(|space| DiskSpace { used: space.used, most: space.most })
 }
 
-/// What a node says that somebody has to see.
-fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
+/// A node's warnings for the operator.
+fn warnings(status: &NodeStatus) -> impl Iterator<Item = Problem> + use<> {
     let removed = status.removed.as_ref().map(|reason| {
-        trouble(format!("it was removed: {reason}"), "Stop it, and empty its data directory")
+        problem(format!("it was removed: {reason}"), "Stop it, and empty its data directory")
     });
     let unready = (status.ready == Some(false) && removed.is_none()).then(|| match status.leader {
-        _ if status.warnings.iter().any(|it| it.code == "disk_hung") => trouble(
+        _ if status.warnings.iter().any(|it| it.code == "disk_hung") => problem(
             "it can't serve now: its disk is hung",
             "Wait until that disk works again before you stop another node",
         ),
-        None => trouble(
+        None => problem(
             "it can't serve now: it knows no leader",
             "A majority of the nodes must run, and reach each other",
         ),
-        _ if status.warnings.iter().any(|it| it.code.ends_with("_not_serving")) => trouble(
+        _ if status.warnings.iter().any(|it| it.code.ends_with("_not_serving")) => problem(
             "it can't serve now, and redirects its clients",
             "See its other warning for the cause",
         ),
-        Some(_) => trouble("it can't serve now: it is catching up", "Wait; no action is needed"),
+        Some(_) => problem("it can't serve now: it is catching up", "Wait; no action is needed"),
     });
     let time = status.time.filter(|time| time.clock == ClockTrust::Contradicted).map(|time| {
         let (seconds, side) =
             (time.ahead_ms.abs() / 1_000, if time.ahead_ms > 0 { "ahead" } else { "behind" });
-        trouble(
+        problem(
             format!(
                 "its clock is {seconds} s {side}, according to a majority of the nodes: it does \
                  not lead"
@@ -331,14 +331,14 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             "Synchronize its clock with NTP",
         )
     });
-    let room = room(status).filter(|room| room.is_scarce()).map(|room| {
-        let what = match room.is_full() {
+    let space = disk_usage(status).filter(|space| space.is_scarce()).map(|space| {
+        let what = match space.is_full() {
             true if status.role == "replica" => "its disk is full".to_owned(),
             true => "its disk is full: sends are refused until there is disk space".to_owned(),
             false => format!(
                 "its disk is nearly full, with {} of {} MiB",
-                room.used >> 20,
-                room.most >> 20
+                space.used >> 20,
+                space.most >> 20
             ),
         };
         let what = match status.eviction_blocked {
@@ -347,20 +347,20 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Trouble> + use<> {
             }
             None => what,
         };
-        trouble(
+        problem(
             what,
             "Free up disk space there, or reduce retention: roost check shows what uses the \
              space",
         )
     });
     let alarm = status.alarm.as_ref().map(|alarm| {
-        trouble(alarm.clone(), "Find the corrupt node with roost check, and replace it")
+        problem(alarm.clone(), "Find the corrupt node with roost check, and replace it")
     });
-    removed.into_iter().chain(unready).chain(time).chain(room).chain(alarm)
+    removed.into_iter().chain(unready).chain(time).chain(space).chain(alarm)
 }
 
 /// Two nodes that applied the same entries and have different states, if there are such.
-fn difference(answers: &[Answer]) -> Option<Trouble> {
+fn difference(answers: &[Answer]) -> Option<Problem> {
     let mut seen: BTreeMap<u64, (u64, &str)> = BTreeMap::new();
     for status in statuses(answers) {
         let Some(digest) = &status.digest else { continue };
@@ -371,7 +371,7 @@ fn difference(answers: &[Answer]) -> Option<Trouble> {
                 "nodes {node} and {} have different states at entry {applied}: one of them is corrupt",
                 status.node
             );
-            return Some(trouble(what, "Find out which with roost check, and replace it"));
+            return Some(problem(what, "Find out which with roost check, and replace it"));
         }
     }
     None
@@ -386,37 +386,37 @@ mod tests {
     const MEMBERS: [&str; 3] = ["a:1", "a:2", "a:3"];
 
     fn with_digest(node: u64, applied: u64, value: &str) -> Answer {
-        let mut answer = answer(MEMBERS[node as usize - 1], node, MEMBERS);
-        let digest = answer.status.as_mut().unwrap().digest.as_mut().unwrap();
+        let mut response = answer(MEMBERS[node as usize - 1], node, MEMBERS);
+        let digest = response.status.as_mut().unwrap().digest.as_mut().unwrap();
         (digest.applied, digest.value) = (Some(applied), value.to_owned());
-        answer
+        response
     }
 
-    fn judged(answers: &[Answer]) -> Option<Cause> {
-        verdict(answers, troubles(answers).len()).map(|failure| failure.cause)
+    fn failure_cause(answers: &[Answer]) -> Option<Cause> {
+        verdict(answers, problems(answers).len()).map(|failure| failure.cause)
     }
 
     #[test]
     fn all_is_well_only_if_every_node_answers_and_agrees() {
         let well = || [1, 2, 3].map(|node| with_digest(node, 9, "aa"));
-        assert_eq!(judged(&well()), None);
+        assert_eq!(failure_cause(&well()), None);
         let mut one_down = well();
         one_down[1] = silence("a:2");
-        assert_eq!(judged(&one_down), Some(Cause::Unhealthy));
-        assert_eq!(judged(&[silence("a:1"), silence("a:2")]), Some(Cause::Unreachable));
+        assert_eq!(failure_cause(&one_down), Some(Cause::Unhealthy));
+        assert_eq!(failure_cause(&[silence("a:1"), silence("a:2")]), Some(Cause::Unreachable));
         let refused = Answer { refuses: true, ..silence("a:1") };
-        assert_eq!(judged(&[refused]), Some(Cause::Unauthorized));
+        assert_eq!(failure_cause(&[refused]), Some(Cause::Unauthorized));
         let mut unready = well();
         unready[0].status.as_mut().unwrap().ready = Some(false);
-        assert_eq!(judged(&unready), Some(Cause::Unhealthy));
+        assert_eq!(failure_cause(&unready), Some(Cause::Unhealthy));
         let differ = [with_digest(1, 9, "aa"), with_digest(2, 9, "bb"), with_digest(3, 8, "cc")];
-        assert_eq!(judged(&differ), Some(Cause::Unhealthy));
+        assert_eq!(failure_cause(&differ), Some(Cause::Unhealthy));
         assert!(difference(&differ).unwrap().what.contains("nodes 1 and 2"));
-        assert_eq!(judged(&[with_digest(1, 9, "aa"), with_digest(2, 8, "bb")]), None);
+        assert_eq!(failure_cause(&[with_digest(1, 9, "aa"), with_digest(2, 8, "bb")]), None);
     }
 
     #[test]
-    fn a_wrong_clock_and_an_alarm_are_told() {
+    fn a_wrong_clock_and_an_alarm_are_reported() {
         let mut status = with_digest(1, 9, "aa").status.unwrap();
         assert_eq!(warnings(&status).count(), 0);
         let time = serde_json::json!({
@@ -425,9 +425,12 @@ mod tests {
         status.time = Some(serde_json::from_value(time).unwrap());
         status.room = Some(DiskUsage { used: 90 << 20, most: 100 << 20 });
         status.alarm = Some("states differ".to_owned());
-        let told: Vec<_> = warnings(&status).map(|trouble| trouble.what).collect();
-        assert!(told[0].contains("90 s behind") && told[2] == "states differ", "{told:?}");
-        assert!(told[1].contains("nearly full, with 90 of 100 MiB"), "{told:?}");
+        let reported: Vec<_> = warnings(&status).map(|problem| problem.what).collect();
+        assert!(
+            reported[0].contains("90 s behind") && reported[2] == "states differ",
+            "{reported:?}"
+        );
+        assert!(reported[1].contains("nearly full, with 90 of 100 MiB"), "{reported:?}");
         status.eviction_blocked = Some(roost_api::disk::EvictionBlocked::OtherFiles);
         assert!(warnings(&status).any(|it| it.what.contains("nothing is evicted: other files")));
     }

@@ -1,4 +1,4 @@
-//! What `roost status --json` prints of a node: a part of its response, without what older nodes do not report.
+//! A node's entry in `roost status --json`: a part of its response, without what older nodes do not report.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! `roost send --stream`: a message that grows as stdin does.
+//! `roost send --stream`: streams stdin into one message.
 
 use std::io::Read as _;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::connect::as_user;
 
-/// Between two pieces at most, so that the message is not marked as interrupted.
+/// Maximum time between pieces, so that the message is not marked as interrupted.
 const KEEP_ALIVE: Duration = Duration::from_secs(4);
 
 /// Streams stdin into a message that was sent as an empty streaming one, and ends it with all that was read.
@@ -53,7 +53,7 @@ fn read(reader: &mpsc::Sender<std::io::Result<Vec<u8>>>) {
     }
 }
 
-/// What has come from stdin.
+/// The input read from stdin so far.
 struct Input {
     chunks: mpsc::Receiver<std::io::Result<Vec<u8>>>,
     bytes: Vec<u8>,
@@ -62,7 +62,7 @@ struct Input {
 }
 
 impl Input {
-    /// Its whole characters, as far as a message has room.
+    /// Its complete characters, up to the message size limit.
     fn text(&self) -> &str {
         let bytes = &self.bytes[..self.bytes.len().min(MAX_BODY_BYTES)];
         bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid())

@@ -20,7 +20,7 @@ use super::access::Access;
 use super::api::{Api, ApiError};
 use super::exit::Cause;
 
-/// How long a node may take to answer.
+/// Response timeout for one node.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A member's candidate addresses: its advertised one, and that port on its peer host. A wildcard or loopback address
@@ -34,18 +34,18 @@ fn addresses(member: &ClusterNode) -> impl Iterator<Item = String> + use<> {
     is_a_place.then(|| member.client_addr.clone()).into_iter().chain(there)
 }
 
-/// One node's answer, or why there is none.
+/// One node's status or error.
 #[derive(Debug, Serialize)]
 pub(crate) struct Answer {
-    /// Where it was asked.
+    /// The queried address.
     pub(crate) address: String,
-    /// What it says.
+    /// Its status, if it responded.
     #[serde(flatten, with = "super::status_json")]
     pub(crate) status: Option<NodeStatus>,
     /// The expected member, if it did not respond.
     #[serde(rename = "node", skip_serializing_if = "Option::is_none")]
     pub(crate) silent: Option<u64>,
-    /// Why it says nothing.
+    /// The error, if it did not.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<String>,
     /// Whether it is there, and refuses the token.
@@ -67,20 +67,20 @@ pub(crate) async fn ask_node(api: &Api, deadline: Instant) -> Result<NodeStatus,
 
 async fn ask(address: String, access: &Access) -> anyhow::Result<Answer> {
     let api = Api::new(std::slice::from_ref(&address), access)?;
-    let answer = ask_node(&api, Instant::now() + TIMEOUT).await;
-    let refuses = matches!(&answer, Err(ApiError::Refused { code, .. })
+    let response = ask_node(&api, Instant::now() + TIMEOUT).await;
+    let refuses = matches!(&response, Err(ApiError::Refused { code, .. })
         if Cause::of(ErrorCode::from_text(code)) == Cause::Unauthorized);
-    let error = answer.as_ref().err().map(|error| match error {
+    let error = response.as_ref().err().map(|error| match error {
         // It begins with the address, as it may be one of several nodes'.
         ApiError::NoAnswer(reason) => {
             reason.strip_prefix(&format!("{address}: ")).unwrap_or(reason).to_owned()
         }
         error => error.to_string(),
     });
-    Ok(Answer { address, status: answer.ok(), silent: None, error, refuses })
+    Ok(Answer { address, status: response.ok(), silent: None, error, refuses })
 }
 
-/// Asks these nodes, then the members that they name; one answer for each node, by its number.
+/// Queries these nodes, then the members that they list. Returns one result per node, by ID.
 pub(crate) async fn ask_all(
     addresses: Vec<String>,
     access: &Access,
@@ -102,26 +102,26 @@ fn members(answers: &[Answer]) -> BTreeMap<u64, Vec<String>> {
     let mut members: BTreeMap<u64, Vec<String>> = BTreeMap::new();
     let statuses = answers.iter().filter_map(|answer| answer.status.as_ref());
     for (id, member) in statuses.flat_map(|status| &status.nodes) {
-        let places = members.entry(*id).or_default();
+        let candidates = members.entry(*id).or_default();
         for address in addresses(member) {
-            if !places.contains(&address) {
-                places.push(address);
+            if !candidates.contains(&address) {
+                candidates.push(address);
             }
         }
     }
     members
 }
 
-fn heard(answers: &[Answer]) -> BTreeSet<u64> {
+fn responding_nodes(answers: &[Answer]) -> BTreeSet<u64> {
     answers.iter().filter_map(|answer| answer.status.as_ref()).map(|status| status.node).collect()
 }
 
-/// The next place to look for each member that has not answered.
+/// The next address to try for each member that has not responded.
 fn unasked(answers: &[Answer], asked: &BTreeSet<String>) -> BTreeSet<String> {
-    let heard = heard(answers);
-    let missing = members(answers).into_iter().filter(|(id, _)| !heard.contains(id));
+    let received = responding_nodes(answers);
+    let missing = members(answers).into_iter().filter(|(id, _)| !received.contains(id));
     missing
-        .filter_map(|(_, places)| places.into_iter().find(|address| !asked.contains(address)))
+        .filter_map(|(_, addresses)| addresses.into_iter().find(|address| !asked.contains(address)))
         .collect()
 }
 
@@ -129,16 +129,16 @@ fn unasked(answers: &[Answer], asked: &BTreeSet<String>) -> BTreeSet<String> {
 /// that belong to nobody known.
 fn one_each(answers: Vec<Answer>) -> Vec<Answer> {
     let mut silent = members(&answers);
-    let heard = heard(&answers);
+    let received = responding_nodes(&answers);
     let mut nodes: BTreeMap<u64, Answer> = BTreeMap::new();
     let mut others = Vec::new();
     for mut answer in answers {
         let of_member = || {
             let mut all = silent.iter();
-            all.find(|(_, places)| places.contains(&answer.address)).map(|(id, _)| *id)
+            all.find(|(_, addresses)| addresses.contains(&answer.address)).map(|(id, _)| *id)
         };
         match answer.status.as_ref().map(|status| status.node).or_else(of_member) {
-            Some(id) if answer.status.is_none() && heard.contains(&id) => {}
+            Some(id) if answer.status.is_none() && received.contains(&id) => {}
             Some(id) => {
                 answer.silent = answer.status.is_none().then_some(id);
                 nodes.entry(id).or_insert(answer);
@@ -147,9 +147,9 @@ fn one_each(answers: Vec<Answer>) -> Vec<Answer> {
         }
     }
     silent.retain(|id, _| !nodes.contains_key(id));
-    for (id, places) in silent {
+    for (id, addresses) in silent {
         let error = Some("another node answers there".to_owned());
-        let address = places.into_iter().next().unwrap_or_default();
+        let address = addresses.into_iter().next().unwrap_or_default();
         nodes.insert(id, Answer { address, status: None, silent: Some(id), error, refuses: false });
     }
     nodes.into_values().chain(others).collect()
@@ -222,7 +222,7 @@ pub(crate) mod tests {
             shown(answers),
             [(Some(1), true), (Some(2), false), (Some(3), false), (None, false)]
         );
-        // Where it was before it moved, nobody answers any more.
+        // Its old address no longer responds.
         let moved = vec![silence("10.0.0.1:7070"), answer("10.0.0.7:7070", 1, own)];
         assert_eq!(shown(moved)[0], (Some(1), true));
     }

@@ -1,9 +1,8 @@
-//! `roost tail`: a user's queue, as it was and as it grows.
+//! `roost tail`: prints and follows a user's queue.
 //!
-//! Each item is printed once, and acknowledged when it was read: on the device `cli` unless another
-//! is named, so that the next `roost tail` goes on after it. An acknowledgement covers all that is
-//! before it. So where the start leaves out what the device has not read, none is made. Nodes that
-//! go away are replaced by others without a hole.
+//! Each item is printed once, and acknowledged once the output is consumed. The default device is `cli`, so the next
+//! `roost tail` resumes there. Acknowledgements are cumulative, so none is sent if the start position skips unread
+//! items. Failover to another node leaves no gap.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -97,22 +96,22 @@ impl From<Kind> for DeviceKind {
     }
 }
 
-/// What ends a tail from outside.
+/// An external reason to stop.
 enum End {
-    /// Nobody reads what is printed.
+    /// The output has no reader.
     Unread,
     /// A signal, by its number.
     Signal(u8),
 }
 
 /// Waits for those ends.
-struct Ends {
+struct StopSignals {
     reader: Reader,
     interrupt: Signal,
     terminate: Signal,
 }
 
-impl Ends {
+impl StopSignals {
     fn new() -> std::io::Result<Self> {
         let (interrupt, terminate) = (SignalKind::interrupt(), SignalKind::terminate());
         let reader = Reader::new();
@@ -132,7 +131,7 @@ impl Ends {
 
 /// The read position and the stop condition.
 #[derive(Default)]
-struct Course {
+struct Progress {
     after: Option<u64>,
     mark: Option<CompactString>,
     /// The last sequence that is wanted, once it is known.
@@ -155,30 +154,31 @@ impl Tail {
     pub async fn run(self) -> anyhow::Result<()> {
         let mut options = self.actor.client_options(&self.device)?;
         options.device.kind = self.kind.into();
-        let mut ends = Ends::new()?;
-        let mut course = match ends.or(async |_| self.course(&options).await).await {
-            Ok(course) => course?,
+        let mut ends = StopSignals::new()?;
+        let mut progress = match ends.or(async |_| self.course(&options).await).await {
+            Ok(progress) => progress?,
             Err(end) => return self.ended(&end, false),
         };
-        if !course.acknowledges {
+        if !progress.acknowledges {
             (options.auto_ack, options.window) = (None, Some(MAX_WINDOW));
         }
         loop {
-            (options.after, options.mark) = (course.after, course.mark.take());
+            (options.after, options.mark) = (progress.after, progress.mark.take());
             let (client, items) = match ends.or(async |_| connect(options.clone()).await).await {
                 Ok(connected) => connected.map_err(|error| self.explained(error))?,
                 Err(end) => return self.ended(&end, false),
             };
-            let read = async |reader: &Reader| self.read(&client, items, reader, &mut course).await;
+            let read =
+                async |reader: &Reader| self.read(&client, items, reader, &mut progress).await;
             let step = ends.or(read).await;
             // A reader may have ended this by leaving as soon as it had the last line.
             if let Ok(Some(read)) = timeout(FINAL_ACK_TIMEOUT, ends.reader.last_read()).await {
-                course.read = Some(read);
+                progress.read = Some(read);
             }
-            let told = timeout(FINAL_ACK_TIMEOUT, tell_and_close(&client, &course)).await;
+            let result = timeout(FINAL_ACK_TIMEOUT, ack_and_close(&client, &progress)).await;
             match step {
                 Ok(Ok(Step::WindowUsed)) => {}
-                Ok(Ok(Step::Done)) => return Ok(told.unwrap_or(Ok(()))?),
+                Ok(Ok(Step::Done)) => return Ok(result.unwrap_or(Ok(()))?),
                 Ok(Err(error)) => return Err(self.explained(error)),
                 Err(end) => return self.ended(&end, true),
             }
@@ -207,18 +207,22 @@ impl Tail {
         Failure::new(Cause::Other, message).into()
     }
 
-    /// Where to start. A start that is asked for has to be compared with what the device has read.
-    async fn course(&self, options: &ClientOptions) -> anyhow::Result<Course> {
+    /// Chooses the start position. An explicit one must be compared with the device's cursor.
+    async fn course(&self, options: &ClientOptions) -> anyhow::Result<Progress> {
         if self.after.is_none() && self.last.is_none() {
-            return Ok(Course { acknowledges: !self.peek, ..Course::default() });
+            return Ok(Progress { acknowledges: !self.peek, ..Progress::default() });
         }
-        let look = ClientOptions { window: Some(0), auto_ack: None, ..options.clone() };
-        let (client, _items) = connect(look).await?;
+        let probe = ClientOptions { window: Some(0), auto_ack: None, ..options.clone() };
+        let (client, _items) = connect(probe).await?;
         let now = connected(&client).await?;
         client.close().await;
         if let Some(last) = self.last {
             let after = now.tail.saturating_sub(last).max(now.head.saturating_sub(1));
-            return Ok(Course { after: Some(after), mark: now.mark.clone(), ..Course::default() });
+            return Ok(Progress {
+                after: Some(after),
+                mark: now.mark.clone(),
+                ..Progress::default()
+            });
         }
         let leaves_out = self.after.is_some_and(|after| after > now.cursor);
         if leaves_out && !self.peek {
@@ -229,7 +233,7 @@ impl Tail {
             );
         }
         let acknowledges = !self.peek && !leaves_out;
-        Ok(Course { after: self.after, acknowledges, ..Course::default() })
+        Ok(Progress { after: self.after, acknowledges, ..Progress::default() })
     }
 
     async fn read(
@@ -237,45 +241,49 @@ impl Tail {
         client: &Client,
         mut items: Items,
         reader: &Reader,
-        course: &mut Course,
+        progress: &mut Progress,
     ) -> anyhow::Result<Step> {
         let mut link = client.link();
         let now = connected(client).await?;
-        let start = course.after.unwrap_or(now.cursor);
+        let start = progress.after.unwrap_or(now.cursor);
         let mut position = start;
         if self.once {
-            course.end.get_or_insert(now.tail);
+            progress.end.get_or_insert(now.tail);
         }
         let mut lost = false;
-        while course.end.is_none_or(|end| position < end) {
-            if !course.acknowledges && position.saturating_sub(start) >= u64::from(MAX_WINDOW) {
-                (course.after, course.mark) = (Some(position), items.mark().cloned());
+        while progress.end.is_none_or(|end| position < end) {
+            if !progress.acknowledges && position.saturating_sub(start) >= u64::from(MAX_WINDOW) {
+                (progress.after, progress.mark) = (Some(position), items.mark().cloned());
                 return Ok(Step::WindowUsed);
             }
             let delivery = tokio::select! {
                 delivery = items.next() => delivery,
                 Ok(()) = link.changed() => {
-                    tell(&link.borrow_and_update(), &mut lost);
+                    report_link(&link.borrow_and_update(), &mut lost);
                     continue;
                 }
             };
             match delivery {
                 Some(Delivery::Item(item)) => {
                     let line = if self.json { json(&item)? } else { human(&item) };
-                    if !reader.give(item.seq, line).await.context("cannot write the output")? {
+                    if !reader
+                        .write_item(item.seq, line)
+                        .await
+                        .context("cannot write the output")?
+                    {
                         return Ok(Step::Done);
                     }
                     if !reader.taken().await {
                         return Ok(Step::Done);
                     }
                     position = item.seq;
-                    course.read = Some(position);
+                    progress.read = Some(position);
                 }
                 Some(Delivery::Skipped { after, head }) => {
                     position = head.saturating_sub(1);
                     let now = connected(client).await?;
                     if now.restored {
-                        course.end = course.end.map(|_| now.tail);
+                        progress.end = progress.end.map(|_| now.tail);
                         note!(
                             "the cluster was restored from a backup; reading the queue again \
                              from {head}"
@@ -294,22 +302,22 @@ impl Tail {
     }
 }
 
-/// Acknowledges what was read last, which the client does only when more is asked for.
-async fn tell_and_close(client: &Client, course: &Course) -> Result<(), ClientError> {
-    // Without a connection there is nobody to tell.
+/// Acknowledges the last item explicitly, since the client only does so when the next is requested.
+async fn ack_and_close(client: &Client, progress: &Progress) -> Result<(), ClientError> {
+    // Acknowledging needs a connection.
     if !matches!(*client.link().borrow(), State::Up(_)) {
         return Ok(());
     }
-    let told = match course.read {
-        Some(read) if course.acknowledges => client.ack(read).await.map(drop),
+    let result = match progress.read {
+        Some(read) if progress.acknowledges => client.ack(read).await.map(drop),
         _ => Ok(()),
     };
     client.close().await;
-    told
+    result
 }
 
 /// Reports disconnects and reconnects.
-fn tell(link: &State, lost: &mut bool) {
+fn report_link(link: &State, lost: &mut bool) {
     match link {
         State::Connecting(Some(error)) if !*lost => {
             note!("lost the connection ({}); looking for a node", text(&error.to_string()));
@@ -349,7 +357,12 @@ fn human(item: &Item) -> String {
     let seq = item.seq;
     match &item.content {
         ItemContent::Message { conversation, message } => {
-            format!("{seq} {} {} {}", time(message.at_ms), name(conversation), said(message))
+            format!(
+                "{seq} {} {} {}",
+                time(message.at_ms),
+                name(conversation),
+                message_text(message)
+            )
         }
         ItemContent::Member { conversation, user, change } => {
             format!("{seq} - {} {} {change}", name(conversation), name(user))
@@ -389,7 +402,7 @@ fn human(item: &Item) -> String {
     }
 }
 
-/// What somebody is to the user now.
+/// Describes a relation.
 fn related(relation: &Relation) -> String {
     let Relation { user, contact, text, remark, blocked } = relation;
     let user = name(user);
@@ -406,13 +419,13 @@ fn related(relation: &Relation) -> String {
         words = format!("{words}, called {}", name(remark));
     }
     match text {
-        Some(said) => format!("{words}: {}", self::text(said)),
+        Some(message) => format!("{words}: {}", self::text(message)),
         None => words,
     }
 }
 
-/// Who says what.
-pub(crate) fn said(message: &Message) -> String {
+/// Formats a message with its sender.
+pub(crate) fn message_text(message: &Message) -> String {
     format!("{}: {}", name(&message.sender), body(message))
 }
 

@@ -1,7 +1,7 @@
-//! Which cluster a command speaks to, and as whom.
+//! Resolves a command's cluster and credentials.
 //!
-//! Addresses: `--addr`, else what the data folder says, else the default of `roost serve`. Tokens:
-//! `--token` for a command that acts as one user, else minted from the keys in the data folder.
+//! Addresses: `--addr`, else what the data folder says, else the default of `roost serve`. Tokens: `--token` for a
+//! command that acts as one user, else minted from the keys in the data folder.
 
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -21,13 +21,13 @@ use serde::Deserialize;
 
 use super::access::Access;
 use super::api::Api;
-use super::connect::PATIENCE;
+use super::connect::CALL_TIMEOUT;
 use super::exit::{Cause, Failure};
 use super::folder::Description;
 use super::output::{name, note};
 use super::survey::{Answer, ask_all};
 
-/// How long a token lives that a command mints for itself, in seconds.
+/// The lifetime of a token that a command mints for itself, in seconds.
 const OWN_TOKEN_TTL_S: u64 = 7 * 24 * 60 * 60;
 /// The settings of a node that a package installed.
 const INSTALLED: &str = "/etc/roost/roost.toml";
@@ -55,7 +55,7 @@ pub struct Folders {
 }
 
 impl Folders {
-    /// The data folder: as named, else as `./roost.toml` says, else the default.
+    /// The data folder: from the flag, else `./roost.toml`, else the default.
     pub fn data(&self) -> anyhow::Result<PathBuf> {
         if let Some(data) = &self.data {
             return Ok(data.clone());
@@ -177,7 +177,7 @@ impl Actor {
     }
 
     /// The user, and the HTTP API with a backend's rights.
-    pub(crate) fn as_back_end(&self) -> anyhow::Result<(UserId, Api)> {
+    pub(crate) fn as_backend(&self) -> anyhow::Result<(UserId, Api)> {
         Ok((self.user.clone().context("--as is needed")?, self.target.api()?))
     }
 
@@ -186,7 +186,7 @@ impl Actor {
     pub(crate) fn caller(&self) -> anyhow::Result<ClientOptions> {
         let mut options = self.client_options(&DeviceId::new(DeviceId::CALLER)?)?;
         (options.window, options.auto_ack) = (Some(0), None);
-        options.call_timeout = PATIENCE;
+        options.call_timeout = CALL_TIMEOUT;
         Ok(options)
     }
 }
@@ -210,7 +210,7 @@ impl Target {
         Ok(if nodes.is_empty() { vec![DEFAULT_LISTEN.to_string()] } else { nodes })
     }
 
-    /// Who acts: the one who is named, else whom the token given names.
+    /// The acting user: the named one, or else the token's subject.
     ///
     /// # Errors
     /// There is neither, or they contradict each other.
@@ -370,7 +370,7 @@ impl Target {
     }
 }
 
-/// The data folder of a node that a package installed, for those who may look into it.
+/// The packaged node's data folder, if it is readable.
 fn installed() -> Option<PathBuf> {
     let settings = Settings::from_file_if_there(INSTALLED.as_ref()).ok()??;
     settings.data.filter(|data| data.read_dir().is_ok())

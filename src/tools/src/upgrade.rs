@@ -5,12 +5,12 @@ use roost_storage::version;
 
 use super::exit::{Cause, Failure};
 use super::output::{aligned, name, note, say};
-use super::status::{replicas, statuses, troubles, verdict};
+use super::status::{problems, replicas, statuses, verdict};
 use super::survey::{Answer, NodeStatus};
 use super::target::Target;
 
 /// Entries that a node may be behind the others.
-const CLOSE_BEHIND: u64 = 1_000;
+const MAX_LAG_ENTRIES: u64 = 1_000;
 
 /// Upgrade a cluster node by node
 #[derive(Debug, Args)]
@@ -20,11 +20,11 @@ Examples:
   roost upgrade check --addr 10.0.0.1:7070")]
 pub struct Upgrade {
     #[command(subcommand)]
-    wish: Wish,
+    action: Action,
 }
 
 #[derive(Debug, Subcommand)]
-enum Wish {
+enum Action {
     /// Check whether a node can be stopped now, and which one is next
     ///
     /// Exits with status 0 if all voters respond, can serve, agree and are caught up; otherwise reports what to wait
@@ -37,19 +37,19 @@ enum Wish {
 
 impl Upgrade {
     pub async fn run(self) -> anyhow::Result<()> {
-        let Wish::Check { target } = self.wish;
+        let Action::Check { target } = self.action;
         let mut answers = target.survey().await?;
         table(&answers).iter().for_each(|line| say!("{line}"));
         let (failure, advice, replicas) =
             (verdict(&answers, 0), advice(&answers), replicas(&answers));
-        troubles(&answers).iter().for_each(|trouble| note!("{trouble}"));
+        problems(&answers).iter().for_each(|trouble| note!("{trouble}"));
         behind(&answers).iter().for_each(|reason| note!("{reason}"));
         // Stopping a node is safe whatever the replicas do.
         answers.retain(|answer| answer.node().is_none_or(|node| !replicas.contains(&node)));
         if let Some(failure) = failure {
             return Err(failure.into());
         }
-        if !troubles(&answers).is_empty() || !behind(&answers).is_empty() {
+        if !problems(&answers).is_empty() || !behind(&answers).is_empty() {
             let message = "don't stop another node yet: see above".to_owned();
             return Err(Failure::new(Cause::Unhealthy, message).into());
         }
@@ -59,7 +59,7 @@ impl Upgrade {
     }
 }
 
-/// What each node runs.
+/// A table of each node's version.
 fn table(answers: &[Answer]) -> Vec<String> {
     let mut rows = vec![["node", "address", "role", "build", "rules known"].map(str::to_owned)];
     let unknown = || "-".to_owned();
@@ -84,7 +84,7 @@ fn behind(answers: &[Answer]) -> Vec<String> {
     let newest = statuses(answers).map(applied).max().unwrap_or(0);
     // Whoever lacks a purged entry needs a whole snapshot.
     let purged = statuses(answers).filter_map(|status| status.purged).max().unwrap_or(0);
-    let needed = newest.saturating_sub(CLOSE_BEHIND).max(purged.min(newest));
+    let needed = newest.saturating_sub(MAX_LAG_ENTRIES).max(purged.min(newest));
     let late = statuses(answers).filter(|status| applied(status) < needed);
     late.map(|status| {
         format!("node {} is {} entries behind", status.node, newest - applied(status))
@@ -92,7 +92,7 @@ fn behind(answers: &[Answer]) -> Vec<String> {
     .collect()
 }
 
-/// What may be done now, where nothing speaks against it.
+/// The next upgrade steps, if nothing blocks them.
 fn advice(answers: &[Answer]) -> Vec<String> {
     let known = |status: &NodeStatus| status.knows_rules.unwrap_or(version::INITIAL);
     let newest = statuses(answers).map(known).max().unwrap_or(version::INITIAL);
@@ -133,15 +133,15 @@ mod tests {
     const MEMBERS: [&str; 3] = ["a:1", "a:2", "a:3"];
 
     fn node(id: u64, knows: Option<u32>, applied: u64) -> Answer {
-        let mut answer = answer(MEMBERS[id as usize - 1], id, MEMBERS);
-        let status = answer.status.as_mut().unwrap();
+        let mut response = answer(MEMBERS[id as usize - 1], id, MEMBERS);
+        let status = response.status.as_mut().unwrap();
         status.role = if id == 1 { "leader" } else { "follower" }.to_owned();
         (status.knows_rules, status.applied) = (knows, Some(applied));
-        answer
+        response
     }
 
     #[test]
-    fn who_leads_is_upgraded_last() {
+    fn the_leader_is_upgraded_last() {
         let of = |answers: [Answer; 3]| advice(&answers)[1].clone();
         let next = of([node(1, None, 9), node(2, Some(5), 9), node(3, None, 9)]);
         assert!(next.contains("node 3"), "{next}");

@@ -148,13 +148,13 @@ impl Delete {
             Messages::Remove => "remove",
         };
         let path = USER_PATH.fill([&self.user]);
-        let mut answer =
+        let mut response =
             ask(&api, Method::DELETE, &format!("{path}?messages={fate}"), None).await?;
         let path = DELETION_PATH.fill([&self.user]);
         let mut shown = None;
         loop {
             let Deletion { done, step, .. } =
-                serde_json::from_slice(&answer).context("invalid response from the node")?;
+                serde_json::from_slice(&response).context("invalid response from the node")?;
             if done {
                 break;
             }
@@ -163,7 +163,7 @@ impl Delete {
                 shown = Some(step);
             }
             sleep(PAUSE).await;
-            answer = ask(&api, Method::GET, &path, None).await?;
+            response = ask(&api, Method::GET, &path, None).await?;
         }
         say!("{} is deleted", name(self.user.as_str()));
         Ok(())
@@ -172,14 +172,14 @@ impl Delete {
 
 impl SignOut {
     async fn run(self) -> anyhow::Result<()> {
-        let (method, path, place) = match self.device.as_ref().map(DeviceId::as_str) {
+        let (method, path, location) = match self.device.as_ref().map(DeviceId::as_str) {
             Some(id) => {
                 (Method::DELETE, DEVICE_PATH.fill([&self.user, &id]) + "?revoke=true", name(id))
             }
             None => (Method::POST, SIGN_OUT_PATH.fill([&self.user]), "all devices".into()),
         };
         ask(&self.target.api()?, method, &path, None).await?;
-        say!("{} is signed out on {place}", name(self.user.as_str()));
+        say!("{} is signed out on {location}", name(self.user.as_str()));
         Ok(())
     }
 }

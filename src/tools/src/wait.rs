@@ -1,4 +1,4 @@
-//! `roost wait`: until nodes can serve.
+//! `roost wait`: waits until nodes are ready.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -55,8 +55,8 @@ impl Wait {
         }
     }
 
-    /// Which nodes are not ready, and why. They are looked up each time: a node that is just being
-    /// started writes down where it is.
+    /// The nodes that are not ready, with reasons. Addresses are resolved each time, since a starting node records its
+    /// own.
     async fn missing(&self) -> anyhow::Result<Vec<String>> {
         let folders = Folders { data: self.data.clone(), keys: None };
         let named = self.addr.iter().any(|address| !address.is_empty());
@@ -68,7 +68,7 @@ impl Wait {
         let target = Target { folders, addr: self.addr.clone(), token: None };
         let addresses = target.addresses()?;
         let guest = target.guest();
-        let looks = addresses.iter().map(|address| is_good(address, READINESS_PATH, &guest));
-        Ok(join_all(looks).await.into_iter().filter_map(Result::err).collect())
+        let probes = addresses.iter().map(|address| is_good(address, READINESS_PATH, &guest));
+        Ok(join_all(probes).await.into_iter().filter_map(Result::err).collect())
     }
 }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::api::Api;
-use super::connect::PATIENCE;
+use super::connect::CALL_TIMEOUT;
 use super::output::{name, pretty_json, say, text};
 use super::target::Target;
 
@@ -34,11 +34,11 @@ Examples:
   roost webhook replay shop")]
 pub struct Webhook {
     #[command(subcommand)]
-    wish: Wish,
+    action: Action,
 }
 
 #[derive(Debug, Subcommand)]
-enum Wish {
+enum Action {
     /// Create or change a webhook; a new webhook's secret is printed once
     Set {
         /// The webhook's name
@@ -97,26 +97,26 @@ enum Wish {
 
 impl Webhook {
     pub async fn run(self) -> anyhow::Result<()> {
-        match self.wish {
-            Wish::Set { id, url, user, kinds, paused, max_bot_chain, target } => {
-                let wanted = NewWebhook { url, user, kinds, paused, max_bot_chain };
+        match self.action {
+            Action::Set { id, url, user, kinds, paused, max_bot_chain, target } => {
+                let request = NewWebhook { url, user, kinds, paused, max_bot_chain };
                 let set: WebhookSet =
-                    target.api()?.submit(Method::PUT, &WEBHOOK_PATH.fill([&id]), &wanted).await?;
+                    target.api()?.submit(Method::PUT, &WEBHOOK_PATH.fill([&id]), &request).await?;
                 set.secret.iter().for_each(|secret| say!("{secret}"));
             }
-            Wish::Secret { id, target } => {
+            Action::Secret { id, target } => {
                 let WebhookSecret { secret, .. } =
                     target.api()?.fetch(Method::POST, &WEBHOOK_SECRET_PATH.fill([&id])).await?;
                 say!("{secret}");
             }
-            Wish::Replay { id, after, target } => {
-                let (path, wanted) = (WEBHOOK_REPLAY_PATH.fill([&id]), WebhookReplay { after });
-                target.api()?.submit::<WebhookReplaying>(Method::POST, &path, &wanted).await?;
+            Action::Replay { id, after, target } => {
+                let (path, request) = (WEBHOOK_REPLAY_PATH.fill([&id]), WebhookReplay { after });
+                target.api()?.submit::<WebhookReplaying>(Method::POST, &path, &request).await?;
             }
-            Wish::Remove { id, target } => {
+            Action::Remove { id, target } => {
                 target.api()?.fetch::<Deleted>(Method::DELETE, &WEBHOOK_PATH.fill([&id])).await?;
             }
-            Wish::Status { json, target } => status(&target, json).await?,
+            Action::Status { json, target } => status(&target, json).await?,
         }
         Ok(())
     }
@@ -130,7 +130,7 @@ pub async fn ask(
     body: Option<Value>,
 ) -> anyhow::Result<Bytes> {
     let body = body.map(|body| Bytes::from(body.to_string()));
-    Ok(api.call(0, method, path, body, Instant::now() + PATIENCE).await?.body)
+    Ok(api.call(0, method, path, body, Instant::now() + CALL_TIMEOUT).await?.body)
 }
 
 /// Shows the webhooks from the leader, or from another node if it does not respond.

@@ -133,7 +133,7 @@ impl WeChat {
                     skip_check,
                     url,
                 } = *set;
-                let wanted = NewWeChatAccount {
+                let request = NewWeChatAccount {
                     user,
                     app_id,
                     secret,
@@ -146,7 +146,7 @@ impl WeChat {
                 let set: WeChatAccountSet = account
                     .target
                     .api()?
-                    .submit(Method::PUT, &ACCOUNT_PATH.fill([&account.name]), &wanted)
+                    .submit(Method::PUT, &ACCOUNT_PATH.fill([&account.name]), &request)
                     .await?;
                 if let Some(why) = &set.unchecked {
                     note!("the credentials are stored, but could not be checked: {}", text(why));

@@ -1,7 +1,7 @@
-//! Sends and pulls as an application's back end makes them: over HTTP, on behalf of users (`--http`).
+//! Sends and pulls over HTTP on behalf of users, like an application's backend (`--http`).
 //!
-//! HTTP/1.1 takes one request at a time on a connection. Each request in flight has one, which is kept
-//! open for the next.
+//! HTTP/1.1 takes one request at a time on a connection. Each request in flight has one, which is kept open for the
+//! next.
 
 use std::time::Duration;
 
@@ -19,12 +19,12 @@ use serde::de::DeserializeOwned;
 
 /// Handle to the HTTP API of all nodes.
 #[derive(Debug)]
-pub(crate) struct BackEnd {
+pub(crate) struct Backend {
     http: reqwest::Client,
     token: String,
 }
 
-impl BackEnd {
+impl Backend {
     /// Speaks to nodes with an administrator's token.
     ///
     /// # Errors

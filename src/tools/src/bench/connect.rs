@@ -1,4 +1,4 @@
-//! The phase `connect`: many connections that do nothing, and what each costs a node.
+//! The `connect` phase: measures a node's cost per idle connection.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use super::costs::Costs;
 use super::progress::Progress;
 use super::report::{extend, latency_line, print_failures};
-use super::session::{Nodes, Seat};
+use super::session::{Nodes, SessionSpec};
 use super::stage::Stage;
 use super::tally::{Counters, LatencySummary, Tally};
 use super::usage::{Usage, growth_each, mib, shown, tenth};
@@ -84,8 +84,8 @@ async fn open(
     user: usize,
     counters: &Counters,
 ) -> Result<((Connection, Pushes), Duration), ClientError> {
-    let seat = Seat { user, device: "bench-idle", node: user, window: DEFAULT_WINDOW };
-    let options = nodes.options(seat).map_err(|error| ClientError::Invalid(error.to_string()))?;
+    let spec = SessionSpec { user, device: "bench-idle", node: user, window: DEFAULT_WINDOW };
+    let options = nodes.options(spec).map_err(|error| ClientError::Invalid(error.to_string()))?;
     let started = Instant::now();
     let mut attempt = 1;
     loop {

@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Ticks of `/proc/stat` in a second, on every Linux of today.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// One node's figures at a moment.
+/// A sample of one node's resource counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct NodeCosts {
     /// Processor time so far, in seconds.
@@ -38,13 +38,13 @@ pub(crate) struct NodeCosts {
     pub(crate) data: Option<f64>,
     /// Whether it leads.
     pub(crate) leads: Option<f64>,
-    /// What it stores.
+    /// Stored messages.
     pub(crate) messages: Option<f64>,
     pub(crate) references: Option<f64>,
     pub(crate) users: Option<f64>,
 }
 
-/// All figures at a moment.
+/// A sample of all resource counters.
 #[derive(Debug, Clone)]
 pub(crate) struct Costs {
     pub(crate) nodes: Vec<NodeCosts>,
@@ -81,7 +81,7 @@ impl Meter {
         while Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
             let now = busy(self.read().await);
-            // Nodes that do not tell cannot be waited for.
+            // Without CPU readings there is nothing to wait for.
             let Some(used) = before.zip(now).map(|(before, now)| now - before) else { return };
             if used < POLL_INTERVAL.as_secs_f64() / 3.0 {
                 return;
@@ -121,7 +121,7 @@ fn parse(body: &Bytes) -> NodeCosts {
     }
 }
 
-/// This machine's idle time; none where the system does not tell it.
+/// This machine's idle time, if the OS reports it.
 fn idle_seconds() -> Option<f64> {
     let text = fs::read_to_string("/proc/stat").ok()?;
     let mut fields = text.lines().next()?.split_whitespace().skip(4);
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_node_does_not_tell_is_absent() {
+    fn unreported_values_are_absent() {
         let text = "# HELP x y\nprocess_cpu_seconds_total 1.5\nroost_is_leader 1\nroost_data 7\n";
         let costs = parse(&Bytes::from_static(text.as_bytes()));
         assert_eq!((costs.cpu_s, costs.leads, costs.data), (Some(1.5), Some(1.0), None));

@@ -14,12 +14,12 @@ use roost_client::protocol::{
 use roost_client::{Calls as _, ClientError, Connection, Pushes};
 use serde_json::{Value, json};
 
-use super::REST;
+use super::SETTLE_TIMEOUT;
 use super::costs::Costs;
 use super::delivery::{self, Device, Inbox, Plan, Results};
 use super::prepare::{group_of, make};
 use super::report::{extend, latency_line};
-use super::session::{Seat, Session};
+use super::session::{Session, SessionSpec};
 use super::stage::Stage;
 use super::usage::{Usage, shown};
 use super::workload::user_name;
@@ -27,7 +27,7 @@ use crate::output::{number, say};
 
 const DEVICE: &str = "bench-deliver";
 /// Connections opened at once.
-const OPENING: usize = 64;
+const CONCURRENT_CONNECTS: usize = 64;
 
 /// The outcome of each plan.
 pub(crate) struct Delivered(Vec<(Plan, Results<Costs>, Usage)>);
@@ -47,8 +47,8 @@ pub(crate) async fn measure(stage: &Stage, plans: Vec<Plan>) -> anyhow::Result<D
         let opening = (0..plan.users).map(|user| {
             Online::open(stage, user, plan.group_of(user).map(|group| groups[group].clone()))
         });
-        let devices = stream::iter(opening).buffered(OPENING).try_collect().await?;
-        stage.meter.settle(REST).await;
+        let devices = stream::iter(opening).buffered(CONCURRENT_CONNECTS).try_collect().await?;
+        stage.meter.settle(SETTLE_TIMEOUT).await;
         let results = delivery::run(&plan, devices, async || stage.meter.read().await).await?;
         let (first, last) = &results.probes;
         let usage = Usage::new(first, last, results.seconds, results.deliveries);
@@ -61,8 +61,9 @@ pub(crate) async fn measure(stage: &Stage, plans: Vec<Plan>) -> anyhow::Result<D
 async fn create_groups(stage: &Stage, plan: &Plan) -> anyhow::Result<Vec<CompactString>> {
     let mut groups = Vec::new();
     for members in plan.memberships() {
-        let seat = Seat { user: members.start, device: DEVICE, node: members.start, window: 0 };
-        let (owner, _pushes) = Session::open(&stage.nodes, seat).await?;
+        let spec =
+            SessionSpec { user: members.start, device: DEVICE, node: members.start, window: 0 };
+        let (owner, _pushes) = Session::open(&stage.nodes, spec).await?;
         let client_id = format_compact!("bench-deliver-{}", members.len());
         let others: Vec<_> = members.skip(1).collect();
         groups.push(make(&owner, &group_of(&others, client_id)).await?);
@@ -70,7 +71,7 @@ async fn create_groups(stage: &Stage, plan: &Plan) -> anyhow::Result<Vec<Compact
     Ok(groups)
 }
 
-/// What a response completes.
+/// A request awaiting its response.
 #[derive(Clone, Copy)]
 enum Request {
     Send,
@@ -97,8 +98,8 @@ impl Online {
         user: usize,
         group: Option<CompactString>,
     ) -> anyhow::Result<Self> {
-        let seat = Seat { user, device: DEVICE, node: user, window: 0 };
-        let mut options = stage.nodes.options(seat)?;
+        let spec = SessionSpec { user, device: DEVICE, node: user, window: 0 };
+        let mut options = stage.nodes.options(spec)?;
         let (first, _pushes) = super::session::open_connection(&options).await?;
         let seq = first.connected().tail;
         if seq > first.connected().cursor {

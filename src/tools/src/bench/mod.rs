@@ -37,7 +37,7 @@ pub mod delivery;
 mod deliver;
 mod report;
 
-use back_end::BackEnd;
+use back_end::Backend;
 use costs::Meter;
 use delivery::Plan;
 use report::{Outcome, Setting};
@@ -45,12 +45,12 @@ use session::{CALL_TIMEOUT, Nodes, Session};
 use stage::Stage;
 use workload::{Group, Workload};
 
-/// Most senders, connections and users that are accepted: beyond, it is a typing error.
-const MOST: usize = 10_000_000;
+/// Maximum senders, connections and users that are accepted: beyond, it is a typing error.
+const MAX_COUNT: usize = 10_000_000;
 /// Default number of sending connections, unless there are fewer senders.
 const DEFAULT_SENDING: usize = 64;
-/// How long nodes may take to come to rest after the conversations are made.
-const REST: Duration = Duration::from_secs(20);
+/// Timeout for nodes to become idle after the conversations are created.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Default number of connections in the `connect` phase.
 const DEFAULT_IDLE: usize = 1_000;
 /// Users that the phase `deliver` connects by default.
@@ -169,8 +169,8 @@ enum Phase {
 }
 
 fn count(text: &str) -> Result<usize, String> {
-    let number = text.parse().ok().filter(|number| (1..=MOST).contains(number));
-    number.ok_or_else(|| format!("not a number from 1 to {MOST}"))
+    let number = text.parse().ok().filter(|number| (1..=MAX_COUNT).contains(number));
+    number.ok_or_else(|| format!("not a number from 1 to {MAX_COUNT}"))
 }
 
 fn body(text: &str) -> Result<usize, String> {
@@ -222,7 +222,7 @@ impl Bench {
         if self.phase.contains(&Phase::Send) {
             let open = prepare::open_sessions(&nodes, connections, "bench").await?;
             prepare::make_conversations(&mut plan, &open).await?;
-            meter.settle(REST).await;
+            meter.settle(SETTLE_TIMEOUT).await;
             sessions = Some(open);
         }
         let stage = Stage {
@@ -265,10 +265,8 @@ impl Bench {
             Phase::Push => Outcome::Push(push::measure(stage).await?),
             Phase::Pull => Outcome::Pull(pull::measure(stage, self.readers).await?),
             Phase::Search => {
-                let back_end = BackEnd::new(self.target.admin_token()?, CALL_TIMEOUT)?;
-                Outcome::Search(
-                    search::measure(stage, back_end, self.messages, self.readers).await?,
-                )
+                let backend = Backend::new(self.target.admin_token()?, CALL_TIMEOUT)?;
+                Outcome::Search(search::measure(stage, backend, self.messages, self.readers).await?)
             }
             Phase::Connect => {
                 let count = self.connections.unwrap_or(DEFAULT_IDLE);
@@ -278,7 +276,7 @@ impl Bench {
         })
     }
 
-    /// What the phase `deliver` runs.
+    /// The plans of the `deliver` phase.
     fn plans(&self) -> anyhow::Result<Vec<Plan>> {
         let online = self.online.unwrap_or(self.users.min(DEFAULT_ONLINE));
         let needed = if let Group::Of(size) = self.group { size } else { 2 };
@@ -335,25 +333,26 @@ impl Bench {
 
     async fn nodes(&self, addresses: &[String]) -> anyhow::Result<Nodes> {
         let mut endpoints = Vec::new();
-        for place in self
+        for position in self
             .nodes
             .iter()
             .copied()
             .chain((1..=addresses.len()).take_while(|_| self.nodes.is_empty()))
         {
-            let Some(address) = place.checked_sub(1).and_then(|index| addresses.get(index)) else {
-                bail!("--nodes {place}: there are {} nodes", addresses.len());
+            let Some(address) = position.checked_sub(1).and_then(|index| addresses.get(index))
+            else {
+                bail!("--nodes {position}: there are {} nodes", addresses.len());
             };
             endpoints.push(crate::target::without_scheme(address).parse::<Endpoint>()?);
         }
         let transport =
             if self.link.websocket { Transport::WebSocketMessagePack } else { Transport::Quic };
         let trust = self.target.trust_for(&self.link)?;
-        let back_end = match self.http {
-            true => Some(BackEnd::new(self.target.admin_token()?, CALL_TIMEOUT)?),
+        let backend = match self.http {
+            true => Some(Backend::new(self.target.admin_token()?, CALL_TIMEOUT)?),
             false => None,
         };
-        Nodes::new(endpoints, trust, transport, self.target.minter()?, back_end).await
+        Nodes::new(endpoints, trust, transport, self.target.minter()?, backend).await
     }
 
     fn setting(&self, connections: usize, addresses: Vec<String>) -> Setting {
@@ -381,6 +380,6 @@ impl Bench {
 /// Lets this process open as many connections as the system allows it.
 fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
-    // Where that is refused, the connections that are too many fail and say why.
+    // If this fails, the excess connections report the error.
     let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }

@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Drain timeout.
 const TIMEOUT: Duration = Duration::from_secs(35);
 
-/// The sends that are under way, and what became of the others.
+/// The sends in flight, and the results of completed ones.
 struct Waiting {
     count: AtomicUsize,
     /// One for each session, so that they do not wait for each other.
@@ -40,14 +40,14 @@ struct Waiting {
 
 /// One send.
 #[derive(Clone, Copy)]
-struct Due {
+struct ScheduledSend {
     at: Instant,
-    place: usize,
+    session_index: usize,
     references: u64,
 }
 
 impl Senders {
-    /// Sends at a rate, so many at a time, until the window ends, and waits for what is under way.
+    /// Sends bursts at a fixed rate until the window ends, then waits for the sends in flight.
     ///
     /// # Errors
     /// A task has panicked.
@@ -65,7 +65,7 @@ impl Senders {
             let due = move |count: u64| {
                 window.start + Duration::from_secs_f64((count - count % burst) as f64 / rate)
             };
-            host::apart(move || senders.pace(due, window, &waiting, &runtime))
+            host::run_blocking(move || senders.pace(due, window, &waiting, &runtime))
         };
         let not_sent = pace.await.context("the clock has stopped")?;
         let deadline = Instant::now() + TIMEOUT;
@@ -104,12 +104,12 @@ impl Senders {
                 self.counters.failed();
                 continue;
             }
-            let place = count as usize % self.sessions.len();
-            let draw = self.plan.draw(place, &mut rng);
-            let client_id = self.plan.client_id(place, count);
+            let session_index = count as usize % self.sessions.len();
+            let draw = self.plan.draw(session_index, &mut rng);
+            let client_id = self.plan.client_id(session_index, count);
             let operation = self.message(draw.conversation, client_id, &mut rng);
-            let due = Due { at, place, references: draw.references };
-            let submitted = self.sessions[place].try_submit(&operation);
+            let due = ScheduledSend { at, session_index, references: draw.references };
+            let submitted = self.sessions[session_index].try_submit(&operation);
             waiting.count.fetch_add(1, Ordering::Relaxed);
             runtime.spawn(self.clone().settle(due, operation, submitted, window, waiting.clone()));
         }
@@ -119,13 +119,13 @@ impl Senders {
     /// Waits for one send's answer and counts it.
     async fn settle(
         self: Arc<Self>,
-        due: Due,
+        due: ScheduledSend,
         operation: Operation,
         submitted: Result<Option<PendingReply>, ClientError>,
         window: Window,
         waiting: Arc<Waiting>,
     ) {
-        let session = &self.sessions[due.place];
+        let session = &self.sessions[due.session_index];
         let answer: Result<OkBody, ClientError> = match submitted {
             Ok(Some(pending)) => pending.wait().await,
             // Not over the connection, or too many are in flight on it: the send waits its turn, and its
@@ -136,11 +136,11 @@ impl Senders {
         let ended = Instant::now();
         if let Err(error) = &answer {
             self.counters.failed();
-            waiting.tallies[due.place].lock().failed(error);
+            waiting.tallies[due.session_index].lock().failed(error);
             session.recover(error).await;
         } else {
             self.counters.done();
-            let mut tally = waiting.tallies[due.place].lock();
+            let mut tally = waiting.tallies[due.session_index].lock();
             tally.all += 1;
             if window.measures(ended) {
                 tally.answered += 1;

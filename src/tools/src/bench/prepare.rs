@@ -12,16 +12,16 @@ use roost_client::protocol::request::{CreateConversation, SendMessage};
 use roost_client::protocol::{CompactString, ConversationKind, OkBody, Operation, Target};
 
 use super::progress::Progress;
-use super::session::{Nodes, Seat, Session};
+use super::session::{Nodes, Session, SessionSpec};
 use super::tally::Counters;
 use super::workload::{Workload, user_name};
 
 /// Connections opened at once.
-const OPENING: usize = 32;
+const CONCURRENT_CONNECTS: usize = 32;
 /// Conversations made at once, over all sessions.
-const MAKING: usize = 1_024;
-/// How long one conversation may take.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+const CONCURRENT_CREATES: usize = 1_024;
+/// Timeout for creating one conversation.
+pub(crate) const CREATE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Opens sessions of users `0..count` without pushes, in turn at each node.
 ///
@@ -33,11 +33,11 @@ pub(crate) async fn open_sessions(
     device: &'static str,
 ) -> anyhow::Result<Vec<Arc<Session>>> {
     let opening = (0..count).map(|user| async move {
-        let seat = Seat { user, device, node: user, window: 0 };
-        let (session, _pushes) = Session::open(nodes, seat).await?;
+        let spec = SessionSpec { user, device, node: user, window: 0 };
+        let (session, _pushes) = Session::open(nodes, spec).await?;
         Ok::<_, anyhow::Error>(Arc::new(session))
     });
-    stream::iter(opening).buffered(OPENING).try_collect().await
+    stream::iter(opening).buffered(CONCURRENT_CONNECTS).try_collect().await
 }
 
 /// Makes all conversations of the plan, or finds them.
@@ -62,7 +62,7 @@ pub(crate) async fn make_conversations(
                 Ok::<_, anyhow::Error>((index, id))
             }
         });
-        let mut made = stream::iter(making).buffer_unordered(MAKING);
+        let mut made = stream::iter(making).buffer_unordered(CONCURRENT_CREATES);
         while let Some((index, id)) = made.try_next().await? {
             kind.ids[index] = id;
         }
@@ -103,8 +103,8 @@ pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Operation 
 /// # Errors
 /// A node refuses, or none answers in time.
 pub(crate) async fn make(session: &Session, request: &Operation) -> anyhow::Result<CompactString> {
-    let answer = session.insist(request, PATIENCE).await;
-    match answer.context("cannot create a conversation")? {
+    let response = session.retry(request, CREATE_TIMEOUT).await;
+    match response.context("cannot create a conversation")? {
         OkBody::Sent(sent) => Ok(sent.conversation),
         OkBody::Created(created) => Ok(created.conversation),
         _ => bail!("cannot create a conversation: unexpected response type"),

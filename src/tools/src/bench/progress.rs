@@ -24,7 +24,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Begins to show what is counted, under this name.
+    /// Starts displaying the counters under this name.
     pub(crate) fn start(name: &'static str, counters: Arc<Counters>) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let style = ProgressStyle::with_template("{prefix} {elapsed} {msg}")
@@ -49,10 +49,10 @@ async fn show(name: &'static str, counters: Arc<Counters>, bar: Option<ProgressB
     let started = Instant::now();
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.tick().await;
-    let (mut before, mut looks) = (0, 0);
+    let (mut before, mut polls) = (0, 0);
     loop {
         ticks.tick().await;
-        looks += 1;
+        polls += 1;
         let done = counters.done.load(Ordering::Relaxed);
         let failed = counters.failed.load(Ordering::Relaxed);
         match &bar {
@@ -61,7 +61,7 @@ async fn show(name: &'static str, counters: Arc<Counters>, bar: Option<ProgressB
                 bar.set_message(message(done, rate, failed));
                 before = done;
             }
-            None if looks % TICKS_PER_LINE == 0 => {
+            None if polls % TICKS_PER_LINE == 0 => {
                 let rate = (done - before) as f64 / (INTERVAL * TICKS_PER_LINE).as_secs_f64();
                 let elapsed = started.elapsed().as_secs();
                 note!("{name} {elapsed} s: {}", message(done, rate, failed));

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::costs::Costs;
-use super::prepare::{PATIENCE, group_of, make, open_sessions};
+use super::prepare::{CREATE_TIMEOUT, group_of, make, open_sessions};
 use super::progress::Progress;
 use super::report::{extend, latency_line, print_failures};
 use super::session::Session;
@@ -40,7 +40,7 @@ const MESSAGES: usize = 5;
 /// Items that a pull asks for: exactly those that the groups brought.
 const ITEMS: usize = ROUNDS * MESSAGES;
 /// Groups filled at once.
-const FILLING: usize = 64;
+const FILL_CONCURRENCY: usize = 64;
 
 /// A user whose queue is read.
 struct Queue {
@@ -111,7 +111,7 @@ async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> 
         let client_id = plan.client_id_for("fill", index, 0);
         make(&sessions[members[0]], &group_of(&members[1..], client_id)).await
     });
-    let ids: Vec<_> = stream::iter(making).buffered(FILLING).try_collect().await?;
+    let ids: Vec<_> = stream::iter(making).buffered(FILL_CONCURRENCY).try_collect().await?;
     let sending = ids.iter().zip(&groups).enumerate().map(|(index, (id, members))| async move {
         for count in 1..=MESSAGES {
             let send = Operation::Send(SendMessage {
@@ -121,24 +121,24 @@ async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> 
                 content_type: None,
                 ttl_ms: None,
             });
-            let sent = sessions[members[0]].insist(&send, PATIENCE).await;
+            let sent = sessions[members[0]].retry(&send, CREATE_TIMEOUT).await;
             sent.context("a queue could not be filled")?;
         }
         Ok::<_, anyhow::Error>(())
     });
-    stream::iter(sending).buffer_unordered(FILLING).try_collect().await
+    stream::iter(sending).buffer_unordered(FILL_CONCURRENCY).try_collect().await
 }
 
 /// Finds each queue's tail with a linearizable read.
 async fn find_tails(sessions: Vec<Arc<Session>>) -> anyhow::Result<Vec<Queue>> {
     let looking = sessions.into_iter().map(|session| async move {
         let pull = Pull { limit: Some(1), linearizable: true, ..Pull::default() };
-        match session.insist(&Operation::Pull(pull), PATIENCE).await? {
+        match session.retry(&Operation::Pull(pull), CREATE_TIMEOUT).await? {
             OkBody::Page(page) => Ok(Queue { session, tail: page.tail }),
             _ => Err(ClientError::Protocol("unexpected response type".into()).into()),
         }
     });
-    stream::iter(looking).buffered(FILLING).try_collect().await
+    stream::iter(looking).buffered(FILL_CONCURRENCY).try_collect().await
 }
 
 async fn keep_pulling(

@@ -1,8 +1,7 @@
-//! The phase `push`: from a sender at one node to a session that waits at another.
+//! The `push` phase: latency from a sender at one node to a session at another.
 //!
-//! Pairs of users: one sends a message to the other, waits for its acknowledgement and until the
-//! other has it, and sends the next. Both ends are in this process, so one clock measures both. With
-//! a rate, the pairs together begin so many a second.
+//! In each pair of users, one sends a message, waits for its acknowledgement and delivery, and sends the next. Both ends
+//! are in this process, so they share a clock. A rate applies to all pairs together.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,10 +20,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
 use super::costs::Costs;
-use super::prepare::PATIENCE;
+use super::prepare::CREATE_TIMEOUT;
 use super::progress::Progress;
 use super::report::{extend, latency_line, print_failures};
-use super::session::{Seat, Session};
+use super::session::{Session, SessionSpec};
 use super::stage::Stage;
 use super::tally::{Counters, Latencies, LatencySummary, Tally};
 use super::usage::{Usage, tenth};
@@ -33,7 +32,7 @@ use super::workload::{Workload, user_name};
 use crate::output::{number, say};
 
 /// Pairs opened at once.
-const OPENING: usize = 32;
+const CONCURRENT_CONNECTS: usize = 32;
 /// Items that a receiver takes before it acknowledges them.
 const ACK_EVERY: u64 = 256;
 /// How long a push may take.
@@ -54,9 +53,9 @@ struct Pair {
     plan: Arc<Workload>,
 }
 
-/// What one pair counted. The tally's latencies are those of the acknowledgement.
+/// One pair's statistics. The tally holds acknowledgement latencies.
 #[derive(Default)]
-struct Counted {
+struct PairStats {
     tally: Tally,
     /// From sending to push.
     whole: Latencies,
@@ -89,7 +88,7 @@ pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
         bail!("--users {}: the push phase needs at least two", stage.plan.users);
     }
     let opening = (0..pairs).map(|index| Pair::open(stage, index, pairs));
-    let open: Vec<Pair> = stream::iter(opening).buffered(OPENING).try_collect().await?;
+    let open: Vec<Pair> = stream::iter(opening).buffered(CONCURRENT_CONNECTS).try_collect().await?;
     let counters = Arc::new(Counters::default());
     let _progress = Progress::start("pushing", counters.clone());
     let window = stage.window();
@@ -99,7 +98,7 @@ pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
         tasks.spawn(pair.keep_sending(interval, counters.clone(), window));
     }
     let (first, last) = window.costs(&stage.meter).await;
-    let mut sum = Counted::default();
+    let mut sum = PairStats::default();
     while let Some(ended) = tasks.join_next().await {
         sum.add(ended.context("a pair has stopped")?);
     }
@@ -117,7 +116,7 @@ pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
     })
 }
 
-impl Counted {
+impl PairStats {
     fn add(&mut self, other: Self) {
         self.tally.add(other.tally);
         self.whole.add(&other.whole);
@@ -129,19 +128,23 @@ impl Counted {
 impl Pair {
     /// Connects both, the receiver at the node after the sender's, and makes their conversation.
     async fn open(stage: &Stage, index: usize, pairs: usize) -> anyhow::Result<Self> {
-        let seat = Seat { user: index, device: "bench-push", node: index, window: 0 };
-        let (sender, _pushes) = Session::open(&stage.nodes, seat).await?;
+        let spec = SessionSpec { user: index, device: "bench-push", node: index, window: 0 };
+        let (sender, _pushes) = Session::open(&stage.nodes, spec).await?;
         let receiver = pairs + index;
         let to = Target::User(user_name(receiver));
         let client_id = stage.plan.client_id_for("push", index, 0);
         let first = send(to, client_id, "bench".into());
-        let answer = sender.insist(&first, PATIENCE).await;
-        let OkBody::Sent(sent) = answer.context("cannot create a conversation")? else {
+        let response = sender.retry(&first, CREATE_TIMEOUT).await;
+        let OkBody::Sent(sent) = response.context("cannot create a conversation")? else {
             bail!("unexpected response type");
         };
-        let seat =
-            Seat { user: receiver, device: "bench-push", node: index + 1, window: MAX_WINDOW };
-        let (receiver, pushes) = Session::open(&stage.nodes, seat).await?;
+        let spec = SessionSpec {
+            user: receiver,
+            device: "bench-push",
+            node: index + 1,
+            window: MAX_WINDOW,
+        };
+        let (receiver, pushes) = Session::open(&stage.nodes, spec).await?;
         let (sent_on, arrivals) = mpsc::channel(16);
         tokio::spawn(receive(receiver, pushes, sent_on));
         Ok(Self {
@@ -158,8 +161,8 @@ impl Pair {
         interval: Option<Duration>,
         counters: Arc<Counters>,
         window: Window,
-    ) -> Counted {
-        let mut counted = Counted::default();
+    ) -> PairStats {
+        let mut counted = PairStats::default();
         let mut rng = SmallRng::from_os_rng();
         // The pairs begin at different moments.
         let offset = self.index as f64 * 0.618 % 1.0;

@@ -134,7 +134,7 @@ pub(crate) fn latency_line(latency: &LatencySummary) -> String {
 
 pub(crate) fn print_failures(tally: &Tally) {
     if tally.errors.total() > 0 {
-        say!("  failed: {}", tally.errors.in_words());
+        say!("  failed: {}", tally.errors.describe());
     }
     if let Some(error) = &tally.first_error {
         say!("  first error: {error}");

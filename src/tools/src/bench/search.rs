@@ -20,9 +20,9 @@ use roost_client::protocol::{CompactString, Operation, Target};
 use serde_json::{Value, json};
 use tokio::time::{sleep, sleep_until};
 
-use super::back_end::BackEnd;
+use super::back_end::Backend;
 use super::costs::Costs;
-use super::prepare::{PATIENCE, group_of, make, open_sessions};
+use super::prepare::{CREATE_TIMEOUT, group_of, make, open_sessions};
 use super::report::{extend, latency_line, print_failures};
 use super::session::Session;
 use super::stage::Stage;
@@ -39,10 +39,10 @@ const GROUP: usize = 10;
 const VOCABULARY: f64 = 50_000.0;
 const WORDS: usize = 10;
 /// Sends in flight while the groups are filled.
-const FILLING: usize = 512;
+const FILL_CONCURRENCY: usize = 512;
 /// Sends a second while the delay is measured, unless `--rate` is given.
 const DEFAULT_RATE: f64 = 1_000.0;
-/// Messages a second that are looked for, and the time between two looks at each.
+/// Probe messages per second, and the poll interval for each.
 const PROBES_PER_S: f64 = 10.0;
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
@@ -64,7 +64,7 @@ pub(crate) struct Searched {
 /// The groups, each with its sender, and the way to search them.
 struct Searcher<'a> {
     stage: &'a Stage,
-    back_end: BackEnd,
+    backend: Backend,
     groups: Vec<(&'a Session, CompactString)>,
 }
 
@@ -86,11 +86,11 @@ fn word(rng: &mut SmallRng) -> String {
 /// Search is off, or the groups cannot be filled; what is refused later is counted.
 pub(crate) async fn measure(
     stage: &Stage,
-    back_end: BackEnd,
+    backend: Backend,
     messages: usize,
     readers: usize,
 ) -> anyhow::Result<Searched> {
-    let mut searcher = Searcher { stage, back_end, groups: Vec::new() };
+    let mut searcher = Searcher { stage, backend, groups: Vec::new() };
     searcher.search(0, 0, "bench".to_owned(), false).await.context("cannot search")?;
     let users = USERS.min(stage.plan.users);
     let sessions = open_sessions(&stage.nodes, users, "bench-search").await?;
@@ -102,7 +102,7 @@ pub(crate) async fn measure(
     }
     let filling = stream::iter(0..messages).map(|count| searcher.send(count, ""));
     filling
-        .buffer_unordered(FILLING)
+        .buffer_unordered(FILL_CONCURRENCY)
         .try_collect::<()>()
         .await
         .context("a group could not be filled")?;
@@ -145,7 +145,7 @@ impl Searcher<'_> {
             content_type: None,
             ttl_ms: None,
         });
-        session.insist(&send, PATIENCE).await.map(drop)
+        session.retry(&send, CREATE_TIMEOUT).await.map(drop)
     }
 
     async fn search(
@@ -158,12 +158,12 @@ impl Searcher<'_> {
         let mut request = SearchRequest::default();
         (request.text, request.user, request.local) = (text, Some(user_name(user)), local);
         let nodes = &self.stage.nodes.endpoints;
-        self.back_end.search(&nodes[node % nodes.len()], &request).await
+        self.backend.search(&nodes[node % nodes.len()], &request).await
     }
 
     /// Waits until every node's index has all messages.
     async fn wait_for_indexes(&self) -> anyhow::Result<()> {
-        let deadline = Instant::now() + 10 * PATIENCE;
+        let deadline = Instant::now() + 10 * CREATE_TIMEOUT;
         for node in 0..self.stage.nodes.endpoints.len() {
             while !self.search(node, 0, "bench".to_owned(), false).await?.complete {
                 ensure!(
@@ -231,7 +231,7 @@ impl Searcher<'_> {
         let Some(mark) = mark else { return Ok(None) };
         let (user, acknowledged) = (count % self.groups.len(), Instant::now());
         while self.search(user + 1, user, mark.clone(), true).await?.hits.is_empty() {
-            if acknowledged.elapsed() > PATIENCE {
+            if acknowledged.elapsed() > CREATE_TIMEOUT {
                 return Err(ClientError::DeadlineExceeded);
             }
             sleep(POLL_INTERVAL).await;

@@ -29,7 +29,7 @@ use crate::output::{number, say};
 /// Time for background writes to reach the disk before space is measured.
 const SETTLE: Duration = Duration::from_millis(1_200);
 
-/// What all senders share.
+/// State shared by all senders.
 pub(crate) struct Senders {
     pub(crate) plan: Arc<Workload>,
     pub(crate) sessions: Vec<Arc<Session>>,
@@ -99,7 +99,7 @@ impl Senders {
         })
     }
 
-    /// Runs so many senders, one send in flight each, until the window ends.
+    /// Runs concurrent senders, one send in flight each, until the window ends.
     async fn closed_loop(
         self: &Arc<Self>,
         senders: usize,
@@ -117,7 +117,7 @@ impl Senders {
     }
 
     async fn keep_sending(self: Arc<Self>, sender: usize, senders: usize, window: Window) -> Tally {
-        let places = places(sender, senders, self.sessions.len());
+        let indexes = connection_indexes(sender, senders, self.sessions.len());
         let mut rng = SmallRng::from_os_rng();
         let mut tally = Tally::default();
         for count in 0.. {
@@ -125,9 +125,9 @@ impl Senders {
             if started >= window.end {
                 break;
             }
-            let place = places[rng.random_range(0..places.len())];
-            let session = &self.sessions[place];
-            let draw = self.plan.draw(place, &mut rng);
+            let index = indexes[rng.random_range(0..indexes.len())];
+            let session = &self.sessions[index];
+            let draw = self.plan.draw(index, &mut rng);
             let client_id = self.plan.client_id(sender, count);
             match session.ask(&self.message(draw.conversation, client_id, &mut rng)).await {
                 Ok(_) => {
@@ -151,9 +151,8 @@ impl Senders {
     }
 }
 
-/// The connections that one of so many senders sends over: those that are its alone, or the one that it
-/// shares with others.
-fn places(sender: usize, senders: usize, connections: usize) -> Vec<usize> {
+/// The connections that a sender uses: several of its own, or one shared with others.
+fn connection_indexes(sender: usize, senders: usize, connections: usize) -> Vec<usize> {
     (sender % connections..connections).step_by(senders).collect()
 }
 
@@ -207,10 +206,10 @@ mod tests {
         for (senders, connections) in [(3, 7), (4, 4), (7, 3), (1, 5), (5, 1)] {
             let mut taken = vec![0; connections];
             for sender in 0..senders {
-                let places = places(sender, senders, connections);
-                assert!(!places.is_empty());
-                for place in places {
-                    taken[place] += 1;
+                let indexes = connection_indexes(sender, senders, connections);
+                assert!(!indexes.is_empty());
+                for index in indexes {
+                    taken[index] += 1;
                 }
             }
             let shared = senders.div_ceil(connections);

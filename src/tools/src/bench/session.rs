@@ -1,4 +1,4 @@
-//! Connections that stand for users, spread over the nodes, and opened again when they end.
+//! User connections, spread over the nodes, with automatic reconnects.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,31 +13,31 @@ use roost_storage::model::UserId;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
-use super::back_end::BackEnd;
+use super::back_end::Backend;
 use super::workload::user_name;
 use crate::target::Minter;
 
 /// Time for a call.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-/// Between two attempts to connect again.
+/// Reconnect delay.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Where sessions are opened.
+/// The nodes to which sessions connect.
 pub(crate) struct Nodes {
     /// Where clients connect.
     pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) trust: Trust,
     pub(crate) transport: Transport,
     pub(crate) minter: Minter,
-    /// What all QUIC connections share.
+    /// The socket shared by all QUIC connections.
     pub(crate) socket: Option<QuicSocket>,
-    /// Takes sends and pulls in the place of the users' connections.
-    pub(crate) back_end: Option<BackEnd>,
+    /// If set, handles sends and pulls instead of the users' connections.
+    pub(crate) backend: Option<Backend>,
 }
 
-/// Who connects, where to, and what for.
+/// A session's user, device, node and options.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Seat {
+pub(crate) struct SessionSpec {
     /// The user's number.
     pub(crate) user: usize,
     /// The device's id: one user has a session for each purpose.
@@ -59,7 +59,7 @@ pub(crate) struct Session {
 }
 
 impl Nodes {
-    /// Where a cluster is; the socket is opened once for all connections.
+    /// Resolves a cluster; the socket is opened once for all connections.
     ///
     /// # Errors
     /// The socket cannot be opened, or the authority's certificate cannot be used.
@@ -68,11 +68,11 @@ impl Nodes {
         trust: Trust,
         transport: Transport,
         minter: Minter,
-        back_end: Option<BackEnd>,
+        backend: Option<Backend>,
     ) -> anyhow::Result<Self> {
-        let mut nodes = Self { endpoints, trust, transport, minter, socket: None, back_end };
+        let mut nodes = Self { endpoints, trust, transport, minter, socket: None, backend };
         if transport == Transport::Quic {
-            let first = Seat { user: 0, device: "bench", node: 0, window: 0 };
+            let first = SessionSpec { user: 0, device: "bench", node: 0, window: 0 };
             nodes.socket = Some(QuicSocket::open(&nodes.options(first)?).await?);
         }
         Ok(nodes)
@@ -82,12 +82,12 @@ impl Nodes {
     ///
     /// # Errors
     /// No token can be made.
-    pub(crate) fn options(&self, seat: Seat) -> anyhow::Result<ConnectOptions> {
-        let token = self.minter.token(UserId::new(user_name(seat.user))?)?;
-        let endpoint = self.endpoints[seat.node % self.endpoints.len()].clone();
-        let mut options = ConnectOptions::new(endpoint, self.trust.clone(), token, seat.device);
+    pub(crate) fn options(&self, spec: SessionSpec) -> anyhow::Result<ConnectOptions> {
+        let token = self.minter.token(UserId::new(user_name(spec.user))?)?;
+        let endpoint = self.endpoints[spec.node % self.endpoints.len()].clone();
+        let mut options = ConnectOptions::new(endpoint, self.trust.clone(), token, spec.device);
         options.transport = self.transport;
-        options.window = Some(seat.window);
+        options.window = Some(spec.window);
         options.call_timeout = CALL_TIMEOUT;
         options.socket = self.socket.clone();
         Ok(options)
@@ -109,15 +109,18 @@ impl Session {
     ///
     /// # Errors
     /// The node refuses, or does not answer.
-    pub(crate) async fn open(nodes: &Arc<Nodes>, seat: Seat) -> anyhow::Result<(Self, Pushes)> {
-        let options = nodes.options(seat)?;
+    pub(crate) async fn open(
+        nodes: &Arc<Nodes>,
+        spec: SessionSpec,
+    ) -> anyhow::Result<(Self, Pushes)> {
+        let options = nodes.options(spec)?;
         let (connection, pushes) = open_connection(&options).await?;
         let session = Self {
             nodes: nodes.clone(),
-            user: user_name(seat.user),
+            user: user_name(spec.user),
             options,
             connection: RwLock::new(connection),
-            node: Mutex::new(seat.node),
+            node: Mutex::new(spec.node),
         };
         Ok((session, pushes))
     }
@@ -127,13 +130,13 @@ impl Session {
         self.connection.read().clone()
     }
 
-    /// Asks once, over the connection or as the user's back end.
+    /// Sends one request, over the connection or as the user's backend.
     ///
     /// # Errors
-    /// As the connection says.
+    /// The connection's error.
     pub(crate) async fn ask(&self, operation: &Operation) -> Result<OkBody, ClientError> {
-        if let Some(back_end) = &self.nodes.back_end
-            && let Some(answer) = back_end.ask(&self.options.endpoint, &self.user, operation).await
+        if let Some(backend) = &self.nodes.backend
+            && let Some(answer) = backend.ask(&self.options.endpoint, &self.user, operation).await
         {
             return answer;
         }
@@ -148,7 +151,7 @@ impl Session {
         &self,
         operation: &Operation,
     ) -> Result<Option<PendingReply>, ClientError> {
-        match self.nodes.back_end {
+        match self.nodes.backend {
             Some(_) => Ok(None),
             None => self.connection().try_submit(operation),
         }
@@ -158,7 +161,7 @@ impl Session {
     ///
     /// # Errors
     /// A permanent error, or the last one before the timeout.
-    pub(crate) async fn insist(
+    pub(crate) async fn retry(
         &self,
         operation: &Operation,
         max_wait: Duration,

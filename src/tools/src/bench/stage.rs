@@ -17,7 +17,7 @@ pub(crate) struct Stage {
     pub(crate) concurrency: usize,
     /// Sends per second, for open-loop load.
     pub(crate) rate: Option<f64>,
-    /// How many of these are due at a time.
+    /// Sends per burst.
     pub(crate) burst: usize,
     pub(crate) warmup: Duration,
     pub(crate) seconds: Duration,

@@ -1,4 +1,4 @@
-//! What a phase counts: how many, how long, and what went wrong.
+//! A benchmark phase's counts, latencies and errors.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -89,7 +89,7 @@ impl Errors {
     }
 
     /// For people: `overloaded 3, lost 1`.
-    pub(crate) fn in_words(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let words: Vec<_> = self.0.iter().map(|(code, count)| format!("{code} {count}")).collect();
         words.join(", ")
     }
@@ -107,11 +107,11 @@ fn code(error: &ClientError) -> &'static str {
     }
 }
 
-/// What one task counted.
+/// One task's statistics.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
-    /// From start to answer, of what was answered within the measured time; with a rate, from due
-    /// time to answer, of what was due within it.
+    /// Latencies of requests that completed in the measurement window. At a fixed rate: of those scheduled in it,
+    /// measured from their scheduled time.
     pub(crate) latencies: Latencies,
     /// Answered within the measured time.
     pub(crate) answered: u64,
@@ -119,9 +119,9 @@ pub(crate) struct Tally {
     pub(crate) references: u64,
     /// Answered in all, warm-up too.
     pub(crate) all: u64,
-    /// What failed.
+    /// Error counts.
     pub(crate) errors: Errors,
-    /// The first failure, in words.
+    /// The first error's message.
     pub(crate) first_error: Option<String>,
 }
 
@@ -155,7 +155,7 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
-    /// Counts one that was answered.
+    /// Counts a completed request.
     pub(crate) fn done(&self) {
         self.done.fetch_add(1, Ordering::Relaxed);
     }
@@ -181,7 +181,7 @@ mod tests {
         }
         let summary = sum.latencies.summary();
         assert_eq!((summary.count, summary.max_us / 10, sum.references), (2, 300, 20));
-        assert_eq!((sum.errors.total(), sum.errors.in_words().as_str()), (2, "no_answer 2"));
+        assert_eq!((sum.errors.total(), sum.errors.describe().as_str()), (2, "no_answer 2"));
         assert_eq!(serde_json::to_string(&sum.errors).unwrap(), r#"{"no_answer":2}"#);
     }
 }

@@ -54,7 +54,7 @@ impl Usage {
         })
     }
 
-    /// A node a line, with what it holds.
+    /// Prints one line of resource usage per node.
     pub(crate) fn print(&self, addresses: &[String], now: &Costs) {
         say!(
             "  {:<24} {:>8} {:>9} {:>9} {:>9}",
@@ -91,17 +91,17 @@ pub(crate) fn mib(costs: &Costs, figure: fn(&NodeCosts) -> Option<f64>) -> Optio
 
 /// Stored totals as JSON, from the most up-to-date node.
 pub(crate) fn stored(costs: &Costs) -> Value {
-    let most = |figure: fn(&NodeCosts) -> Option<f64>| {
+    let max = |figure: fn(&NodeCosts) -> Option<f64>| {
         costs.nodes.iter().filter_map(figure).reduce(f64::max)
     };
     json!({
-        "users": most(|node| node.users),
-        "messages": most(|node| node.messages),
-        "references": most(|node| node.references),
+        "users": max(|node| node.users),
+        "messages": max(|node| node.messages),
+        "references": max(|node| node.references),
     })
 }
 
-/// How much a figure of all nodes grew, for each of so many.
+/// The growth of a counter over all nodes, per operation.
 pub(crate) fn growth_each(
     before: &Costs,
     after: &Costs,
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_tells_nothing_leaves_the_sum_open() {
+    fn a_node_without_values_makes_the_sum_unknown() {
         let usage = Usage::new(&costs(None, 0.0), &costs(Some(2.0), 0.0), 2.0, 1_000);
         assert_eq!((usage.nodes[0], usage.node_us_each), (None, None));
     }

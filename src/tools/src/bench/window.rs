@@ -1,4 +1,4 @@
-//! When a phase measures: after its warm-up, until its end.
+//! A phase's measurement window, which excludes the warm-up.
 
 use std::time::{Duration, Instant};
 
@@ -25,7 +25,7 @@ impl Window {
         Self { start, begin, end: begin + seconds }
     }
 
-    /// Whether what happens now is measured.
+    /// Whether `now` is in the measurement window.
     pub(crate) fn measures(&self, now: Instant) -> bool {
         (self.begin..self.end).contains(&now)
     }

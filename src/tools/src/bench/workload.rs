@@ -1,13 +1,11 @@
-//! What is sent: who talks to whom, and what is said.
+//! The benchmark's workload: users, conversations and message bodies.
 //!
-//! Users are numbered. Each is, on average, in five conversations of each size. Conversation `n` of
-//! a size belongs to session `n` modulo the number of sessions: that session's user is its first
-//! member and its only sender, because a node takes messages only from whom a connection stands for.
-//! The others are drawn from all users. Everything is drawn from fixed seeds, so that a repeated run
-//! finds the conversations of the one before.
+//! Users are numbered. On average, each is in five conversations of each size. Conversation `n` belongs to session `n`
+//! modulo the number of sessions. That session's user is its first member and only sender, since a connection can send
+//! only as its own user. Other members are drawn from all users. Seeds are fixed, so a repeated run reuses the
+//! conversations.
 //!
-//! All are as likely as each other, or the first ones likelier (Zipf's law): as members, so that some
-//! users are in very many conversations, and as the conversation of a send.
+//! Members and send targets follow a uniform or a Zipf distribution.
 
 use std::str::FromStr;
 
@@ -27,7 +25,7 @@ const ALPHABET: &[u8] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01
 pub(crate) enum Group {
     /// Half the sends go to conversations of 2, half to groups of 10.
     Mix,
-    /// All conversations have so many members.
+    /// All conversations have this many members.
     Of(usize),
 }
 
@@ -45,11 +43,11 @@ impl FromStr for Group {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let most = limits::MAX_USERS_PER_REQUEST;
+        let max = limits::MAX_USERS_PER_REQUEST;
         match text.parse() {
             _ if text == "mix" => Ok(Self::Mix),
-            Ok(size) if (2..=most).contains(&size) => Ok(Self::Of(size)),
-            _ => Err(format!("expected mix, or a number of members from 2 to {most}")),
+            Ok(size) if (2..=max).contains(&size) => Ok(Self::Of(size)),
+            _ => Err(format!("expected mix, or a number of members from 2 to {max}")),
         }
     }
 }
@@ -112,8 +110,7 @@ pub(crate) struct Draw<'a> {
 }
 
 impl Workload {
-    /// Plans the conversations of so many users, `conversations` of each size if that is said; their
-    /// ids are still empty.
+    /// Plans the users' conversations: `conversations` of each size, if given. Their IDs are still empty.
     pub(crate) fn new(
         users: usize,
         sessions: usize,
@@ -142,7 +139,7 @@ impl Workload {
         }
     }
 
-    /// One of so many, of which the first may be likelier; at least one.
+    /// A random index below `count`, which must be positive. With skew, low ones are likelier.
     fn pick(&self, count: usize, rng: &mut SmallRng) -> usize {
         let zipf = (self.skew > 0.0).then(|| Zipf::new(count as f64, self.skew));
         match zipf {

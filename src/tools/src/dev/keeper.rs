@@ -1,4 +1,4 @@
-//! One node of `roost dev`: runs it, passes its lines on, and starts it again when it ends by itself.
+//! Supervises one node of `roost dev`: forwards its output, and restarts it when it exits.
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
@@ -15,19 +15,19 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::dev::{KILL, READY};
 use crate::output::note;
 
-/// How long a node may take to stop by itself.
+/// Graceful shutdown timeout.
 const GRACE: Duration = Duration::from_secs(15);
 /// Poll interval for a node's directory lock.
 const LOCK_INTERVAL: Duration = Duration::from_millis(50);
 /// The first pause before a node is started again; it doubles up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(16);
+const MAX_PAUSE: Duration = Duration::from_secs(16);
 
-/// What the supervisor learns from a node's keeper.
+/// An event from a node's keeper task.
 pub(super) enum Event {
     /// The node is ready.
     Ready(u64),
-    /// Somebody on the node's chat page wants this node killed.
+    /// The chat page requested that this node be killed.
     Kill(u64),
     /// The node gave up before it was ever ready, and why.
     Failed(u64, String),
@@ -35,18 +35,17 @@ pub(super) enum Event {
     Ended,
 }
 
-/// How a keeper is told what to do with its node.
+/// Control signals for a node's supervisor.
 #[derive(Clone)]
-pub(super) struct Orders {
+pub(super) struct Controls {
     /// True once all nodes are to stop.
     pub(super) stop: watch::Receiver<bool>,
     /// Kills the node once.
     pub(super) kill: Arc<Notify>,
 }
 
-/// Waits while a node of an earlier supervisor, which was killed, is still about to end. One that
-/// does not end in time is left to the new node, which says so.
-pub(super) async fn predecessor_ends(folder: &Path) {
+/// Waits for a node orphaned by a killed supervisor to exit. On timeout, the new node reports the conflict.
+pub(super) async fn await_predecessor(folder: &Path) {
     let deadline = Instant::now() + GRACE;
     while Instant::now() < deadline {
         match File::open(folder.join(LOCK_FILE)).map(|file| file.try_lock()) {
@@ -57,45 +56,47 @@ pub(super) async fn predecessor_ends(folder: &Path) {
 }
 
 /// The outcome of one run of a node's process.
-struct Life {
+struct RunOutcome {
     /// Whether it was ready.
     ready: bool,
     /// Whether it ended by its own decision, rather than by a signal.
     gave_up: bool,
-    /// How it ended, in words.
+    /// A description of the exit.
     end: String,
 }
 
-/// Keeps one node running until it is told to stop. A node that gives up before it was ever ready
-/// (its port is taken, its folder unusable) is not tried again: somebody must look at it.
+/// Restarts one node until a stop is requested. A node that exits before it was ever ready (port in use, unusable
+/// folder) is not restarted.
 pub(super) async fn keep(
     id: u64,
     mut command: Command,
-    mut orders: Orders,
+    mut orders: Controls,
     events: mpsc::Sender<Event>,
 ) {
     let mut pause = FIRST_PAUSE;
     let mut proven = false;
     while !*orders.stop.borrow() {
-        let life = match command.spawn() {
+        let outcome = match command.spawn() {
             Ok(child) => live(id, child, &mut orders, &events).await,
-            Err(error) => Life { ready: false, gave_up: true, end: format!("cannot run: {error}") },
+            Err(error) => {
+                RunOutcome { ready: false, gave_up: true, end: format!("cannot run: {error}") }
+            }
         };
-        proven |= life.ready;
+        proven |= outcome.ready;
         if *orders.stop.borrow() {
             break;
         }
-        if life.gave_up && !proven {
-            let _ = events.send(Event::Failed(id, life.end)).await;
+        if outcome.gave_up && !proven {
+            let _ = events.send(Event::Failed(id, outcome.end)).await;
             break;
         }
-        pause = if life.ready { FIRST_PAUSE } else { pause };
-        note!("node-{id} | {}; starting it again in {} s", life.end, pause.as_secs());
+        pause = if outcome.ready { FIRST_PAUSE } else { pause };
+        note!("node-{id} | {}; starting it again in {} s", outcome.end, pause.as_secs());
         tokio::select! {
             () = sleep(pause) => {}
             _ = orders.stop.wait_for(|stop| *stop) => {}
         }
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        pause = (pause * 2).min(MAX_PAUSE);
     }
     // The supervisor ends only after every keeper: it listens until then.
     let _ = events.send(Event::Ended).await;
@@ -105,13 +106,13 @@ pub(super) async fn keep(
 async fn live(
     id: u64,
     mut child: Child,
-    Orders { stop, kill }: &mut Orders,
+    Controls { stop, kill }: &mut Controls,
     events: &mpsc::Sender<Event>,
-) -> Life {
+) -> RunOutcome {
     let mut stdin = child.stdin.take();
     let stdout =
         child.stdout.take().map(|pipe| tokio::spawn(report_ready(id, pipe, events.clone())));
-    let stderr = child.stderr.take().map(|pipe| tokio::spawn(pass_on(id, pipe)));
+    let stderr = child.stderr.take().map(|pipe| tokio::spawn(forward_output(id, pipe)));
     let ended = tokio::select! {
         ended = child.wait() => Some(ended),
         () = kill.notified() => child.start_kill().err().map(Err),
@@ -122,7 +123,7 @@ async fn live(
     };
     let ended = match ended {
         Some(ended) => ended,
-        None => end_in_grace(id, &mut child).await,
+        None => await_exit(id, &mut child).await,
     };
     let ready = match stdout {
         Some(task) => task.await.unwrap_or(false),
@@ -135,11 +136,11 @@ async fn live(
         Ok(status) => (status.code().is_some(), format!("exited unexpectedly ({status})")),
         Err(error) => (false, format!("cannot be waited for: {error}")),
     };
-    Life { ready, gave_up, end }
+    RunOutcome { ready, gave_up, end }
 }
 
-/// Waits for a node that was told to stop; kills it if it takes too long.
-async fn end_in_grace(id: u64, child: &mut Child) -> std::io::Result<ExitStatus> {
+/// Waits for a graceful shutdown, and kills the node on timeout.
+async fn await_exit(id: u64, child: &mut Child) -> std::io::Result<ExitStatus> {
     if let Ok(ended) = timeout(GRACE, child.wait()).await {
         return ended;
     }
@@ -148,7 +149,7 @@ async fn end_in_grace(id: u64, child: &mut Child) -> std::io::Result<ExitStatus>
     child.wait().await
 }
 
-/// Reads a node's stdout to its end, and tells what it says there; returns whether it was ever ready.
+/// Reads a node's stdout to its end, and reports readiness. Returns whether it was ever ready.
 async fn report_ready(id: u64, pipe: impl AsyncRead + Unpin, events: mpsc::Sender<Event>) -> bool {
     let mut lines = BufReader::new(pipe).lines();
     let mut ready = false;
@@ -166,7 +167,7 @@ async fn report_ready(id: u64, pipe: impl AsyncRead + Unpin, events: mpsc::Sende
 }
 
 /// Passes a node's lines on with its name before them.
-async fn pass_on(id: u64, pipe: impl AsyncRead + Unpin) {
+async fn forward_output(id: u64, pipe: impl AsyncRead + Unpin) {
     let mut lines = BufReader::new(pipe).lines();
     while let Ok(Some(line)) = lines.next_line().await {
         note!("node-{id} | {line}");

@@ -111,8 +111,8 @@ impl Fields<'_> {
         value
     }
 
-    pub(super) fn users(&mut self, name: &str, most: usize) -> Vec<String> {
-        self.partial(name, |json| list(json, most, |json| entire(user(json)))).unwrap_or_default()
+    pub(super) fn users(&mut self, name: &str, max: usize) -> Vec<String> {
+        self.partial(name, |json| list(json, max, |json| entire(user(json)))).unwrap_or_default()
     }
 
     /// After all fields are read: whether one with such a stem in its name is bad, or is unknown and so perhaps misspelled.
@@ -206,7 +206,7 @@ fn is_no_row(json: &str) -> bool {
 /// The usable entries of a list, up to its limit.
 pub(super) fn list<T>(
     json: &str,
-    most: usize,
+    max: usize,
     read: impl Fn(&str) -> Partial<T>,
 ) -> Partial<Vec<T>> {
     let quoted = unquoted(json);
@@ -216,8 +216,8 @@ pub(super) fn list<T>(
     };
     all.retain(|element| !is_no_row(element.get()));
     let (mut values, mut problems) =
-        (Vec::new(), Vec::from_iter(within(all.len(), most, "entries").err()));
-    for (number, element) in (1..=most).zip(all) {
+        (Vec::new(), Vec::from_iter(within(all.len(), max, "entries").err()));
+    for (number, element) in (1..=max).zip(all) {
         let (value, wrong) = read(element.get());
         values.extend(value);
         problems.extend(wrong.iter().map(|why| format!("entry {number} {why}")));
@@ -225,8 +225,8 @@ pub(super) fn list<T>(
     (Some(values), problems)
 }
 
-pub(super) fn within(count: usize, most: usize, unit: &str) -> Parsed<()> {
-    if count <= most { Ok(()) } else { Err(format!("has {count} {unit}; the limit is {most}")) }
+pub(super) fn within(count: usize, max: usize, unit: &str) -> Parsed<()> {
+    if count <= max { Ok(()) } else { Err(format!("has {count} {unit}; the limit is {max}")) }
 }
 
 /// A string, or a number as it is written.
@@ -259,18 +259,18 @@ pub(super) fn whole_characters(json: &str) -> String {
     out + rest
 }
 
-pub(super) fn text(most: usize) -> impl Fn(&str) -> Parsed<String> {
+pub(super) fn text(max: usize) -> impl Fn(&str) -> Parsed<String> {
     move |json| {
         let text = scalar(json).or_else(|_| scalar(&whole_characters(json)))?;
-        within(text.len(), most, "bytes").map(|()| text)
+        within(text.len(), max, "bytes").map(|()| text)
     }
 }
 
 /// An ID of up to so many bytes. A data frame turns 7 into 7.0, and rounds long numbers.
-pub(super) fn key(json: &str, most: usize) -> Parsed<String> {
+pub(super) fn key(json: &str, max: usize) -> Parsed<String> {
     let whole = json.strip_suffix(".0");
     let id = scalar(whole.unwrap_or(json))?;
-    within(id.len(), most, "bytes")?;
+    within(id.len(), max, "bytes")?;
     if !json.starts_with('"') && (json.contains(['e', 'E']) || whole.is_some() && id.len() > 15) {
         return Err(
             "is a floating-point number, which may have lost digits; write it as text".to_owned()

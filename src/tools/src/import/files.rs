@@ -85,8 +85,8 @@ impl LocalFile {
                 opened.map_err(|why| format!("cannot be read: {why}"))?.len(),
                 context.max_file_bytes,
             ) {
-                (size, most) if size.max(1) > most => {
-                    Err(format!("has {size} bytes; raise the setting max_file_size from {most}"))
+                (size, max) if size.max(1) > max => {
+                    Err(format!("has {size} bytes; raise the setting max_file_size from {max}"))
                 }
                 (size, _) => Ok((path, size)),
             }

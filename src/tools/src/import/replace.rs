@@ -159,7 +159,7 @@ pub(super) fn waits_for_cutover(state: &ImportState) -> bool {
 
 /// Where a conversation continues without deleting anything, if it can.
 fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Option<Start>> {
-    let anew = Start { offset: head.offset, ..Start::default() };
+    let restart = Start { offset: head.offset, ..Start::default() };
     if head.is_loaded(state) && has_outline(head, state) {
         let is_open = state.stage != ImportStage::Held;
         return Ok(Some(Start {
@@ -167,16 +167,16 @@ fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Op
             hash: head.hash,
             offset: head.members_offset,
             is_open,
-            ..anew
+            ..restart
         }));
     }
     if state.stage != ImportStage::Held
         || state.messages >= head.messages
         || state.kind != head.conversation.source.kind
     {
-        return Ok((state.stage == ImportStage::Absent).then_some(anew));
+        return Ok((state.stage == ImportStage::Absent).then_some(restart));
     }
-    let Some(before) = state.messages.checked_sub(1) else { return Ok(Some(anew)) };
+    let Some(before) = state.messages.checked_sub(1) else { return Ok(Some(restart)) };
     let mut body = plan.bodies.read(head.offset);
     body.skip(before)?;
     let hash = body.expect::<PlannedMessage>()?.hash;
@@ -184,7 +184,7 @@ fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Op
         messages: state.messages,
         hash,
         offset: body.offset,
-        ..anew
+        ..restart
     }))
 }
 

@@ -68,9 +68,9 @@ impl MemberLine {
     }
 }
 
-fn keep_newest(numbers: &mut VecDeque<u32>, number: u32, most: usize) {
+fn keep_newest(numbers: &mut VecDeque<u32>, number: u32, max: usize) {
     if numbers.back() != Some(&number) {
-        numbers.drain(..usize::from(numbers.len() == most));
+        numbers.drain(..usize::from(numbers.len() == max));
         numbers.push_back(number);
     }
 }

@@ -84,9 +84,9 @@ impl Reader<'_> {
     /// Up to so many records; `None` at the end.
     pub(super) fn chunk<T: DeserializeOwned>(
         &mut self,
-        most: usize,
+        max: usize,
     ) -> anyhow::Result<Option<Vec<T>>> {
-        let records = std::iter::from_fn(|| self.next().transpose()).take(most);
+        let records = std::iter::from_fn(|| self.next().transpose()).take(max);
         Ok(Some(records.collect::<anyhow::Result<Vec<T>>>()?).filter(|all| !all.is_empty()))
     }
 

@@ -1,11 +1,11 @@
-//! Reads one queue, item by item, against the ledger, and counts what is wrong with it.
+//! Verifies one queue against the ledger, and counts mismatches.
 //!
-//! For a member of days D₁ … Dₙ the queue must hold: sequences without a gap; for each day the join
-//! and every acknowledged message exactly once, ascending, with the acknowledged text and sender;
-//! nothing else of these conversations; and over all days, no message after one that was sent only
-//! when it was already acknowledged (real-time order). Items of other conversations, from other
-//! users of the cluster, are counted and otherwise left alone. At full size, messages also have what was
-//! added to them, and each reaction has one item, in order, between its message and the day's next one.
+//! For a member of days D₁ … Dₙ the queue must hold: sequences without a gap; for each day the join and every
+//! acknowledged message exactly once, ascending, with the acknowledged text and sender; nothing else of these
+//! conversations; and over all days, no message after one that was sent only when it was already acknowledged (real-time
+//! order). Items of other conversations, from other users of the cluster, are counted and otherwise left alone. At full
+//! size, messages also have what was added to them, and each reaction has one item, in order, between its message and
+//! the day's next one.
 
 use std::collections::HashMap;
 
@@ -13,19 +13,18 @@ use super::full_size::{Added, Extras};
 use super::ledger::Ledger;
 use super::trace::Trace;
 
-/// Most faults that are described one by one.
+/// Maximum faults that are described one by one.
 const MAX_EXAMPLES: usize = 10;
 
 /// One item of a queue.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Seen<'a> {
+pub(crate) struct SeenItem<'a> {
     /// Its sequence.
     pub(crate) seq: u64,
-    /// What it is.
     pub(crate) content: Content<'a>,
 }
 
-/// What an item is.
+/// An item's content.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Content<'a> {
     /// A message.
@@ -53,12 +52,12 @@ pub(crate) enum Content<'a> {
     Joined { conversation: &'a str, user: &'a str },
     /// Anything else.
     Other {
-        /// Of which conversation, if it says so.
+        /// Its conversation, if it names one.
         conversation: Option<&'a str>,
     },
 }
 
-/// What is wrong, by kind.
+/// Mismatches, by kind.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize)]
 pub(crate) struct Faults {
     /// Acknowledged messages, reactions and joins that are not in a queue.
@@ -73,7 +72,7 @@ pub(crate) struct Faults {
     pub(crate) altered: u64,
     /// Places where a queue's sequence is not the next.
     pub(crate) gaps: u64,
-    /// Some of them in words: ids and numbers only.
+    /// Sample descriptions, with only IDs and numbers.
     pub(crate) examples: Vec<String>,
 }
 
@@ -91,18 +90,18 @@ impl Faults {
         self.unexpected += other.unexpected;
         self.altered += other.altered;
         self.gaps += other.gaps;
-        let room = MAX_EXAMPLES.saturating_sub(self.examples.len());
-        self.examples.extend(other.examples.into_iter().take(room));
+        let capacity = MAX_EXAMPLES.saturating_sub(self.examples.len());
+        self.examples.extend(other.examples.into_iter().take(capacity));
     }
 }
 
-/// How far one conversation of the queue is.
+/// The check's progress through one conversation.
 #[derive(Debug, Default)]
 struct Progress {
     joined: u32,
     /// The highest sequence so far.
     last: u64,
-    /// Which places of the page were seen, a bit each.
+    /// A bitmap of the page's entries that were seen.
     seen: Vec<u64>,
     /// Which reactions were seen, a bit each, by their message's sequence.
     reacted: HashMap<u64, u64>,
@@ -147,7 +146,7 @@ impl<'a> QueueCheck<'a> {
     }
 
     /// Takes the next item.
-    pub(crate) fn item(&mut self, item: Seen<'_>) {
+    pub(crate) fn item(&mut self, item: SeenItem<'_>) {
         self.items += 1;
         let dense = match self.last {
             None => item.seq >= 1,
@@ -200,14 +199,14 @@ impl<'a> QueueCheck<'a> {
                 lost.push((*day, 0));
             }
             let page = &self.ledger.pages[*day as usize];
-            for (place, entry) in page.acknowledged.iter().enumerate() {
-                if progress.seen[place / 64] & 1 << (place % 64) == 0 {
+            for (index, entry) in page.acknowledged.iter().enumerate() {
+                if progress.seen[index / 64] & 1 << (index % 64) == 0 {
                     lost.push((*day, entry.seq));
                 }
                 let added = Added::to(self.trace, *day as usize, entry.say as usize);
-                for (place, (by, _)) in added.reactions().enumerate() {
+                for (index, (by, _)) in added.reactions().enumerate() {
                     let reacted = progress.reacted.get(&entry.seq).copied().unwrap_or(0);
-                    if reacted & 1 << place == 0 && added.tells(self.user, by) {
+                    if reacted & 1 << index == 0 && added.notifies(self.user, by) {
                         lost_reactions.push((*day, entry.seq));
                     }
                 }
@@ -241,7 +240,7 @@ impl<'a> QueueCheck<'a> {
         let page = &self.ledger.pages[day as usize];
         let line = client_id.strip_prefix(self.prefix).and_then(|rest| rest.strip_prefix('-'));
         let line: Option<u64> = line.and_then(|line| line.parse().ok());
-        let (Some(place), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
+        let (Some(index), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
             // An earlier replay of the same trace may have had a higher limit.
             let beyond = self.trace.cut.is_some_and(|cut| line.is_some_and(|line| line >= cut));
             if !beyond {
@@ -249,13 +248,13 @@ impl<'a> QueueCheck<'a> {
             }
             return;
         };
-        let (word, bit) = (place / 64, 1 << (place % 64));
+        let (word, bit) = (index / 64, 1 << (index % 64));
         let duplicated = progress.seen[word] & bit != 0;
         let behind = seq < progress.last;
         progress.seen[word] |= bit;
         progress.last = progress.last.max(seq);
 
-        let entry = page.acknowledged[place];
+        let entry = page.acknowledged[index];
         let say = &self.trace.days[day as usize].says[entry.say as usize];
         let same_id = line == Some(say.line);
         if !same_id
@@ -288,16 +287,16 @@ impl<'a> QueueCheck<'a> {
 
     fn reaction(&mut self, at: u64, day: u32, seq: u64, (user, text): (&str, &str)) {
         let (trace, page) = (self.trace, &self.ledger.pages[day as usize]);
-        let (Some(place), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
+        let (Some(index), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
             // Beyond a limit the message itself is judged.
             if trace.cut.is_none() {
                 self.unexpected(at);
             }
             return;
         };
-        let added = Added::to(trace, day as usize, page.acknowledged[place].say as usize);
+        let added = Added::to(trace, day as usize, page.acknowledged[index].say as usize);
         let is_sent = |(by, sent): (u32, &str)| sent == text && trace.users[by as usize] == user;
-        let Some(bit) = added.reactions().position(is_sent).map(|place| 1_u64 << place) else {
+        let Some(bit) = added.reactions().position(is_sent).map(|index| 1_u64 << index) else {
             return self.unexpected(at);
         };
         let in_order = seq == progress.last;
@@ -315,7 +314,7 @@ impl<'a> QueueCheck<'a> {
     fn joined(&mut self, at: u64, day: u32, user: &str) {
         let own = user == self.trace.users[self.user as usize];
         match self.progress.get_mut(&day) {
-            // Members that joined later are told to those who were there.
+            // Existing members are notified of later joins.
             Some(_) if !own => {}
             Some(progress) => {
                 progress.joined += 1;

@@ -65,11 +65,11 @@ fn right() -> Vec<Content<'static>> {
 /// Checks a queue of these items with dense sequences.
 fn check(items: &[Content<'_>]) -> Faults {
     let numbered: Vec<_> =
-        (1..).zip(items).map(|(seq, content)| Seen { seq, content: *content }).collect();
+        (1..).zip(items).map(|(seq, content)| SeenItem { seq, content: *content }).collect();
     check_seen(&numbered, 1, items.len() as u64)
 }
 
-fn check_seen(items: &[Seen<'_>], head: u64, tail: u64) -> Faults {
+fn check_seen(items: &[SeenItem<'_>], head: u64, tail: u64) -> Faults {
     let (trace, ledger) = world();
     let mut check = QueueCheck::new(&trace, &ledger, PREFIX, 0);
     for item in items {
@@ -179,7 +179,7 @@ fn messages_beyond_the_limit_are_those_of_an_earlier_replay() {
             message("c1", 2, "u1", "two", client_id),
         ];
         for (seq, content) in (1..).zip(items) {
-            check.item(Seen { seq, content });
+            check.item(SeenItem { seq, content });
         }
         check.finish(1, 3).1.unexpected
     };
@@ -207,7 +207,7 @@ fn a_gap_or_repetition_in_the_queues_own_sequence_is_noticed() {
         let items: Vec<_> = sequences
             .into_iter()
             .zip(right())
-            .map(|(seq, content)| Seen { seq, content })
+            .map(|(seq, content)| SeenItem { seq, content })
             .collect();
         check_seen(&items, 1, 7).gaps
     };
@@ -219,7 +219,8 @@ fn a_gap_or_repetition_in_the_queues_own_sequence_is_noticed() {
 
 #[test]
 fn a_tail_beyond_the_last_item_is_a_gap() {
-    let items: Vec<_> = (1..).zip(right()).map(|(seq, content)| Seen { seq, content }).collect();
+    let items: Vec<_> =
+        (1..).zip(right()).map(|(seq, content)| SeenItem { seq, content }).collect();
     assert_eq!(check_seen(&items, 1, 8).gaps, 1);
     assert_eq!(check_seen(&items, 3, 7).gaps, 1);
 }
@@ -244,7 +245,7 @@ fn a_conversation_of_which_the_user_is_no_member_is_unexpected() {
     let items =
         [join("c1"), message("c1", 1, "u1", "one", "p-1"), message("c2", 1, "u2", "two", "p-2")];
     for (seq, content) in (1..).zip(items) {
-        check.item(Seen { seq, content });
+        check.item(SeenItem { seq, content });
     }
     assert_eq!(check.finish(1, 3).1.unexpected, 1);
 }
@@ -311,7 +312,7 @@ fn check_full_size(alter: fn(&mut Value), change: fn(&mut Vec<Content<'_>>)) -> 
     change(&mut items);
     let mut check = QueueCheck::new(&trace, &ledger, PREFIX, 0);
     for (seq, content) in (1..).zip(&items) {
-        check.item(Seen { seq, content: *content });
+        check.item(SeenItem { seq, content: *content });
     }
     check.finish(1, items.len() as u64).1
 }

@@ -1,7 +1,7 @@
-//! What `--full-size` adds to a trace's messages: `data` at its limit on each, and mentions and
-//! reactions at theirs on every hundredth.
+//! The fields that `--full-size` adds to a trace's messages: maximal `data` on each, and maximal mentions and reactions
+//! on every hundredth.
 //!
-//! All of it follows from the trace alone, so whoever reads a message back knows what it must have.
+//! They derive from the trace alone, so the verifier can recompute them.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -14,10 +14,10 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use super::text::Text;
-use super::trace::{Day, Say, Trace};
+use super::trace::{Day, Trace, TraceMessage};
 
-/// One message in so many has mentions and reactions.
-const EVERY: usize = 100;
+/// One message in this many has mentions and reactions.
+const FULL_SIZE_EVERY: usize = 100;
 /// The name of the one entry of `data`.
 const DATA_NAME: &str = "filler";
 /// Places in the filler at which a message's `data` may begin; a prime.
@@ -40,12 +40,12 @@ static REACTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
 static OUTSIDERS: LazyLock<Vec<String>> =
     LazyLock::new(|| (0..MAX_MENTIONS).map(|place| format!("{place:x>MAX_ID_BYTES$}")).collect());
 
-/// What a message that was read back has besides its text.
+/// The optional fields of a message that was read back.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Extras<'a> {
     /// Its `data`, if it has any.
     pub(crate) data: Option<&'a BTreeMap<Text<'a>, Text<'a>>>,
-    /// Whom it mentions.
+    /// The mentioned users.
     pub(crate) mentions: &'a [Text<'a>],
     /// Its reactions.
     pub(crate) reactions: &'a [Reaction<'a>],
@@ -64,11 +64,11 @@ pub(crate) struct Reaction<'a> {
 pub(crate) struct Added<'a> {
     trace: &'a Trace,
     day: &'a Day,
-    say: &'a Say,
+    say: &'a TraceMessage,
 }
 
 impl<'a> Added<'a> {
-    /// What is added to this message of this day: nothing, unless the trace is played at full size.
+    /// This message's extra fields. Empty unless the trace is replayed at full size.
     pub(crate) fn to(trace: &'a Trace, day: usize, say: usize) -> Self {
         let day = &trace.days[day];
         Self { trace, day, say: &day.says[say] }
@@ -81,9 +81,9 @@ impl<'a> Added<'a> {
         self.trace.full_size.then(entry)
     }
 
-    /// Whom it mentions: members, as far as there are enough.
+    /// The mentioned users: members, as long as there are enough.
     pub(crate) fn mentions(self) -> impl Iterator<Item = &'a str> {
-        let members = (0..self.day.members.len()).map(move |place| self.member(place));
+        let members = (0..self.day.members.len()).map(move |index| self.member(index));
         let members = members.map(move |user| self.trace.users[user as usize].as_str());
         let all = members.chain(OUTSIDERS.iter().map(String::as_str));
         all.take(if self.is_hundredth() { MAX_MENTIONS } else { 0 })
@@ -92,11 +92,11 @@ impl<'a> Added<'a> {
     /// Its reactions in order, each with the user who reacts.
     pub(crate) fn reactions(self) -> impl ExactSizeIterator<Item = (u32, &'static str)> {
         let count = if self.is_hundredth() { MAX_REACTIONS } else { 0 };
-        (0..count).map(move |place| (self.member(place), REACTIONS[place].as_str()))
+        (0..count).map(move |index| (self.member(index), REACTIONS[index].as_str()))
     }
 
     /// Whether a member's queue gets an item for a reaction of `by`.
-    pub(crate) fn tells(self, member: u32, by: u32) -> bool {
+    pub(crate) fn notifies(self, member: u32, by: u32) -> bool {
         self.day.members.len() <= MAX_MEMBERS_TOLD_OF_REACTIONS
             || [by, self.say.user].contains(&member)
     }
@@ -111,12 +111,12 @@ impl<'a> Added<'a> {
     }
 
     fn is_hundredth(self) -> bool {
-        self.trace.full_size && self.say.number.is_multiple_of(EVERY)
+        self.trace.full_size && self.say.number.is_multiple_of(FULL_SIZE_EVERY)
     }
 
     /// The day's members in turn, from another one for each message.
-    fn member(self, place: usize) -> u32 {
-        self.day.members[(self.say.number / EVERY + place) % self.day.members.len()]
+    fn member(self, index: usize) -> u32 {
+        self.day.members[(self.say.number / FULL_SIZE_EVERY + index) % self.day.members.len()]
     }
 }
 

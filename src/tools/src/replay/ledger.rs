@@ -1,8 +1,7 @@
-//! What was acknowledged: the account that the queues are checked against.
+//! The ledger of acknowledged sends, against which queues are verified.
 //!
-//! One page a day, since a day is one conversation. A page holds a few words for each message and
-//! no text: that is in the trace. References are never listed: a queue is read as a stream against
-//! the pages of its user's days.
+//! Each day of the trace is one conversation, and has one page of sequences and times. The texts stay in the trace.
+//! Expected queues are never built: each queue is streamed and compared with the pages of its user's days.
 
 use std::collections::HashMap;
 
@@ -13,7 +12,7 @@ use super::trace::Trace;
 pub(crate) struct Acknowledged {
     /// Its sequence in its conversation.
     pub(crate) seq: u64,
-    /// Which message of its day it is.
+    /// The message's index within its day.
     pub(crate) say: u32,
     /// When it was first sent, in microseconds since the replay began; 0 if that may have been an
     /// earlier replay.
@@ -27,12 +26,12 @@ pub(crate) struct Acknowledged {
 pub(crate) struct Page {
     /// The conversation.
     pub(crate) conversation: String,
-    /// What was acknowledged, by ascending sequence.
+    /// Acknowledged sends, by ascending sequence.
     pub(crate) acknowledged: Vec<Acknowledged>,
 }
 
 impl Page {
-    /// The place of a sequence on this page.
+    /// The index of a sequence on this page.
     pub(crate) fn find(&self, seq: u64) -> Option<usize> {
         // Sequences are dense, so this nearly always hits at once.
         let guess = usize::try_from(seq).ok()?.checked_sub(1)?;

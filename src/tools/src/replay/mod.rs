@@ -155,7 +155,7 @@ impl Replay {
             prefix: player.prefix.clone(),
             users,
             all_nodes: self.verify_nodes == VerifyNodes::All,
-            patience: self.give_up,
+            timeout: self.give_up,
             progress: Progress::new("reading queues", to_read as u64 * queues_of),
             next: AtomicUsize::new(0),
         });
@@ -193,7 +193,7 @@ impl Replay {
         Player {
             prefix: self.prefix.as_deref().unwrap_or(&trace.fingerprint).into(),
             speed: self.speed,
-            give_up: self.give_up,
+            ack_timeout: self.give_up,
             started: Instant::now(),
             progress: Progress::new("sending", trace.messages() as u64),
             order: play::order(&trace, self.speed),

@@ -1,12 +1,10 @@
-//! Plays the trace into the cluster: any number of senders, each with one day at a time.
+//! Replays a trace with concurrent senders, each handling one day at a time.
 //!
-//! A day's messages go out one after the other, each after the one before was acknowledged, on
-//! behalf of whoever says them; several days are under way at once. Client ids follow from the file
-//! and the line, so a repetition — after a time-out, on another node, or by a whole new replay — is
-//! stored once. A message that no node acknowledges in time ends the replay.
+//! A day's messages are sent sequentially on behalf of their authors. Client IDs derive from the file and line, so
+//! retries and repeated replays are deduplicated. A message that no node acknowledges in time ends the replay.
 //!
-//! The administrators' HTTP is used rather than a connection for each user: a trace has thousands of
-//! speakers with a few words each, and connecting would be most of the work.
+//! It uses the admin HTTP API: a trace has thousands of users with few messages each, so a connection for each would
+//! dominate the cost.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -35,16 +33,16 @@ use crate::progress::Progress;
 /// Members named when a group is made; its owner counts as well.
 const FIRST_MEMBERS: usize = MAX_MEMBERS_PER_COMMAND - 1;
 
-/// What to play, and how.
+/// A trace and its replay options.
 pub(crate) struct Player {
     pub(crate) api: Api,
     pub(crate) trace: Arc<Trace>,
-    /// What client ids begin with.
+    /// The client ID prefix.
     pub(crate) prefix: Arc<str>,
     /// How many times faster than the trace's clock; at full speed without.
     pub(crate) speed: Option<f64>,
     /// How long a message may go without an acknowledgement.
-    pub(crate) give_up: Duration,
+    pub(crate) ack_timeout: Duration,
     /// When the replay began.
     pub(crate) started: Instant,
     /// Counts messages.
@@ -59,19 +57,17 @@ pub(crate) struct Player {
     pub(crate) known: AtomicU64,
 }
 
-/// What playing gave.
+/// The result of a replay.
 #[derive(Debug)]
 pub(crate) struct Played {
     /// A page for each day, in the trace's order.
     pub(crate) pages: Vec<Page>,
     /// From first sending to acknowledgement, in microseconds, ascending.
     pub(crate) latencies_us: Vec<u32>,
-    /// How long it took.
     pub(crate) elapsed: Duration,
 }
 
-/// The days' order: the longest first, so that none is left over at the end; with a clock, as they
-/// come.
+/// Orders days longest first, to balance the senders, or chronologically for a timed replay.
 pub(crate) fn order(trace: &Trace, speed: Option<f64>) -> Vec<usize> {
     let mut order: Vec<_> = (0..trace.days.len()).collect();
     if speed.is_none() {
@@ -80,7 +76,7 @@ pub(crate) fn order(trace: &Trace, speed: Option<f64>) -> Vec<usize> {
     order
 }
 
-/// Plays everything with so many senders.
+/// Replays the whole trace with `senders` concurrent senders.
 ///
 /// # Errors
 /// A node refused something, or none answered until the player gave up.
@@ -174,16 +170,18 @@ impl Player {
                 ..NewMessage::default()
             })?;
             let started = Instant::now();
-            let answer =
-                self.api.call(*node, Method::POST, &path, Some(json), started + self.give_up).await;
-            let answer =
-                answer.with_context(|| format!("line {} was not acknowledged", say.line))?;
-            let sent: Sent = self.api.decode(&answer)?;
+            let response = self
+                .api
+                .call(*node, Method::POST, &path, Some(json), started + self.ack_timeout)
+                .await;
+            let response =
+                response.with_context(|| format!("line {} was not acknowledged", say.line))?;
+            let sent: Sent = self.api.decode(&response)?;
             let latency = started.elapsed();
 
-            *node = answer.node;
+            *node = response.node;
             latencies_us.push(u32::try_from(latency.as_micros()).unwrap_or(u32::MAX));
-            self.retries.fetch_add(u64::from(answer.attempts - 1), Ordering::Relaxed);
+            self.retries.fetch_add(u64::from(response.attempts - 1), Ordering::Relaxed);
             self.known.fetch_add(u64::from(sent.duplicate), Ordering::Relaxed);
             self.progress.add(1);
             // A duplicate may have been stored by an earlier replay, at any time before.
@@ -215,7 +213,7 @@ impl Player {
             let request = json(&serde_json::json!({
                 "react": { "conversation": conversation, "seq": seq, "reaction": reaction },
             }))?;
-            let deadline = Instant::now() + self.give_up;
+            let deadline = Instant::now() + self.ack_timeout;
             *node = self.api.call(*node, Method::POST, &path, Some(request), deadline).await?.node;
         }
         Ok(())
@@ -243,7 +241,7 @@ impl Player {
             data: Default::default(),
             terms: Default::default(),
         };
-        let deadline = Instant::now() + self.give_up;
+        let deadline = Instant::now() + self.ack_timeout;
         let path = CONVERSATIONS_PATH;
         let created: Created =
             self.api.ask(node, Method::POST, path, Some(json(&group)?), deadline).await?;

@@ -16,14 +16,14 @@ pub(crate) struct Report {
     pub(crate) messages: u64,
     /// References that they make, over all queues.
     pub(crate) references: u64,
-    /// How playing went; absent if nothing was played.
+    /// Replay statistics; absent if nothing was replayed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) played: Option<PlayedReport>,
     /// The state that the nodes converged on.
     pub(crate) nodes: Settled,
     /// Acknowledgements that share a sequence with another one.
     pub(crate) shared_sequences: u64,
-    /// What the queues hold.
+    /// The result of reading the queues.
     pub(crate) queues: Read,
     /// How long reading them took.
     pub(crate) read_s: f64,
@@ -31,10 +31,10 @@ pub(crate) struct Report {
     pub(crate) ok: bool,
 }
 
-/// How playing went.
+/// Replay statistics.
 #[derive(Debug, Serialize)]
 pub(crate) struct PlayedReport {
-    /// How long it took.
+    /// The duration in seconds.
     pub(crate) elapsed_s: f64,
     /// Messages a second.
     pub(crate) messages_per_s: f64,

@@ -1,4 +1,4 @@
-//! Texts of an answer, read without copying them.
+//! Zero-copy strings in a response.
 
 use std::borrow::Cow;
 

@@ -1,11 +1,9 @@
-//! A chat trace in memory: its days, who speaks on each, and what is said, in order.
+//! Parses a chat trace into days, users and messages.
 //!
-//! One event a line, five columns with tabs between them: day, clock (`HH:MM`), kind (`say`, `join`
-//! or `part`), user, text. Plain or gzipped, told apart by the first bytes; saved in whichever way
-//! [`Lines`] can read. Within a day the file's
-//! order counts, never the clock: some traces run on a 12-hour clock. Only `say` is kept; a day's
-//! members are all who speak on it in the whole file, also beyond a limit, so that the same day is
-//! the same group however much of it is played.
+//! Each line has five tab-separated columns: day, clock (`HH:MM`), kind (`say`, `join` or `part`), user and text. It may
+//! be gzipped, and in any encoding that [`Lines`] reads. Within a day, file order counts, since some traces use a
+//! 12-hour clock. Only `say` lines are kept. A day's members are all its speakers in the whole file, so a message limit
+//! does not change its group.
 
 use std::collections::{HashMap, HashSet};
 use std::io::BufRead;
@@ -39,25 +37,25 @@ pub(crate) struct Trace {
     text: String,
 }
 
-/// One day: a group, and what is said in it.
+/// One day of a trace: a group and its messages.
 #[derive(Debug)]
 pub(crate) struct Day {
     /// `YYYY-MM-DD`, the group's name.
     pub(crate) name: String,
-    /// Who speaks, as indexes into the trace's users, in the order of their first words.
+    /// The speakers, as indexes into the trace's users, in order of first appearance.
     pub(crate) members: Vec<u32>,
-    /// What is said, in order, up to the limit.
-    pub(crate) says: Vec<Say>,
+    /// The messages in order, up to the limit.
+    pub(crate) says: Vec<TraceMessage>,
 }
 
 /// One message.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Say {
+pub(crate) struct TraceMessage {
     /// Its line in the file, from 1.
     pub(crate) line: u64,
-    /// Its place among the file's messages, from 1.
+    /// Its number among the file's messages, from 1.
     pub(crate) number: usize,
-    /// Who says it, as an index into the trace's users.
+    /// The sender, as an index into the trace's users.
     pub(crate) user: u32,
     /// Minutes since the day's first message.
     pub(crate) minute: u32,
@@ -102,7 +100,7 @@ impl Trace {
     }
 
     /// A message's text.
-    pub(crate) fn text(&self, say: &Say) -> &str {
+    pub(crate) fn text(&self, say: &TraceMessage) -> &str {
         &self.text[say.start..say.start + say.len as usize]
     }
 
@@ -125,7 +123,7 @@ struct Parser {
 
 #[derive(Default)]
 struct DayProgress {
-    /// Who speaks already.
+    /// The speakers seen so far.
     speakers: HashSet<u32>,
     /// The clock at the last message, and the minutes since the first.
     last: Option<(i64, u32)>,
@@ -180,7 +178,7 @@ impl Parser {
             self.taken += 1;
             let start = self.trace.text.len();
             self.trace.text.push_str(text);
-            into.says.push(Say {
+            into.says.push(TraceMessage {
                 line,
                 number: self.taken,
                 user,
@@ -213,12 +211,12 @@ impl Parser {
     }
 }
 
-fn check_length(name: &str, value: &str, most: usize) -> anyhow::Result<()> {
+fn check_length(name: &str, value: &str, max: usize) -> anyhow::Result<()> {
     if value.is_empty() && name != "text" {
         bail!("column `{name}` is empty");
     }
-    if value.len() > most {
-        bail!("column `{name}` has more than {most} bytes");
+    if value.len() > max {
+        bail!("column `{name}` has more than {max} bytes");
     }
     Ok(())
 }
@@ -289,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn gzip_is_told_from_plain_text_by_its_first_bytes() {
+    fn gzip_is_distinguished_from_plain_text_by_its_first_bytes() {
         let temp = tempfile::tempdir().unwrap();
         let (plain, zipped) = (temp.path().join("a"), temp.path().join("b"));
         std::fs::write(&plain, SAMPLE).unwrap();

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::check::{Content, Faults, QueueCheck, Seen};
+use super::check::{Content, Faults, QueueCheck, SeenItem};
 use super::full_size::{Extras, Reaction};
 use super::ledger::Ledger;
 use super::text::Text;
@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The state that the nodes converged on.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Settled {
-    /// How many nodes were asked.
+    /// The number of nodes queried.
     pub(crate) nodes: usize,
     /// The newest entry that all have applied.
     pub(crate) applied: u64,
@@ -41,7 +41,7 @@ pub(crate) struct Settled {
     pub(crate) digest: Option<String>,
 }
 
-/// What reading the queues gave.
+/// The result of reading the queues.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct Read {
     /// Queues read; one is counted for each node that it was read from.
@@ -50,7 +50,7 @@ pub(crate) struct Read {
     pub(crate) dense: u64,
     /// Items read.
     pub(crate) items: u64,
-    /// What is wrong.
+    /// The mismatches found.
     pub(crate) faults: Faults,
 }
 
@@ -65,7 +65,7 @@ pub(crate) struct Reader {
     /// Whether each queue is read from every node, or each from one of them in turn.
     pub(crate) all_nodes: bool,
     /// How long one page may take.
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
     pub(crate) progress: Progress,
     pub(crate) next: AtomicUsize,
 }
@@ -73,20 +73,20 @@ pub(crate) struct Reader {
 /// Waits until all nodes have applied the same entries.
 ///
 /// # Errors
-/// They have not after `patience`; the error says where each stands.
+/// They have not after `timeout`; the error says where each stands.
 pub(crate) async fn settle(
     addresses: &[String],
     access: &Access,
-    patience: Duration,
+    timeout: Duration,
 ) -> anyhow::Result<Settled> {
     let apis: Vec<Api> = addresses
         .iter()
         .map(|address| Api::new(std::slice::from_ref(address), access))
         .collect::<Result<_, _>>()?;
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     loop {
-        let look = Instant::now() + Duration::from_secs(5);
-        let answers = join_all(apis.iter().map(|api| ask_node(api, look))).await;
+        let poll_deadline = Instant::now() + Duration::from_secs(5);
+        let answers = join_all(apis.iter().map(|api| ask_node(api, poll_deadline))).await;
         if let Some(error) = answers.iter().find_map(never_settles) {
             bail!("{error}");
         }
@@ -130,9 +130,9 @@ fn settled(statuses: &[&NodeStatus]) -> Option<Settled> {
     Some(Settled { nodes: statuses.len(), applied, digest: equal.then_some(first) })
 }
 
-/// The first `most` members of each day, in the order of the trace's users.
-pub(crate) fn members(trace: &Trace, most: usize) -> Vec<u32> {
-    let all = trace.days.iter().flat_map(|day| day.members.iter().take(most).copied());
+/// The first `max` members of each day, in the order of the trace's users.
+pub(crate) fn members(trace: &Trace, max: usize) -> Vec<u32> {
+    let all = trace.days.iter().flat_map(|day| day.members.iter().take(max).copied());
     all.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
@@ -182,10 +182,11 @@ impl Reader {
         let mut after = 0;
         loop {
             let path = format!("{}?after={after}&limit={MAX_PAGE}", QUEUE_PATH.fill([&name]));
-            let answer =
-                self.api.call(node, Method::GET, &path, None, Instant::now() + self.patience).await;
-            let answer = answer.with_context(|| format!("the queue of {name} cannot be read"))?;
-            let page: QueuePage<'_> = self.api.decode(&answer)?;
+            let response =
+                self.api.call(node, Method::GET, &path, None, Instant::now() + self.timeout).await;
+            let response =
+                response.with_context(|| format!("the queue of {name} cannot be read"))?;
+            let page: QueuePage<'_> = self.api.decode(&response)?;
             for item in &page.items {
                 check.item(item.seen());
             }
@@ -257,7 +258,7 @@ struct QueueMessage<'a> {
 }
 
 impl QueueItem<'_> {
-    fn seen(&self) -> Seen<'_> {
+    fn seen(&self) -> SeenItem<'_> {
         let conversation = self.conversation.as_ref().map(Text::as_str);
         let content =
             match (self.kind.as_str(), conversation, &self.message, &self.user, &self.change) {
@@ -289,7 +290,7 @@ impl QueueItem<'_> {
                 }
                 (_, conversation, ..) => Content::Other { conversation },
             };
-        Seen { seq: self.seq, content }
+        SeenItem { seq: self.seq, content }
     }
 }
 

@@ -4,7 +4,7 @@ use crate::survey::metric;
 
 /// A sample of a node's metrics, or the difference between two.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Figures {
+pub(super) struct Sample {
     /// Commit latency.
     pub(super) acknowledged: Times,
     /// Log sync latency.
@@ -29,8 +29,8 @@ impl Times {
 
     /// A quantile in seconds, at bucket resolution.
     pub(super) fn within(&self, share: f64) -> Option<f64> {
-        let wanted = (self.count() as f64 * share).ceil() as u64;
-        let found = self.0.iter().find(|(_, count)| *count >= wanted.max(1))?;
+        let requested = (self.count() as f64 * share).ceil() as u64;
+        let found = self.0.iter().find(|(_, count)| *count >= requested.max(1))?;
         Some(found.0)
     }
 
@@ -38,21 +38,21 @@ impl Times {
         if self.0.is_empty() {
             return other.clone();
         }
-        let of = |place: usize| other.0.get(place).map_or(0, |(_, count)| *count);
+        let of = |index: usize| other.0.get(index).map_or(0, |(_, count)| *count);
         let all = self.0.iter().enumerate();
-        Self(all.map(|(place, (most, count))| (*most, with(*count, of(place)))).collect())
+        Self(all.map(|(index, (max, count))| (*max, with(*count, of(index)))).collect())
     }
 }
 
-impl Figures {
+impl Sample {
     pub(super) fn read(body: &[u8]) -> Self {
         let text = String::from_utf8_lossy(body);
         let value = |name| metric(&text, name);
         let times = |name: &str| {
             let counts = text.lines().filter_map(|line| {
                 let line = line.strip_prefix(name)?.strip_prefix("_bucket{le=\"")?;
-                let (most, count) = line.split_once("\"} ")?;
-                Some((most.parse().ok()?, count.trim().parse().ok()?))
+                let (max, count) = line.split_once("\"} ")?;
+                Some((max.parse().ok()?, count.trim().parse().ok()?))
             });
             Times(counts.collect())
         };
@@ -65,7 +65,7 @@ impl Figures {
         }
     }
 
-    /// What was added since then; since its start, if the node was started again.
+    /// The increase since `before`, or since the node's restart.
     pub(super) fn since(&self, before: &Self) -> Self {
         let added = |now: &Times, then: &Times| match now.count() < then.count() {
             true => now.clone(),
@@ -89,29 +89,29 @@ impl Figures {
 mod tests {
     use super::*;
 
-    fn told(counts: [u64; 3]) -> Figures {
+    fn sample_with(counts: [u64; 3]) -> Sample {
         let [a, b, c] = counts;
         let text = format!(
             "roost_devices 7\nroost_fsync_seconds_bucket{{le=\"0.001\"}} {a}\n\
              roost_fsync_seconds_bucket{{le=\"0.002\"}} {b}\nroost_fsync_seconds_bucket{{le=\"+Inf\"}} {c}\n"
         );
-        Figures::read(text.as_bytes())
+        Sample::read(text.as_bytes())
     }
 
     #[test]
-    fn what_happened_lately_is_the_difference_of_two_looks() {
-        let (before, now) = (told([10, 20, 20]), told([19, 120, 120]));
+    fn recent_activity_is_the_difference_of_two_samples() {
+        let (before, now) = (sample_with([10, 20, 20]), sample_with([19, 120, 120]));
         let lately = now.since(&before);
         assert_eq!(lately.synced.count(), 100);
         assert_eq!(
             (lately.synced.within(0.05), lately.synced.within(0.99)),
             (Some(0.001), Some(0.002))
         );
-        // A node that was started again began anew.
-        assert_eq!(told([1, 2, 2]).since(&now).synced.count(), 2);
+        // A restart resets a node's counters.
+        assert_eq!(sample_with([1, 2, 2]).since(&now).synced.count(), 2);
         let mut both = lately.clone();
         both.add(&lately);
-        assert_eq!((both.synced.count(), told([0; 3]).synced.within(0.5)), (200, None));
+        assert_eq!((both.synced.count(), sample_with([0; 3]).synced.within(0.5)), (200, None));
         assert_eq!(now.devices, Some(7.0));
     }
 }

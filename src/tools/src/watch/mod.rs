@@ -15,48 +15,48 @@ use roost_api::health::METRICS_PATH;
 use roost_cluster::host;
 use tokio::time::Instant;
 
-use self::figures::Figures;
+use self::figures::Sample;
 use super::access::Access;
 use super::api::Api;
 use super::survey::{Answer, ask_all};
 
 /// Refresh interval.
-const EVERY: Duration = Duration::from_secs(2);
+const INTERVAL: Duration = Duration::from_secs(2);
 /// Scrape timeout.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// Samples in the chart.
-const REMEMBERED: usize = 120;
+const CHART_SAMPLES: usize = 120;
 
 /// The dashboard's data.
 #[derive(Default)]
-struct Picture {
+struct Dashboard {
     answers: Vec<Answer>,
-    /// What each node's `/metrics` say, in the order of the answers.
-    figures: Vec<Figures>,
+    /// Each node's `/metrics` sample, in the order of the responses.
+    figures: Vec<Sample>,
     /// The change since the previous sample, summed over all nodes.
-    lately: Figures,
+    delta: Sample,
     /// Stored changes a second, the newest last.
     rates: VecDeque<u64>,
 }
 
-impl Picture {
+impl Dashboard {
     /// Adds a sample, taken `since` after the last.
-    fn look(&mut self, answers: Vec<Answer>, figures: Vec<Figures>, since: Duration) {
+    fn add_sample(&mut self, answers: Vec<Answer>, figures: Vec<Sample>, since: Duration) {
         let is_first = self.figures.is_empty();
-        let mut lately = Figures::default();
+        let mut lately = Sample::default();
         for (answer, now) in answers.iter().zip(&figures) {
             let known = self.answers.iter().position(|known| known.address == answer.address);
             // A new node counts from the next sample on.
-            if let Some(before) = known.and_then(|place| self.figures.get(place)) {
+            if let Some(before) = known.and_then(|index| self.figures.get(index)) {
                 lately.add(&now.since(before));
             }
         }
         if !is_first {
             let rate = lately.acknowledged.count() as f64 / since.as_secs_f64().max(0.001);
             self.rates.push_back(rate.round() as u64);
-            self.rates.drain(..self.rates.len().saturating_sub(REMEMBERED));
+            self.rates.drain(..self.rates.len().saturating_sub(CHART_SAMPLES));
         }
-        (self.answers, self.figures, self.lately) = (answers, figures, lately);
+        (self.answers, self.figures, self.delta) = (answers, figures, lately);
     }
 }
 
@@ -69,18 +69,18 @@ pub(crate) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Resu
     let first = ask_all(addresses.clone(), access).await?;
     let mut terminal = ratatui::try_init().context("the terminal can't be used")?;
     let watched = async {
-        let mut picture = Picture::default();
-        let (mut answers, mut looked) = (first, Instant::now());
+        let mut dashboard = Dashboard::default();
+        let (mut answers, mut sampled_at) = (first, Instant::now());
         loop {
-            let figures = ask_figures(&answers, access).await?;
-            picture.look(answers, figures, looked.elapsed());
-            looked = Instant::now();
+            let figures = fetch_sample(&answers, access).await?;
+            dashboard.add_sample(answers, figures, sampled_at.elapsed());
+            sampled_at = Instant::now();
             loop {
-                terminal.draw(|frame| screen::draw(frame, &picture))?;
-                match host::apart(move || key(looked + EVERY)).await?? {
-                    Wish::End => return Ok(()),
-                    Wish::Draw => {}
-                    Wish::Look => break,
+                terminal.draw(|frame| screen::draw(frame, &dashboard))?;
+                match host::run_blocking(move || key(sampled_at + INTERVAL)).await?? {
+                    Action::End => return Ok(()),
+                    Action::Draw => {}
+                    Action::Refresh => break,
                 }
             }
             answers = ask_all(addresses.clone(), access).await?;
@@ -91,44 +91,44 @@ pub(crate) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Resu
     ended
 }
 
-/// What to do next.
-enum Wish {
+/// The dashboard's next action.
+enum Action {
     End,
     /// The terminal was resized.
     Draw,
     /// The next refresh is due.
-    Look,
+    Refresh,
 }
 
 /// Waits for a key or the next refresh.
-fn key(until: Instant) -> std::io::Result<Wish> {
+fn key(until: Instant) -> std::io::Result<Action> {
     while event::poll(until.saturating_duration_since(Instant::now()))? {
         match event::read()? {
             Event::Key(KeyEvent { code: KeyCode::Char('q') | KeyCode::Esc, .. }) => {
-                return Ok(Wish::End);
+                return Ok(Action::End);
             }
             Event::Key(KeyEvent { code: KeyCode::Char('c'), modifiers, .. })
                 if modifiers.contains(KeyModifiers::CONTROL) =>
             {
-                return Ok(Wish::End);
+                return Ok(Action::End);
             }
-            Event::Resize(..) => return Ok(Wish::Draw),
+            Event::Resize(..) => return Ok(Action::Draw),
             _ => {}
         }
     }
-    Ok(Wish::Look)
+    Ok(Action::Refresh)
 }
 
 /// Asks each node that answers for its `/metrics`.
-async fn ask_figures(answers: &[Answer], access: &Access) -> anyhow::Result<Vec<Figures>> {
+async fn fetch_sample(answers: &[Answer], access: &Access) -> anyhow::Result<Vec<Sample>> {
     let asked = answers.iter().map(|answer| async {
         if answer.status.is_none() {
-            return Ok(Figures::default());
+            return Ok(Sample::default());
         }
         let api = Api::new(std::slice::from_ref(&answer.address), access)?;
-        let told = api.call(0, Method::GET, METRICS_PATH, None, Instant::now() + TIMEOUT).await;
-        // One that is too busy to tell shows none.
-        Ok(told.map_or_else(|_| Figures::default(), |told| Figures::read(&told.body)))
+        let output = api.call(0, Method::GET, METRICS_PATH, None, Instant::now() + TIMEOUT).await;
+        // A node that is too busy to respond has an empty sample.
+        Ok(output.map_or_else(|_| Sample::default(), |output| Sample::read(&output.body)))
     });
     join_all(asked).await.into_iter().collect()
 }

@@ -8,10 +8,10 @@ use ratatui::style::{Color, Style, Stylize as _};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Block, Cell, Paragraph, Row, Sparkline, Table, Wrap};
 
-use super::Picture;
-use super::figures::Figures;
+use super::Dashboard;
+use super::figures::Sample;
 use crate::output::{name, number};
-use crate::status::{notices, room, statuses, troubles, unhealthy};
+use crate::status::{disk_usage, notices, problems, statuses, unhealthy};
 use crate::survey::Answer;
 
 /// The table's columns, with their widths.
@@ -28,11 +28,11 @@ const COLUMNS: [(&str, u16); 10] = [
     ("build", 20),
 ];
 
-pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
-    let mut troubles = troubles(&picture.answers);
-    let urgent = troubles.len() + unhealthy(&picture.answers);
-    troubles.extend(notices(&picture.answers));
-    let nodes = u16::try_from(picture.answers.len()).unwrap_or(u16::MAX);
+pub(super) fn draw(frame: &mut Frame<'_>, dashboard: &Dashboard) {
+    let mut troubles = problems(&dashboard.answers);
+    let urgent = troubles.len() + unhealthy(&dashboard.answers);
+    troubles.extend(notices(&dashboard.answers));
+    let nodes = u16::try_from(dashboard.answers.len()).unwrap_or(u16::MAX);
     let [head, table, curve, help, foot] = Layout::vertical([
         Constraint::Length(2),
         Constraint::Length(nodes.saturating_add(3)),
@@ -47,14 +47,14 @@ pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
         0 => " See the warnings ".black().on_yellow(),
         _ => " Needs attention ".white().on_red(),
     };
-    let heading = Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), held(picture)]);
+    let heading = Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), held(dashboard)]);
     frame.render_widget(heading, head);
-    draw_nodes(frame, table, picture);
-    draw_curve(frame, curve, picture);
+    draw_nodes(frame, table, dashboard);
+    draw_curve(frame, curve, dashboard);
 
-    let lines = troubles.iter().flat_map(|trouble| {
-        let what = name(&trouble.what).into_owned();
-        [Line::from(what.red()), Line::from(format!("  → {}", name(&trouble.to_do)))]
+    let lines = troubles.iter().flat_map(|problem| {
+        let what = name(&problem.what).into_owned();
+        [Line::from(what.red()), Line::from(format!("  → {}", name(&problem.remedy)))]
     });
     let lines = match troubles.is_empty() {
         true => vec![Line::from("Nothing: all nodes answer, serve, and have the same state.")],
@@ -66,25 +66,25 @@ pub(super) fn draw(frame: &mut Frame<'_>, picture: &Picture) {
 }
 
 /// Stored totals, from the node that has the most.
-fn held(picture: &Picture) -> Span<'static> {
-    let newest = statuses(&picture.answers).max_by_key(|status| status.applied);
+fn held(dashboard: &Dashboard) -> Span<'static> {
+    let newest = statuses(&dashboard.answers).max_by_key(|status| status.applied);
     let Some(status) = newest else { return Span::default() };
-    let devices: f64 = picture.figures.iter().filter_map(|figures| figures.devices).sum();
+    let devices: f64 = dashboard.figures.iter().filter_map(|figures| figures.devices).sum();
     let counts = &status.counts;
     let [users, messages, online] = [counts.users, counts.messages, devices as u64].map(number);
     Span::raw(format!("{users} users, {online} devices connected, {messages} messages"))
 }
 
-fn draw_nodes(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
-    let newest = statuses(&picture.answers).filter_map(|status| status.last_log).max();
-    let rows = picture.answers.iter().zip(&picture.figures);
+fn draw_nodes(frame: &mut Frame<'_>, area: Rect, dashboard: &Dashboard) {
+    let newest = statuses(&dashboard.answers).filter_map(|status| status.last_log).max();
+    let rows = dashboard.answers.iter().zip(&dashboard.figures);
     let rows = rows.map(|(answer, figures)| row(answer, figures, newest.unwrap_or(0)));
     let header = Row::new(COLUMNS.map(|(title, _)| title)).bold();
     let table = Table::new(rows, COLUMNS.map(|(_, width)| Constraint::Max(width)));
     frame.render_widget(table.header(header).block(Block::bordered().title(" Nodes ")), area);
 }
 
-fn row(answer: &Answer, figures: &Figures, newest: u64) -> Row<'static> {
+fn row(answer: &Answer, figures: &Sample, newest: u64) -> Row<'static> {
     let id = answer.node().map_or_else(|| "-".to_owned(), |node| node.to_string());
     let address = name(&answer.address).into_owned();
     let Some(status) = &answer.status else {
@@ -92,13 +92,12 @@ fn row(answer: &Answer, figures: &Figures, newest: u64) -> Row<'static> {
         return Row::new([id, address, silent.to_owned()]).red();
     };
     let behind = newest.saturating_sub(status.applied.unwrap_or(0));
-    let disk = status.room.map_or_else(String::new, |room| {
-        format!("{} %", room.used.saturating_mul(100) / room.most.max(1))
+    let disk = status.room.map_or_else(String::new, |space| {
+        format!("{} %", space.used.saturating_mul(100) / space.most.max(1))
     });
     let memory =
         figures.memory.map_or_else(String::new, |bytes| format!("{:.0} MiB", bytes / 1048576.0));
-    let files =
-        figures.files.map_or_else(String::new, |(open, most)| format!("{open:.0}/{most:.0}"));
+    let files = figures.files.map_or_else(String::new, |(open, max)| format!("{open:.0}/{max:.0}"));
     // As the others see it, in seconds: the one that differs most from anybody.
     let ahead =
         status.peers.values().filter_map(|peer| peer.clock_ahead_ms).max_by_key(|ms| ms.abs());
@@ -111,8 +110,8 @@ fn row(answer: &Answer, figures: &Figures, newest: u64) -> Row<'static> {
         Cell::from(text).style(if is_bad { Style::new().fg(Color::Red) } else { Style::new() })
     };
     let role = name(&status.role).into_owned();
-    let scarce = room(status).is_some_and(|room| room.is_scarce());
-    let crowded = figures.files.is_some_and(|(open, most)| open > most * 0.9);
+    let scarce = disk_usage(status).is_some_and(|space| space.is_scarce());
+    let crowded = figures.files.is_some_and(|(open, max)| open > max * 0.9);
     Row::new([
         id.into(),
         address.into(),
@@ -127,14 +126,14 @@ fn row(answer: &Answer, figures: &Figures, newest: u64) -> Row<'static> {
     ])
 }
 
-fn draw_curve(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
-    let rate = picture.rates.back().copied().unwrap_or(0);
+fn draw_curve(frame: &mut Frame<'_>, area: Rect, dashboard: &Dashboard) {
+    let rate = dashboard.rates.back().copied().unwrap_or(0);
     let time = |seconds: Option<f64>| match seconds {
         None => "-".to_owned(),
         Some(seconds) if seconds.is_infinite() => "over 8 s".to_owned(),
         Some(seconds) => format!("{:.1?}", Duration::from_secs_f64(seconds)),
     };
-    let Figures { acknowledged, synced, .. } = &picture.lately;
+    let Sample { acknowledged, synced, .. } = &dashboard.delta;
     let title = format!(
         " {} changes a second, half acknowledged within {}, 99 % within {}; 99 % of fsyncs take {} ",
         number(rate),
@@ -144,7 +143,7 @@ fn draw_curve(frame: &mut Frame<'_>, area: Rect, picture: &Picture) {
     );
     let block = Block::bordered().title(title);
     let width = usize::from(area.width.saturating_sub(2));
-    let shown = picture.rates.iter().skip(picture.rates.len().saturating_sub(width)).copied();
+    let shown = dashboard.rates.iter().skip(dashboard.rates.len().saturating_sub(width)).copied();
     frame.render_widget(Sparkline::default().data(shown).block(block).cyan(), area);
 }
 
@@ -157,16 +156,16 @@ mod tests {
     use crate::survey::tests::{answer, silence};
 
     fn shown(answers: Vec<Answer>) -> String {
-        let mut picture = Picture::default();
-        let figures = vec![Figures::default(); answers.len()];
-        picture.look(answers, figures, Duration::from_secs(1));
+        let mut dashboard = Dashboard::default();
+        let figures = vec![Sample::default(); answers.len()];
+        dashboard.add_sample(answers, figures, Duration::from_secs(1));
         let mut terminal = Terminal::new(TestBackend::new(130, 24)).unwrap();
-        terminal.draw(|frame| draw(frame, &picture)).unwrap();
+        terminal.draw(|frame| draw(frame, &dashboard)).unwrap();
         terminal.backend().to_string()
     }
 
     #[test]
-    fn one_look_says_whether_all_is_well_and_what_to_do() {
+    fn the_screen_shows_health_and_remedies() {
         let members = ["a:1", "a:2", "a:3"];
         let three = || [1, 2, 3].map(|node| answer(members[node as usize - 1], node, members));
         let well = shown(three().into());

@@ -28,7 +28,7 @@ pub(super) enum Period {
     Finished,
 }
 
-/// What a run counted. Only `messages` and `deliveries` include what happened outside the measured time.
+/// A run's counters. Only `messages` and `deliveries` include what happened outside the measured time.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Counts {
     pub(super) messages: u64,
@@ -70,7 +70,7 @@ struct State {
     counts: Counts,
 }
 
-/// What all devices of a run share.
+/// State shared by a run's devices.
 #[derive(Debug)]
 pub(super) struct Ledger {
     pub(super) plan: Plan,

@@ -30,10 +30,10 @@ pub const SDK_ACK_DELAY: Duration = Duration::from_secs(1);
 const GROUP_SENDERS: usize = 4;
 /// How long the last messages, and then the last acknowledgements, may take.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
-/// Between two checks for the last messages.
+/// Poll interval while waiting for the last messages.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Who writes to whom, and how fast. Users are numbered from 0, and each has one device online.
+/// A delivery workload. Users are numbered from 0, and each has one device online.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Plan {
@@ -146,7 +146,7 @@ pub async fn run<D: Device, C>(
     let schedule = async {
         sleep(plan.warmup).await;
         let first = probe().await;
-        let began = Instant::now();
+        let started = Instant::now();
         ledger.enter(Period::Measuring);
         sleep(plan.measured).await;
         ledger.enter(Period::Draining);
@@ -156,7 +156,7 @@ pub async fn run<D: Device, C>(
             ensure!(ended.elapsed() < DRAIN_TIMEOUT, "{missing} deliveries did not arrive");
             sleep(DRAIN_INTERVAL).await;
         }
-        Ok(((ended - began).as_secs_f64(), (first, last)))
+        Ok(((ended - started).as_secs_f64(), (first, last)))
     };
     let (seconds, probes) = tokio::select! {
         measured = schedule => measured?,
