@@ -21,7 +21,7 @@ pub use self::answer::Answer;
 pub enum Stage {
     /// The request is about to leave.
     Invoke,
-    /// It was carried out, as the answer says.
+    /// The operation succeeded.
     Ok,
     /// It had no effect, and never will.
     Fail,
@@ -88,7 +88,7 @@ pub enum Op {
         /// Or the other user.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         to: Option<String>,
-        /// For how long it is to be shown, in milliseconds; for ever if none.
+        /// The message's lifetime in milliseconds; `None` is unlimited.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         ttl_ms: Option<u64>,
         /// Its other fields, if it has any.

@@ -104,7 +104,7 @@ pub(crate) struct Index<'h> {
     /// Conversation → sequence → its first observation, in a queue or a history.
     pub(crate) conversations: HashMap<&'h str, BTreeMap<u64, (&'h Message, usize)>>,
     /// Queue and message → its sequence when first observed.
-    pub(crate) places: HashMap<(&'h str, Position<'h>), (u64, usize)>,
+    pub(crate) queue_seqs: HashMap<(&'h str, Position<'h>), (u64, usize)>,
     /// Message → every acknowledged or observed position, with its time and event. Several are allowed if the
     /// deduplication window expired between them.
     pub(crate) positions: HashMap<Key<'h>, BTreeMap<Position<'h>, (u64, usize)>>,
@@ -131,16 +131,16 @@ impl<'h> Index<'h> {
             index.receivers.take(&index.calls[at]);
         }
         index.seen.sort_by_key(|seen| seen.event);
-        index.first_sights();
-        index.note_stored();
-        index.bounds = Bounds::new(&index.calls, &index.places);
+        index.index_first_observations();
+        index.record_stored();
+        index.bounds = Bounds::new(&index.calls, &index.queue_seqs);
         index
     }
 
     /// Brings each call's events together.
     fn pair(&mut self) {
         let mut open: HashMap<u64, usize> = HashMap::new();
-        for (place, event) in self.events.iter().enumerate() {
+        for (index, event) in self.events.iter().enumerate() {
             if let Some(op) = &event.op {
                 open.insert(event.call, self.calls.len());
                 let done = event.stage != Stage::Invoke;
@@ -149,15 +149,15 @@ impl<'h> Index<'h> {
                     process: event.process,
                     node: event.node,
                     op,
-                    begin: place,
-                    end: done.then_some(place),
+                    begin: index,
+                    end: done.then_some(index),
                     stage: if done { event.stage } else { Stage::Unknown },
                     answer: event.answer.as_ref(),
                     error: event.error.as_deref(),
                 });
             } else if let Some(&at) = open.get(&event.call) {
                 let call = &mut self.calls[at];
-                call.end = Some(place);
+                call.end = Some(index);
                 call.stage = event.stage;
                 call.answer = event.answer.as_ref();
                 call.error = event.error.as_deref();
@@ -239,7 +239,7 @@ impl<'h> Index<'h> {
         group.changes.extend(users.iter().map(|user| Change { user, joins, begin, end }));
     }
 
-    fn first_sights(&mut self) {
+    fn index_first_observations(&mut self) {
         for seen in &self.seen {
             for item in seen.items {
                 let queue = self.queues.entry(seen.user).or_default();
@@ -253,7 +253,9 @@ impl<'h> Index<'h> {
                     messages.entry(message.seq).or_insert((message, seen.event));
                     let position = (conversation, message.seq);
                     if message_of(item).is_some() {
-                        self.places.entry((seen.user, position)).or_insert((item.seq, seen.event));
+                        self.queue_seqs
+                            .entry((seen.user, position))
+                            .or_insert((item.seq, seen.event));
                     }
                     let key = self.key(conversation, message);
                     let positions = self.positions.entry(key).or_default();
@@ -273,7 +275,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    fn note_stored(&mut self) {
+    fn record_stored(&mut self) {
         for (&key, positions) in &self.positions {
             let Some(attempts) = self.attempts.get(&key) else { continue };
             let calls = attempts.calls.iter().map(|&at| &self.calls[at]);

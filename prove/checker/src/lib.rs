@@ -1,15 +1,12 @@
-//! Says which of Roost's promises a history of calls breaks.
+//! Checks a history of client calls against Roost's promises.
 //!
-//! A history is what clients saw: each call when it was made, and how it ended, with times and
-//! nodes, as JSON lines. The checker knows the client protocol and nothing of the server: whoever
-//! records such a history, of one process or of a real cluster, can have it checked.
+//! A history records each call's invocation and completion, with times and nodes, as JSON lines. The checker knows only
+//! the client protocol, so it works for simulated and real clusters alike.
 //!
-//! Every promise has a file of its own under `promises/`, with the anomalies' names that Jepsen's
-//! `kafka`, `queue` and `set-full` workloads use for the same thing. A call that timed out is
-//! *unknown*: it may have taken effect, now or later, or never; no check assumes which. Work grows
-//! with the history's length (sorting aside): sequences that the server assigns make it enough to
-//! look at each observation once. Only the small registers, a device's cursor and a dedup key, are
-//! searched for a linear order ([`registers`]).
+//! Each promise has a file under `promises/`, and uses the anomaly names of Jepsen's `kafka`, `queue` and `set-full`
+//! workloads. A call that timed out is *unknown*: it may take effect at any time, or never. Apart from sorting, checking
+//! is linear in the history's length, thanks to server-assigned sequences. Only device cursors and dedup keys need a
+//! linearizability search ([`registers`]).
 //!
 //! Reading order: [`history`], `recording`, [`report`], `index`, `promises`, [`linear`], [`registers`], [`svg`].
 

@@ -20,7 +20,7 @@ pub trait Register {
     fn step(&self, state: &Self::State, call: &Self::Call) -> Option<Self::State>;
 }
 
-/// A call and when it was under way.
+/// A call with its invocation and completion times.
 #[derive(Debug, Clone, Copy)]
 pub struct Timed<C> {
     /// The event index of its invocation.
@@ -83,10 +83,10 @@ impl Done {
         self.below + self.above.len()
     }
 
-    fn with(&self, place: usize) -> Self {
+    fn with(&self, index: usize) -> Self {
         let mut done = self.clone();
-        let at = done.above.partition_point(|&other| other < place);
-        done.above.insert(at, place);
+        let at = done.above.partition_point(|&other| other < index);
+        done.above.insert(at, index);
         while done.above.first() == Some(&done.below) {
             done.above.remove(0);
             done.below += 1;
@@ -94,8 +94,8 @@ impl Done {
         done
     }
 
-    fn has(&self, place: usize) -> bool {
-        place < self.below || self.above.binary_search(&place).is_ok()
+    fn has(&self, index: usize) -> bool {
+        index < self.below || self.above.binary_search(&index).is_ok()
     }
 }
 
@@ -119,22 +119,22 @@ impl<R: Register> Search<'_, R> {
         // A call invoked after another has completed cannot precede it.
         let mut first_end = usize::MAX;
         let mut next = Vec::new();
-        for place in done.below..self.order.len() {
-            let call = &self.calls[self.order[place]];
+        for index in done.below..self.order.len() {
+            let call = &self.calls[self.order[index]];
             if call.begin > first_end {
                 break;
             }
-            if done.has(place) {
+            if done.has(index) {
                 continue;
             }
             first_end = first_end.min(call.end.unwrap_or(usize::MAX));
-            next.push(place);
+            next.push(index);
         }
         // The first to begin is tried first: it is on top of the stack.
-        for place in next.into_iter().rev() {
-            let call = &self.calls[self.order[place]];
+        for index in next.into_iter().rev() {
+            let call = &self.calls[self.order[index]];
             let Some(state) = self.register.step(state, &call.call) else { continue };
-            let done = done.with(place);
+            let done = done.with(index);
             if self.tried.insert((done.clone(), state.clone())) {
                 stack.push((done, state, known_done + usize::from(call.end.is_some())));
             }
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_that_grows_too_large_says_so() {
+    fn a_search_that_grows_too_large_reports_it() {
         let mut calls: Vec<_> = (0..12).map(|n| (n, None, Do::Write(n as u8))).collect();
         calls.push((20, Some(21), Do::Read(99)));
         let calls: Vec<_> =

@@ -1,5 +1,4 @@
-//! The registers that are small enough to search for a linear order: a device's cursor and a dedup
-//! key. (Read markers will be a third; the server does not have them yet.)
+//! Linearizability checks of two small registers: a device's cursor and a dedup key.
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
@@ -10,7 +9,7 @@ use crate::linear::{Found, Register, Timed, search};
 use crate::report::Report;
 
 /// Maximum configurations that a search visits.
-const MOST_CONFIGURATIONS: usize = 50_000;
+const MAX_CONFIGURATIONS: usize = 50_000;
 
 /// A device's cursor: acknowledging moves it to the maximum; connecting reads it.
 struct Cursor;
@@ -40,8 +39,7 @@ impl Register for Cursor {
     }
 }
 
-/// A dedup key, of calls that borrow from a history: the first body that is stored under it stays,
-/// at one place.
+/// A dedup key as a register: the first body stored under it stays, at one position.
 struct DedupKey<'h>(PhantomData<&'h str>);
 
 #[derive(Debug, Clone)]
@@ -53,7 +51,7 @@ struct DedupCall<'h> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum DedupAnswer<'h> {
     Unknown,
-    Stored { place: (&'h str, u64), duplicate: bool },
+    Stored { position: (&'h str, u64), duplicate: bool },
     Reused,
 }
 
@@ -72,12 +70,12 @@ impl<'h> Register for DedupKey<'h> {
         match (&call.answer, state) {
             (DedupAnswer::Unknown, None) => Some(Some((call.body, None))),
             (DedupAnswer::Unknown, stored) => Some(*stored),
-            (DedupAnswer::Stored { place, duplicate: false }, None) => {
-                Some(Some((call.body, Some(*place))))
+            (DedupAnswer::Stored { position, duplicate: false }, None) => {
+                Some(Some((call.body, Some(*position))))
             }
-            (DedupAnswer::Stored { place, duplicate: true }, Some((body, known))) => {
-                let same = *body == call.body && known.is_none_or(|known| known == *place);
-                same.then_some(Some((*body, Some(*place))))
+            (DedupAnswer::Stored { position, duplicate: true }, Some((body, known))) => {
+                let same = *body == call.body && known.is_none_or(|known| known == *position);
+                same.then_some(Some((*body, Some(*position))))
             }
             (DedupAnswer::Stored { .. }, _) => None,
             (DedupAnswer::Reused, Some((body, _))) => (*body != call.body).then_some(*state),
@@ -115,7 +113,7 @@ fn cursors(index: &Index<'_>, report: &mut Report) {
     }
     devices.retain(|(user, device), _| !index.may_lose_cursor(user, device));
     for ((user, device), calls) in devices {
-        let found = search(&Cursor, &calls, MOST_CONFIGURATIONS);
+        let found = search(&Cursor, &calls, MAX_CONFIGURATIONS);
         say(report, 12, &format!("the cursor of {user}'s {device}"), found, &calls);
     }
 }
@@ -131,7 +129,10 @@ fn dedup_keys(index: &Index<'_>, report: &mut Report) {
                 let Op::Send { body, .. } = call.op else { return None };
                 let answer = match (call.stage, call.answer) {
                     (Stage::Ok, Some(Answer::Sent { conversation, seq, duplicate, .. })) => {
-                        DedupAnswer::Stored { place: (conversation, *seq), duplicate: *duplicate }
+                        DedupAnswer::Stored {
+                            position: (conversation, *seq),
+                            duplicate: *duplicate,
+                        }
                     }
                     (Stage::Fail, _) if call.error == Some("client_id_reused") => {
                         DedupAnswer::Reused
@@ -142,7 +143,7 @@ fn dedup_keys(index: &Index<'_>, report: &mut Report) {
                 Some(timed(call, DedupCall { body, answer }))
             })
             .collect();
-        let found = search(&DedupKey(PhantomData), &calls, MOST_CONFIGURATIONS);
+        let found = search(&DedupKey(PhantomData), &calls, MAX_CONFIGURATIONS);
         say(report, 5, &format!("the dedup key of {}'s send {}", key.0, key.1), found, &calls);
     }
 }

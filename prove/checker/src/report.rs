@@ -7,7 +7,7 @@ use crate::history::{Event, History, Op, Stage};
 use crate::index::Index;
 
 /// Violations that are kept of each kind; the others are counted.
-const KEPT_OF_A_KIND: usize = 5;
+const MAX_PER_KIND: usize = 5;
 
 /// The result of checking a history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -73,7 +73,7 @@ impl Report {
     ) {
         let count = self.counts.entry((promise, anomaly)).or_default();
         *count += 1;
-        if *count <= KEPT_OF_A_KIND {
+        if *count <= MAX_PER_KIND {
             let mut events = events.to_vec();
             events.sort_unstable();
             events.dedup();
@@ -119,9 +119,9 @@ impl Report {
         for violation in &self.violations {
             let _ = writeln!(out, "\npromise {}: {}", violation.promise, violation.anomaly);
             let _ = writeln!(out, "  {}", violation.what);
-            for &place in &violation.events {
-                if let Some(event) = history.events.get(place) {
-                    let _ = writeln!(out, "  #{place} {}", describe(event));
+            for &index in &violation.events {
+                if let Some(event) = history.events.get(index) {
+                    let _ = writeln!(out, "  #{index} {}", describe(event));
                 }
             }
         }
@@ -177,7 +177,7 @@ impl Op {
 
 /// An event in a line, cut where it is long.
 pub fn describe(event: &Event) -> String {
-    const LONGEST: usize = 300;
+    const MAX_LENGTH: usize = 300;
     let mut text = format!(
         "{:.6} s process {} node {} call {} {:?}",
         event.time_ns as f64 / 1e9,
@@ -193,8 +193,8 @@ pub fn describe(event: &Event) -> String {
     ];
     for part in parts.into_iter().flatten() {
         text.push(' ');
-        text.extend(part.chars().take(LONGEST));
-        if part.chars().count() > LONGEST {
+        text.extend(part.chars().take(MAX_LENGTH));
+        if part.chars().count() > MAX_LENGTH {
             text.push('…');
         }
     }

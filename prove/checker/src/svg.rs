@@ -1,4 +1,4 @@
-//! A violation as a picture: a lane for each process, a bar for each call, faults behind them.
+//! Draws a violation as an SVG timeline: a lane per process, a bar per call, and faults in the background.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
@@ -104,14 +104,14 @@ fn draw_bar(out: &mut String, bar: &Bar<'_>, top: f64, x: &impl Fn(u64) -> f64) 
 
 /// The calls that the violation's events belong to, each once.
 fn bars<'h>(history: &'h History, violation: &Violation) -> Vec<Bar<'h>> {
-    let wanted: Vec<u64> = violation
+    let requested: Vec<u64> = violation
         .events
         .iter()
-        .filter_map(|&place| history.events.get(place))
+        .filter_map(|&index| history.events.get(index))
         .map(|event| event.call)
         .collect();
     let mut bars: BTreeMap<u64, Bar<'_>> = BTreeMap::new();
-    for event in history.events.iter().filter(|event| wanted.contains(&event.call)) {
+    for event in history.events.iter().filter(|event| requested.contains(&event.call)) {
         if let Some(op) = &event.op {
             let done = event.stage != Stage::Invoke;
             let bar = Bar {
@@ -133,7 +133,7 @@ fn bars<'h>(history: &'h History, violation: &Violation) -> Vec<Bar<'h>> {
     bars.into_values().collect()
 }
 
-/// What a call says, without braces and quotes.
+/// Formats a call without braces and quotes.
 fn detail(event: &Event) -> String {
     let value = match (&event.op, &event.answer, &event.error) {
         (Some(op), None, _) => serde_json::to_string(op),

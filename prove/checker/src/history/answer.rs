@@ -56,7 +56,7 @@ pub enum Answer {
         tail: u64,
         /// The device's cursor.
         cursor: u64,
-        /// Whether the pushes go on where the client was.
+        /// Whether pushes resume at the client's position.
         resumed: bool,
         /// The index that the node had applied.
         applied: u64,
@@ -80,7 +80,7 @@ pub enum Answer {
     },
     /// To `piece`.
     Text {
-        /// Where it begins in the whole text, in bytes.
+        /// The byte offset in the whole text.
         offset: u64,
         /// The text.
         body: String,

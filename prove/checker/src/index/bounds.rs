@@ -9,7 +9,7 @@ use crate::history::{Answer, Op};
 #[derive(Debug, Default)]
 pub(crate) struct Bounds<'h> {
     /// Queue and conversation → a message's sequence → its item's.
-    places: HashMap<(&'h str, &'h str), BTreeMap<u64, u64>>,
+    queue_seqs: HashMap<(&'h str, &'h str), BTreeMap<u64, u64>>,
     /// Queue → event → the highest tail that was seen up to there.
     reached: HashMap<&'h str, Vec<(usize, u64)>>,
     /// Queue → applied index → the lowest tail that was seen from there on.
@@ -19,11 +19,11 @@ pub(crate) struct Bounds<'h> {
 impl<'h> Bounds<'h> {
     pub(crate) fn new(
         calls: &[Call<'h>],
-        places: &HashMap<(&'h str, Position<'h>), (u64, usize)>,
+        seqs: &HashMap<(&'h str, Position<'h>), (u64, usize)>,
     ) -> Self {
         let mut bounds = Self::default();
-        for (&(user, (conversation, seq)), &(place, _)) in places {
-            bounds.places.entry((user, conversation)).or_default().insert(seq, place);
+        for (&(user, (conversation, seq)), &(position, _)) in seqs {
+            bounds.queue_seqs.entry((user, conversation)).or_default().insert(seq, position);
         }
         for call in calls {
             if let (
@@ -56,17 +56,17 @@ impl<'h> Bounds<'h> {
 
 impl<'h> Index<'h> {
     /// The lowest sequence that a message can have in a user's queue.
-    pub(crate) fn lowest_place(&self, user: &'h str, position: Position<'h>) -> u64 {
+    pub(crate) fn min_queue_seq(&self, user: &'h str, position: Position<'h>) -> u64 {
         let begin = self.stored.get(&position).map_or(0, |stored| stored.begin);
         let tails = self.bounds.reached.get(user).map_or(&[][..], Vec::as_slice);
         let tail = tails[..tails.partition_point(|(event, _)| *event < begin)].last();
-        let places = self.bounds.places.get(&(user, position.0));
-        let before = places.and_then(|places| places.range(..position.1).next_back());
-        tail.map(|(_, tail)| *tail).max(before.map(|(_, place)| *place)).unwrap_or(0) + 1
+        let seqs = self.bounds.queue_seqs.get(&(user, position.0));
+        let before = seqs.and_then(|seqs| seqs.range(..position.1).next_back());
+        tail.map(|(_, tail)| *tail).max(before.map(|(_, cursor)| *cursor)).unwrap_or(0) + 1
     }
 
     /// The highest one, for a message that shows from this applied index on; none if nothing that was read bounds it.
-    pub(crate) fn highest_place(
+    pub(crate) fn max_queue_seq(
         &self,
         user: &'h str,
         position: Position<'h>,
@@ -75,8 +75,8 @@ impl<'h> Index<'h> {
         let tails = self.bounds.applied.get(user).map_or(&[][..], Vec::as_slice);
         let tail = tails.get(tails.partition_point(|(at, _)| *at < applied));
         let tail = tail.filter(|_| applied > 0).map(|(_, tail)| *tail);
-        let places = self.bounds.places.get(&(user, position.0));
-        let after = places.and_then(|places| places.range(position.1..).next());
-        tail.into_iter().chain(after.map(|(_, place)| place.saturating_sub(1))).min()
+        let seqs = self.bounds.queue_seqs.get(&(user, position.0));
+        let after = seqs.and_then(|seqs| seqs.range(position.1..).next());
+        tail.into_iter().chain(after.map(|(_, cursor)| cursor.saturating_sub(1))).min()
     }
 }

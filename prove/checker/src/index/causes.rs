@@ -1,4 +1,4 @@
-//! Whether something in the history explains that a message is gone.
+//! Finds a legitimate cause in the history for a missing message.
 //!
 //! A cause counts from the moment at which its call began, so a stale read needs none that a fresh one would not.
 
@@ -8,7 +8,7 @@ use super::changes::Effect;
 use super::delivery::Awaited;
 use super::{Index, Position, Stored};
 
-/// How long a conversation that keeps messages until they are delivered keeps them at most, in milliseconds.
+/// The upper bound of until-delivered retention, in milliseconds.
 const UNDELIVERED_MS: u64 = 30 * 24 * 3_600_000;
 
 /// An observation that a message is missing.
@@ -18,12 +18,12 @@ pub(crate) struct Miss<'h> {
     pub(crate) event: usize,
     /// `None` for the feed.
     pub(crate) reader: Option<&'h str>,
-    pub(crate) place: Place,
+    pub(crate) location: Location,
 }
 
-/// Where a message is missed.
+/// The place from which a message is missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Location {
     /// In the reader's queue, at this sequence.
     Item(u64),
     /// Somewhere in a queue, or in the feed.
@@ -49,7 +49,7 @@ impl<'h> Index<'h> {
         reader: Option<&'h str>,
         event: usize,
     ) -> bool {
-        self.explain(position, Miss { event, reader, place: Place::Queue }).is_ok()
+        self.explain(position, Miss { event, reader, location: Location::Queue }).is_ok()
     }
 
     /// Looks for the cause of a missing message.
@@ -112,12 +112,12 @@ impl<'h> Index<'h> {
         let Some(reader) = miss.reader else { return false };
         let conversation = self.changes.conversations.get(position.0);
         let is_cleared =
-            miss.place == Place::History && self.may_be_cleared(position, reader, miss.event);
+            miss.location == Location::History && self.may_be_cleared(position, reader, miss.event);
         let hides_past =
             conversation.and_then(|changes| changes.hidden).is_some_and(|begin| begin < miss.event);
         // A former member's queue does not show what was edited since.
         let edits = self.changes.messages.get(&position).map(|changes| &changes.edits);
-        let is_edited = miss.place != Place::History
+        let is_edited = miss.location != Location::History
             && edits.into_iter().flatten().any(|edit| edit.effect.begin < miss.event);
         is_cleared
             || self.changes.may_be_deleted(reader, miss.event)

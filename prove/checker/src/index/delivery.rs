@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 
-use super::causes::{Miss, Place};
+use super::causes::{Location, Miss};
 use super::changes::Effect;
 use super::{Call, Index, Position, Stored};
 use crate::history::{Answer, Op, Stage};
 
 /// Devices that a user may have; with more, the least recently used one is removed.
-const MOST_DEVICES: usize = 64;
+const MAX_DEVICES: usize = 64;
 
 /// A recipient that had not received the message.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl fmt::Display for Awaited<'_> {
 struct Device {
     /// The event that says that it is registered.
     registered: Option<usize>,
-    /// When an acknowledgement began that went further than all before, and how far.
+    /// The start and sequence of each acknowledgement that set a new maximum.
     acks: Vec<(usize, u64)>,
 }
 
@@ -58,7 +58,7 @@ struct Webhook<'h> {
     set: Vec<(Option<&'h str>, Effect)>,
     removed: Vec<Effect>,
     /// When each message was first delivered to it.
-    told: HashMap<Position<'h>, usize>,
+    delivered_at: HashMap<Position<'h>, usize>,
 }
 
 /// The devices and webhooks of a history.
@@ -93,9 +93,9 @@ impl<'h> Receivers<'h> {
                 self.webhooks.entry(name).or_default().removed.push(effect);
             }
             (Op::Webhook { name }, Some(Answer::Heard { messages, .. })) => {
-                let told = &mut self.webhooks.entry(name).or_default().told;
+                let delivered_at = &mut self.webhooks.entry(name).or_default().delivered_at;
                 for (conversation, seq) in messages {
-                    told.entry((conversation, *seq)).or_insert(call.begin);
+                    delivered_at.entry((conversation, *seq)).or_insert(call.begin);
                 }
             }
             _ => {}
@@ -107,10 +107,10 @@ impl<'h> Index<'h> {
     /// Whether a device may have lost its cursor at some time.
     pub(crate) fn may_lose_cursor(&self, user: &str, device: &str) -> bool {
         self.changes.may_be_removed(user, device)
-            || self.receivers.devices.get(user).is_some_and(|all| all.len() > MOST_DEVICES)
+            || self.receivers.devices.get(user).is_some_and(|all| all.len() > MAX_DEVICES)
     }
 
-    /// Somebody who surely did not have a message yet when it was missed.
+    /// A recipient who certainly had not received a message when it went missing.
     pub(super) fn awaited(
         &self,
         position: Position<'h>,
@@ -120,11 +120,11 @@ impl<'h> Index<'h> {
         let span = (stored.begin, miss.event);
         let mut members = Vec::new();
         for user in self.recipients(stored.op, span) {
-            let known = self.places.get(&(user, position)).map(|(seq, _)| *seq);
-            let seq = match (known, miss.place) {
+            let known = self.queue_seqs.get(&(user, position)).map(|(seq, _)| *seq);
+            let seq = match (known, miss.location) {
                 (Some(seq), _) => seq,
-                (None, Place::Item(seq)) if miss.reader == Some(user) => seq,
-                _ => self.lowest_place(user, position),
+                (None, Location::Item(seq)) if miss.reader == Some(user) => seq,
+                _ => self.min_queue_seq(user, position),
             };
             if self.may_be_trimmed(user, seq, miss.event) {
                 continue;
@@ -143,7 +143,10 @@ impl<'h> Index<'h> {
             set.is_before(span.0)
                 && user.is_none_or(|user| members.contains(&user))
                 && !webhook.removed.iter().any(|one| one.may_be_within((set.begin, span.1)))
-                && webhook.told.get(&position).is_none_or(|told| *told > span.1)
+                && webhook
+                    .delivered_at
+                    .get(&position)
+                    .is_none_or(|delivered_at| *delivered_at > span.1)
         };
         let mut webhooks = self.receivers.webhooks.iter();
         webhooks.find(|(_, webhook)| waits(webhook)).map(|(name, _)| Awaited::Webhook(name))

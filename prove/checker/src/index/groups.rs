@@ -1,4 +1,4 @@
-//! The calls that decide who is a member of a group.
+//! Indexes the calls that change group membership.
 
 /// A change of a group's members that may have had an effect.
 #[derive(Debug)]

@@ -1,8 +1,7 @@
-//! Promise 9: at the ack, all recipients have it or none.
+//! Promise 9: once a send is acknowledged, all recipients have it; otherwise all or none do.
 //!
-//! *Partial fan-out*: at the last reading one recipient's queue has a message and another's has
-//! not, whatever became of its send; or a node that had applied the entry of an acknowledged send
-//! showed a recipient's queue without it.
+//! *Partial fan-out*: in the final read, only some recipients' queues have a message; or a node that had applied an
+//! acknowledged send showed a recipient's queue without it.
 
 use std::collections::HashMap;
 
@@ -38,9 +37,9 @@ fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts
         for user in index.recipients(op, span) {
             let mut drains = index.drains.get(user).into_iter().flat_map(|all| all.values());
             let Some(drain) = drains.find(|drain| drain.whole) else { continue };
-            match index.places.get(&(user, position)) {
+            match index.queue_seqs.get(&(user, position)) {
                 Some(&(_, event)) => has = Some((user, event)),
-                // What was trimmed, or is gone for a cause, may have been there.
+                // It may have been among the trimmed or legitimately deleted items.
                 None if drain.head > 1 || index.may_be_gone(position, Some(user), drain.event) => {}
                 None => lacks = Some((user, drain.event)),
             }
@@ -65,8 +64,8 @@ fn by_applied_index(index: &Index<'_>, report: &mut Report) {
             continue;
         };
         for recipient in index.candidates(call.op) {
-            let place = (recipient, (conversation.as_str(), *seq));
-            if let Some(&(seq, _)) = index.places.get(&place) {
+            let position = (recipient, (conversation.as_str(), *seq));
+            if let Some(&(seq, _)) = index.queue_seqs.get(&position) {
                 demands.entry(recipient).or_default().push((*applied, seq, end));
             }
         }

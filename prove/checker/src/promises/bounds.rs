@@ -13,7 +13,7 @@ use crate::report::Report;
 
 const PROMISE: u8 = 18;
 
-/// A connection: its device, its window, where it began, and the event that says so.
+/// A connection's device, window, start position and connect event.
 struct Connection<'h> {
     device: (&'h str, &'h str),
     window: u64,
@@ -36,9 +36,9 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
                 let Some(connection) = connections.get(connection) else { continue };
                 let Some(last) = items.last() else { continue };
                 let newest = acknowledged.get(&connection.device).copied().unwrap_or_default();
-                let most = newest.max(connection.start) + connection.window;
-                if last.seq > most {
-                    let what = || format!("{} was pushed, and the window ends at {most}", last.seq);
+                let max = newest.max(connection.start) + connection.window;
+                if last.seq > max {
+                    let what = || format!("{} was pushed, and the window ends at {max}", last.seq);
                     report.add(PROMISE, "past the window", what, &[connection.event, call.begin]);
                 }
             }
@@ -50,8 +50,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 fn connection<'h>(call: &Call<'h>) -> Option<(u64, Connection<'h>)> {
     let Op::Connect { user, device, after, window } = call.op else { return None };
     let Some(Answer::Connected { head, cursor, resumed, .. }) = call.answer else { return None };
-    let wanted = after.unwrap_or(*cursor);
-    let start = if *resumed { wanted } else { head.saturating_sub(1) };
+    let requested = after.unwrap_or(*cursor);
+    let start = if *resumed { requested } else { head.saturating_sub(1) };
     let window = window.unwrap_or(DEFAULT_WINDOW).min(MAX_WINDOW);
     let connection = Connection {
         device: (user, device),

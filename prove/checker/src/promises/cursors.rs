@@ -1,8 +1,8 @@
-//! Promise 12: cursors never go back, never pass the tail, and survive failover.
+//! Promise 12: cursors never decrease, never pass the tail, and survive failover.
 //!
-//! *Cursor went back*: an answer shows less than one that was complete before the call began.
-//! *Cursor past the tail*: it stands above its queue. *Invented cursor*: nobody had acknowledged
-//! that far. The registers' search (`registers`) asks more; this asks it in one pass.
+//! *Cursor went back*: a response shows less than one that completed before the call began. *Cursor past the tail*: it
+//! exceeds its queue's tail. *Invented cursor*: nothing acknowledged that far. This is a single pass; `registers` has
+//! the stronger linearizability check.
 
 use std::collections::HashMap;
 

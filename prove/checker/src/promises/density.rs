@@ -1,12 +1,12 @@
 //! Promise 4: sequences have no gaps.
 //!
-//! *Gap*: at the last reading a queue lacks a sequence between its head and its tail, or a
-//! conversation lacks one below the newest message that anybody saw, and nothing removed it.
+//! *Gap*: in the final read a queue lacks a sequence between its head and its tail, or a conversation lacks one below
+//! the newest message that anybody saw, and nothing removed it.
 
 use std::collections::{BTreeSet, HashMap};
 
 use crate::history::{Answer, Op};
-use crate::index::causes::{Miss, Place, Unexplained};
+use crate::index::causes::{Location, Miss, Unexplained};
 use crate::index::{Index, Position};
 use crate::report::Report;
 
@@ -44,10 +44,10 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 fn conversations(index: &Index<'_>, report: &mut Report) {
     for (conversation, read) in last_histories(index) {
         let seen = index.conversations.get(conversation).and_then(|all| all.last_key_value());
-        let Some((&newest, &(_, sight))) = seen else { continue };
+        let Some((&newest, &(_, observation))) = seen else { continue };
         if let Some(seq) = (1..=newest).find(|seq| read.lacks(index, (conversation, *seq))) {
             let what = || format!("{conversation} lacks {seq} of {newest}");
-            report.add(PROMISE, ANOMALY, what, &[sight, read.event]);
+            report.add(PROMISE, ANOMALY, what, &[observation, read.event]);
         }
     }
 }
@@ -64,7 +64,8 @@ pub(super) struct LastHistory<'h> {
 impl<'h> LastHistory<'h> {
     /// Whether a message is not there, and nothing explains it.
     pub(super) fn lacks(&self, index: &Index<'h>, position: Position<'h>) -> bool {
-        let miss = Miss { event: self.event, reader: Some(self.reader), place: Place::History };
+        let miss =
+            Miss { event: self.event, reader: Some(self.reader), location: Location::History };
         !self.seqs.contains(&position.1)
             && matches!(index.explain(position, miss), Err(Unexplained::NoCause))
     }

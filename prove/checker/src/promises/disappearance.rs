@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use roost_protocol::{Item, ItemContent};
 
 use crate::history::{Answer, Op};
-use crate::index::causes::{Miss, Place, Unexplained};
+use crate::index::causes::{Location, Miss, Unexplained};
 use crate::index::{Index, Position, message_of, position_of};
 use crate::report::Report;
 
@@ -40,10 +40,10 @@ fn violate(
         Unexplained::Awaited(awaited) => ("gone too early", awaited.to_string()),
     };
     let reader = miss.reader.unwrap_or_default();
-    let from = match miss.place {
-        Place::Item(seq) => format!("item {seq} of {reader}'s queue"),
-        Place::Queue => format!("{reader}'s queue"),
-        Place::History => "its history".to_owned(),
+    let from = match miss.location {
+        Location::Item(seq) => format!("item {seq} of {reader}'s queue"),
+        Location::Queue => format!("{reader}'s queue"),
+        Location::History => "its history".to_owned(),
     };
     let what =
         || format!("message {} of {} is gone from {from}, and {why}", position.1, position.0);
@@ -56,8 +56,11 @@ fn items(index: &Index<'_>, report: &mut Report) {
     let mut judged = HashSet::new();
     for seen in &index.seen {
         for item in seen.items {
-            let miss =
-                Miss { event: seen.event, reader: Some(seen.user), place: Place::Item(item.seq) };
+            let miss = Miss {
+                event: seen.event,
+                reader: Some(seen.user),
+                location: Location::Item(item.seq),
+            };
             match &item.content {
                 ItemContent::Expired if judged.insert((seen.user, item.seq, true)) => {
                     expired(index, report, index.queues[seen.user][&item.seq].0, miss);
@@ -93,7 +96,7 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
             ItemContent::Edit { .. } | ItemContent::Reaction { .. } => true,
             // An edit reads as a recall once its message is recalled.
             ItemContent::Recall { .. } => {
-                index.places.get(&(reader, position)).is_none_or(|(seq, _)| *seq != known.seq)
+                index.queue_seqs.get(&(reader, position)).is_none_or(|(seq, _)| *seq != known.seq)
             }
             _ => false,
         };
@@ -101,8 +104,8 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
             return;
         }
         // An edit or a reaction stands later in the queue than its message.
-        let place = if message_of(known).is_some() { miss.place } else { Place::Queue };
-        if let Err(why) = index.explain(position, Miss { place, ..miss }) {
+        let location = if message_of(known).is_some() { miss.location } else { Location::Queue };
+        if let Err(why) = index.explain(position, Miss { location, ..miss }) {
             violate(index, report, EXPIRED, position, miss, &why);
         }
     } else if index.changes.first_removal.is_none_or(|first| first > miss.event) {
@@ -125,8 +128,8 @@ fn unseen(index: &Index<'_>, report: &mut Report) {
             continue;
         };
         for user in index.recipients(call.op, (stored.begin, end)) {
-            if !index.places.contains_key(&(user, position))
-                && let Some(highest) = index.highest_place(user, position, *applied)
+            if !index.queue_seqs.contains_key(&(user, position))
+                && let Some(highest) = index.max_queue_seq(user, position, *applied)
                 && let Some((anomaly, miss, why)) = unexplained(index, user, position, highest, end)
             {
                 violate(index, report, anomaly, position, miss, &why);
@@ -144,15 +147,15 @@ fn unexplained<'h>(
     end: usize,
 ) -> Option<(&'static str, Miss<'h>, Unexplained<'h>)> {
     let queue = index.queues.get(user)?;
-    let miss = Miss { event: end, reader: Some(user), place: Place::Queue };
+    let miss = Miss { event: end, reader: Some(user), location: Location::Queue };
     let mut wrong = ("no trace", miss, Unexplained::NoCause);
-    for seq in index.lowest_place(user, position)..=highest {
+    for seq in index.min_queue_seq(user, position)..=highest {
         // An item that nobody read may be the message itself.
         let &(item, event) = queue.get(&seq)?;
         match &item.content {
             ItemContent::Recall { .. } if position_of(item) == Some(position) => return None,
             ItemContent::Expired => {
-                let miss = Miss { event, reader: Some(user), place: Place::Item(seq) };
+                let miss = Miss { event, reader: Some(user), location: Location::Item(seq) };
                 wrong = (EXPIRED, miss, index.explain(position, miss).err()?);
             }
             _ => {}
@@ -189,7 +192,7 @@ fn histories(index: &Index<'_>, report: &mut Report) {
         let due = if *more { None } else { sent.rfind(|(_, sent)| is_due(sent)) };
         let newest = messages.last().map(|message| message.seq).max(due.map(|(seq, _)| *seq));
         let shown: HashSet<u64> = messages.iter().map(|message| message.seq).collect();
-        let miss = Miss { event, reader: Some(user), place: Place::History };
+        let miss = Miss { event, reader: Some(user), location: Location::History };
         for seq in after.saturating_add(1)..=newest.unwrap_or(0) {
             let position = (conversation.as_str(), seq);
             if !shown.contains(&seq)

@@ -1,8 +1,8 @@
 //! Promise 1: an acknowledged send is in every recipient's queue once faults end.
 //!
-//! *Lost write*: it is not there, on some node, at the last reading. *Lost after seen*: an item
-//! that some reader saw is gone from a node. What no last reading covers is counted as *unseen*. A
-//! message that may have been removed before anybody saw it is left to promise 20.
+//! *Lost write*: a node's final read lacks it. *Lost after seen*: an item that some reader saw is gone from a node.
+//! Sends that no final read covers are counted as *unseen*. A message that may have been removed before anybody saw it
+//! is left to promise 20.
 
 use std::collections::BTreeSet;
 
@@ -19,13 +19,13 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     seen_and_gone(index, report);
 }
 
-/// A message, at each place where it was said to be.
+/// Checks a message at every position that was reported for it.
 fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts: &Attempts) {
-    let mut looked = BTreeSet::new();
+    let mut checked = BTreeSet::new();
     for (call, end) in index.acknowledged(attempts) {
         let Some(Answer::Sent { conversation, seq, .. }) = call.answer else { continue };
         let position = (conversation.as_str(), *seq);
-        if !looked.insert(position) {
+        if !checked.insert(position) {
             continue;
         }
         for user in index.recipients(call.op, index.span(attempts, end)) {
@@ -35,15 +35,15 @@ fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attem
                 report.unseen += 1;
                 continue;
             }
-            let place = index.places.get(&(user, position)).map(|(seq, _)| *seq);
+            let cursor = index.queue_seqs.get(&(user, position)).map(|(seq, _)| *seq);
             let event = whole.iter().map(|(_, drain)| drain.event).min().unwrap_or(end);
-            if place.is_none() && index.may_be_gone(position, Some(user), event) {
+            if cursor.is_none() && index.may_be_gone(position, Some(user), event) {
                 continue;
             }
             report.looked_for += 1;
             for (node, drain) in whole {
-                let there = match place {
-                    Some(place) => place < drain.head || drain.seqs.contains(&place),
+                let there = match cursor {
+                    Some(cursor) => cursor < drain.head || drain.seqs.contains(&cursor),
                     None => may_be_trimmed(index, user, drain, position),
                 };
                 if !there {
@@ -60,8 +60,8 @@ fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attem
     }
 }
 
-/// Whether a message that nobody saw may have been below the queue's head: unless an older one of its conversation is
-/// there, nobody can tell.
+/// Whether an unobserved message may have been trimmed. Only an older message of its conversation in the queue disproves
+/// that.
 fn may_be_trimmed(index: &Index<'_>, user: &str, drain: &Drain, (id, seq): (&str, u64)) -> bool {
     let Some(queue) = index.queues.get(user).filter(|_| drain.head > 1) else {
         return drain.head > 1;

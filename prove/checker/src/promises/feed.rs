@@ -21,7 +21,7 @@ struct Follower<'h> {
     ended: Option<usize>,
     /// The newest message of each conversation, with the event that reported it.
     newest: HashMap<&'h str, (u64, usize)>,
-    heard: BTreeSet<(&'h str, u64)>,
+    received: BTreeSet<(&'h str, u64)>,
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
@@ -42,27 +42,27 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             .entry(call.process)
             .or_insert_with(|| Follower { begun: end, ..Follower::default() });
         for (conversation, seq) in messages {
-            hear(index, report, follower, (conversation, *seq), end);
+            check_received(index, report, follower, (conversation, *seq), end);
         }
         follower.ended = last.then_some(call.begin).or(follower.ended);
     }
     for follower in followers.values() {
         if let Some(ended) = follower.ended {
             for call in &index.calls {
-                untold(index, report, follower, ended, call);
+                check_undelivered(index, report, follower, ended, call);
             }
         }
     }
 }
 
-fn hear<'h>(
+fn check_received<'h>(
     index: &Index<'_>,
     report: &mut Report,
     follower: &mut Follower<'h>,
     (conversation, seq): (&'h str, u64),
     event: usize,
 ) {
-    follower.heard.insert((conversation, seq));
+    follower.received.insert((conversation, seq));
     let Some((before, then)) = follower.newest.insert(conversation, (seq, event)) else { return };
     let anomaly = match seq {
         _ if seq <= before => "told twice",
@@ -76,7 +76,7 @@ fn hear<'h>(
     report.add(PROMISE, anomaly, what, &[then, event]);
 }
 
-fn untold(
+fn check_undelivered(
     index: &Index<'_>,
     report: &mut Report,
     follower: &Follower<'_>,
@@ -90,7 +90,8 @@ fn untold(
     };
     let is_due = call.begin > follower.begun && end < ended;
     let position = (conversation.as_str(), *seq);
-    if is_due && !follower.heard.contains(&position) && !index.may_be_gone(position, None, ended) {
+    if is_due && !follower.received.contains(&position) && !index.may_be_gone(position, None, ended)
+    {
         let what = || format!("{conversation}: nobody told of message {seq}");
         let events: Vec<usize> = index.both_ends(call).into_iter().chain([ended]).collect();
         report.add(PROMISE, "untold write", what, &events);

@@ -1,9 +1,7 @@
-//! Promise 5: the same (sender, client id) is stored once within the dedup window, and gives the same
-//! reply.
+//! Promise 5: the same (sender, client id) is stored once within the dedup window, and gives the same reply.
 //!
-//! *Duplicate*: two places for one send, in a queue, in conversations or in replies. *Reused client
-//! id*: another body was acknowledged under it. *False duplicate*: the only attempt was told that an
-//! earlier one had stored it.
+//! *Duplicate*: two positions for one send, in a queue, in conversations or in replies. *Reused client id*: another body
+//! was acknowledged under it. *False duplicate*: the only attempt was told that an earlier one had stored it.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -25,7 +23,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     queues(index, report);
 }
 
-/// What the replies say of one position.
+/// The replies that name one position.
 struct Replied<'h> {
     op: &'h Op,
     event: usize,
@@ -84,13 +82,13 @@ fn queues(index: &Index<'_>, report: &mut Report) {
     for (user, queue) in &index.queues {
         for (&seq, &(item, event)) in queue {
             let Some((conversation, message)) = message_of(item) else { continue };
-            let (first, sight) = index.places[&(*user, (conversation, message.seq))];
+            let (first, observation) = index.queue_seqs[&(*user, (conversation, message.seq))];
             if first != seq {
                 let key = index.key(conversation, message);
                 let what = || {
                     format!("{}'s send {} is in {user}'s queue at {first} and {seq}", key.0, key.1)
                 };
-                report.add(PROMISE, "duplicate", what, &[sight, event]);
+                report.add(PROMISE, "duplicate", what, &[observation, event]);
             }
         }
     }

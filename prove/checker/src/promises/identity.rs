@@ -84,7 +84,7 @@ fn check_message(
     }
 }
 
-/// A reply says where the message is.
+/// Checks the message position in each reply.
 fn check_replies(index: &Index<'_>, report: &mut Report) {
     for call in &index.calls {
         let (Op::Send { user, client_id, .. }, Some(Answer::Sent { conversation, seq, .. })) =

@@ -1,9 +1,9 @@
-//! Promise 11, for lifetimes: a message whose lifetime has ended by the log's time is shown to
-//! nobody, whatever the reading node's own clock says.
+//! Promise 11, for lifetimes: a message that has expired by log time is never shown, regardless of the reading node's
+//! clock.
 //!
-//! *Outlived*: a page of a node that had applied an entry of a later time still shows it. How late
-//! it is at an applied index is known from acknowledged sends: at least as late as the newest of
-//! them up to there, if a later one does not take it back. (A node whose clock is ahead may hide a message sooner.)
+//! *Outlived*: a node shows it after applying an entry with a later timestamp. Acknowledged sends give a lower bound for
+//! the time at an applied index, unless a later one rolls the time back. A node whose clock is ahead may hide a message
+//! sooner.
 
 use crate::history::{Answer, Op};
 use crate::index::{Index, message_of};
@@ -43,7 +43,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             continue;
         }
         for message in messages {
-            // Between two known stamps, the time may have been back where it jumped from.
+            // Between two known timestamps, time may have rolled back to the start of a jump.
             let jump = jumps.iter().find(|(_, to_ms)| *applied > at && *to_ms > message.at_ms);
             let now_ms = jump.map_or(now_ms, |(from_ms, _)| now_ms.min(*from_ms));
             if let Some(expires_at_ms) = message.expires_at_ms.filter(|ends| *ends <= now_ms) {

@@ -1,9 +1,8 @@
-//! Promise 11: time comes from the log: stamped by the leader, monotone, the same everywhere.
+//! Promise 11: timestamps come from the leader through the log, are monotonic, and are equal on all nodes.
 //!
-//! *Time went back*: a message's time is before that of one below it, in a conversation or a queue. Only clocks that
-//! are set right, or lead in turn, may do that, and by more than clocks usually differ; or by less, if the log was
-//! that far away in between.
-//! *Two times*: a reply and an item, or two replies, say different times of one message.
+//! *Time went back*: a message is older than its predecessor in a conversation or queue. That is allowed only after a
+//! clock correction or a change to a leader with another clock, and by more than normal skew; or by less, if log time
+//! jumped that far in between. *Two times*: replies or items disagree on a message's timestamp.
 
 use std::collections::HashMap;
 

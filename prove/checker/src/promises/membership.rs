@@ -16,7 +16,7 @@ const PROMISE: u8 = 15;
 
 /// A user's membership state in a group.
 #[derive(Debug, Default)]
-struct Standing {
+struct MemberState {
     /// Whether the user is a member, and the event that says so.
     member: bool,
     because: Option<usize>,
@@ -38,7 +38,7 @@ fn groups<'h>(index: &Index<'h>) -> BTreeSet<&'h str> {
         ItemContent::Member { conversation, .. } => Some(conversation.as_str()),
         _ => None,
     });
-    // The deletion of a direct conversation, or of one of its users, is told in the same way.
+    // The deletion of a direct conversation, or of one of its users, is reported in the same way.
     let mut groups: BTreeSet<&str> = changed.collect();
     for ((conversation, _), stored) in &index.stored {
         if matches!(stored.op, Op::Send { to: Some(_), .. }) {
@@ -54,7 +54,7 @@ fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&s
         return;
     }
     let mut expired = 0;
-    let mut standings: HashMap<&str, Standing> = HashMap::new();
+    let mut states: HashMap<&str, MemberState> = HashMap::new();
     for (&seq, &(item, event)) in queue {
         let conversation = match &item.content {
             ItemContent::Expired | ItemContent::Recall { .. } => {
@@ -68,28 +68,28 @@ fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&s
         if !groups.contains(conversation) {
             continue;
         }
-        let standing = standings.entry(conversation).or_default();
-        let events: Vec<usize> = standing.because.into_iter().chain([event]).collect();
+        let state = states.entry(conversation).or_default();
+        let events: Vec<usize> = state.because.into_iter().chain([event]).collect();
         let what = |how: String| move || format!("item {seq} of {user}'s queue: {how}");
         match &item.content {
             ItemContent::Member { user: whose, change, .. } if whose == user => {
                 let member = *change == MemberChange::Joined;
-                *standing = Standing { member, because: Some(event), newest: None };
+                *state = MemberState { member, because: Some(event), newest: None };
             }
-            _ if !standing.member => {
+            _ if !state.member => {
                 let how = format!("{user} is no member of {conversation}");
                 report.add(PROMISE, "received outside", what(how), &events);
             }
             ItemContent::Message { message, .. } => {
                 // Expired items may account for the gap.
-                let hole = standing.newest.filter(|(newest, before)| {
+                let hole = state.newest.filter(|(newest, before)| {
                     message.seq.saturating_sub(newest + 1) > expired - before
                 });
                 if let Some((newest, _)) = hole {
                     let how = format!("{} follows {newest} of {conversation}", message.seq);
                     report.add(PROMISE, "missed inside", what(how), &events);
                 }
-                standing.newest = Some((message.seq, expired));
+                state.newest = Some((message.seq, expired));
             }
             _ => {}
         }

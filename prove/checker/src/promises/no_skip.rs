@@ -1,9 +1,8 @@
-//! Promise 6: paging from a cursor gives exactly the next items, also on another node.
+//! Promise 6: paging from a cursor returns exactly the next items, on any node.
 //!
-//! *Internal poll skip* and *internal nonmonotonic poll*: within one page. *Poll skip* and
-//! *nonmonotonic poll*: between what was asked for, or pushed before on the same connection, and
-//! what came. A page that says that nothing more is there, and ends below the tail that it names, is
-//! a *poll skip* too: whoever believes it stops there.
+//! *Internal poll skip* and *internal nonmonotonic poll* occur within one page. *Poll skip* and *nonmonotonic poll*
+//! occur between a page and its cursor, or the connection's previous push. A final page that ends below its own tail is
+//! also a *poll skip*, since the client stops there.
 
 use std::collections::HashMap;
 

@@ -38,7 +38,7 @@ struct Unused {
     later: Vec<Span>,
     /// The others, as end and beginning.
     begun: BinaryHeap<Reverse<(usize, usize)>>,
-    /// Where the call began that was used last.
+    /// The start of the last call used.
     last: Option<usize>,
 }
 

@@ -1,12 +1,11 @@
-//! Promise 7: a linearizable read reflects every completed operation; the default reads are
-//! monotonic and show the client's own writes, on any node, by the applied index that it carries.
+//! Promise 7: a linearizable read reflects every completed operation; the default reads are monotonic and show the
+//! client's own writes, on any node, by the applied index that it carries.
 //!
-//! *Stale read*: a linearizable pull, or a `connect` without `after`, lacks what was complete before it began.
-//! *Nonmonotonic read*: a client that carried the applied index it had seen was shown less than
-//! before. *Own write unseen*: the same, for its own send.
+//! *Stale read*: a linearizable pull, or a `connect` without `after`, lacks what completed before it began.
+//! *Nonmonotonic read*: a client that carried the applied index it had seen was shown less than before. *Own write
+//! unseen*: the same, for its own send.
 //!
-//! Where a message stands in a queue is known from anybody's sight of it; how far a queue must reach
-//! is then a maximum that grows along the history.
+//! Any observation of a message gives its queue position, so the required tail is a running maximum over the history.
 
 use std::collections::HashMap;
 
@@ -16,7 +15,7 @@ use crate::report::Report;
 
 const PROMISE: u8 = 7;
 
-/// How far a queue must reach, and the event that says so.
+/// A lower bound of a queue's tail, and the event that proves it.
 #[derive(Debug, Clone, Copy, Default)]
 struct Floor {
     seq: u64,
@@ -96,8 +95,8 @@ impl<'h> Walk<'h> {
         match (call.op, call.answer) {
             (Op::Send { .. }, Some(Answer::Sent { conversation, seq, applied, .. })) => {
                 for recipient in index.candidates(call.op) {
-                    let place = (recipient, (conversation.as_str(), *seq));
-                    let Some(&(seq, _)) = index.places.get(&place) else { continue };
+                    let position = (recipient, (conversation.as_str(), *seq));
+                    let Some(&(seq, _)) = index.queue_seqs.get(&position) else { continue };
                     self.floors.entry(recipient).or_default().raise(seq, event);
                     let own = self.sessions.entry((call.process, recipient)).or_default();
                     own.wrote.raise(seq, event);

@@ -1,8 +1,7 @@
-//! Promise 8: if A was acknowledged before B was sent, A comes before B in every queue and
-//! conversation that they share.
+//! Promise 8: if A was acknowledged before B was sent, A comes before B in every queue and conversation that they share.
 //!
-//! *Real-time reorder*: it does not. Walking a sequence upwards, it is enough to remember the
-//! latest beginning so far: whatever comes above must not have ended before that.
+//! *Real-time reorder*: it does not. A scan in sequence order tracks the latest invocation so far: no later message may
+//! have completed before it.
 
 use std::collections::HashMap;
 

@@ -1,9 +1,9 @@
 //! Promise 10: reference counts equal a full scan: no orphan, no dangling reference.
 //!
-//! Seen from outside: what a node counts must be what reading all queues and conversations finds.
-//! *Count mismatch*: it is not. *Dangling reference*: a queue's item names a message that its
-//! conversation, read to the end, lacks. The counts are compared only where every user's queue was
-//! read on that node after its faults; and those of messages only where nothing may have removed any.
+//! A node's counts must match a read of all queues and conversations. *Count mismatch*: they do not. *Dangling
+//! reference*: a queue's item names a message that its conversation, read to the end, lacks. The counts are compared
+//! only where every user's queue was read on that node after its faults; and those of messages only where nothing may
+//! have removed any.
 
 use std::collections::{HashMap, HashSet};
 
@@ -40,7 +40,7 @@ fn counts(index: &Index<'_>, report: &mut Report) {
             .filter_map(|(user, drains)| Some((*user, drains.get(&node)?)))
             .filter(|(_, drain)| drain.whole)
             .collect();
-        // An empty queue may be that of somebody who is no user.
+        // An empty queue may belong to a nonexistent user.
         let filled = drains.iter().filter(|(_, drain)| drain.tail > 0).count();
         if drains.len() as u64 != *users && filled as u64 != *users {
             continue;

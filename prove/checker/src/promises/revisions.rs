@@ -2,7 +2,7 @@
 //! has applied.
 //!
 //! *Stale edit*: a body that an applied edit had replaced. *Recall undone*: a message whose recall was applied. *Lost
-//! reaction*: fewer react than surely did. *Invented reaction*: more than may have.
+//! reaction*: fewer reactions than certainly succeeded. *Invented reaction*: more than may have.
 
 use roost_protocol::{ItemContent, Message};
 
@@ -11,7 +11,7 @@ use crate::index::{Index, content_of};
 use crate::report::Report;
 
 /// A message, as somebody saw it.
-struct Sight<'h> {
+struct Observation<'h> {
     reader: &'h str,
     conversation: &'h str,
     message: &'h Message,
@@ -25,7 +25,11 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let (reader, event, applied) = (seen.user, seen.event, seen.applied);
         for item in seen.items {
             if let Some((conversation, message)) = content_of(item) {
-                judge(index, report, &Sight { reader, conversation, message, event, applied });
+                judge(
+                    index,
+                    report,
+                    &Observation { reader, conversation, message, event, applied },
+                );
             } else if let ItemContent::Reaction { conversation, reaction } = &item.content {
                 let changes = index.changes.messages.get(&(conversation.as_str(), reaction.seq));
                 let whose = (reaction.user.as_str(), reaction.text.as_str());
@@ -42,13 +46,13 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let (reader, conversation) = (seen.user, seen.conversation);
         let (event, applied) = (seen.event, seen.applied);
         for message in seen.messages {
-            judge(index, report, &Sight { reader, conversation, message, event, applied });
+            judge(index, report, &Observation { reader, conversation, message, event, applied });
         }
     }
 }
 
-fn judge(index: &Index<'_>, report: &mut Report, sight: &Sight<'_>) {
-    let Sight { conversation, message, event, applied, .. } = *sight;
+fn judge(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) {
+    let Observation { conversation, message, event, applied, .. } = *observation;
     let mut found = |promise: u8, anomaly: &'static str, how: &str, because: usize| {
         let what = || format!("message {} of {conversation} at index {applied} {how}", message.seq);
         report.add(promise, anomaly, what, &[because, event]);
@@ -63,16 +67,17 @@ fn judge(index: &Index<'_>, report: &mut Report, sight: &Sight<'_>) {
     if let Some(recall) = changes.recalls.iter().find(|recall| recall.shows_at(applied)) {
         found(7, "recall undone", "is shown, and had been recalled", recall.begin);
     }
-    if let Some(edit) = replacing(changes, sight) {
+    if let Some(edit) = replacing(changes, observation) {
         found(7, "stale edit", "has a body that had been replaced", edit);
     }
     let calls =
         |text: &str| changes.reactions.iter().filter(|((_, one), _)| *one == text).collect();
     for reaction in shown {
         let calls: Vec<_> = calls(&reaction.text);
-        let users = calls.into_iter().filter(|(_, calls)| may_be(true, calls, sight));
+        let users = calls.into_iter().filter(|(_, calls)| may_be(true, calls, observation));
         let users: Vec<&str> = users.map(|((user, _), _)| *user).collect();
-        if reaction.count as usize > users.len() || reaction.mine && !users.contains(&sight.reader)
+        if reaction.count as usize > users.len()
+            || reaction.mine && !users.contains(&observation.reader)
         {
             found(2, "invented reaction", &format!("has {reaction:?}, of {users:?}"), event);
         }
@@ -80,12 +85,12 @@ fn judge(index: &Index<'_>, report: &mut Report, sight: &Sight<'_>) {
     // Former members are not shown reactions.
     let begin = index.stored.get(&(conversation, message.seq)).map_or(0, |stored| stored.begin);
     if changes.reactions.is_empty()
-        || index.may_join_or_leave(conversation, sight.reader, (begin, event))
+        || index.may_join_or_leave(conversation, observation.reader, (begin, event))
     {
         return;
     }
     let sure = changes.reactions.iter().filter(|((user, _), calls)| {
-        !may_be(false, calls, sight) && !index.changes.may_be_deleted(user, event)
+        !may_be(false, calls, observation) && !index.changes.may_be_deleted(user, event)
     });
     let sure: Vec<&str> = sure.map(|((_, text), _)| *text).collect();
     for text in &sure {
@@ -96,23 +101,23 @@ fn judge(index: &Index<'_>, report: &mut Report, sight: &Sight<'_>) {
     }
 }
 
-/// Where an edit began that the node had applied, and that surely came after whatever wrote the body that is shown.
-fn replacing(changes: &OfMessage<'_>, sight: &Sight<'_>) -> Option<usize> {
-    let body = sight.message.body.text();
+/// The start of an applied edit that certainly followed the write of the shown body.
+fn replacing(changes: &OfMessage<'_>, observation: &Observation<'_>) -> Option<usize> {
+    let body = observation.message.body.text();
     let edits = &changes.edits;
-    let applied = edits.iter().filter(|edit| edit.effect.shows_at(sight.applied));
+    let applied = edits.iter().filter(|edit| edit.effect.shows_at(observation.applied));
     // A repetition is answered for the attempt that took effect.
     let first = applied.filter_map(|edit| edits.iter().find(|one| one.client_id == edit.client_id));
     let begin = first.map(|edit| edit.effect.begin).max()?;
     let mut writers = edits.iter().filter(|edit| Some(edit.body) == body);
-    (!writers.any(|edit| edit.effect.may_be_within((begin, sight.event)))).then_some(begin)
+    (!writers.any(|edit| edit.effect.may_be_within((begin, observation.event)))).then_some(begin)
 }
 
 /// Whether a user's reaction may be on, or off, in what was seen.
-fn may_be(on: bool, calls: &[(bool, Effect)], sight: &Sight<'_>) -> bool {
-    let applied = calls.iter().filter(|(_, effect)| effect.shows_at(sight.applied));
+fn may_be(on: bool, calls: &[(bool, Effect)], observation: &Observation<'_>) -> bool {
+    let applied = calls.iter().filter(|(_, effect)| effect.shows_at(observation.applied));
     let newest = applied.map(|(_, effect)| effect.begin).max();
-    let span = (newest.unwrap_or(0), sight.event);
+    let span = (newest.unwrap_or(0), observation.event);
     newest.is_none() && !on
         || calls.iter().any(|(adds, effect)| *adds == on && effect.may_be_within(span))
 }

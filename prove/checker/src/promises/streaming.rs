@@ -14,7 +14,7 @@ use crate::report::Report;
 
 const PROMISE: u8 = 2;
 
-/// What the senders wrote.
+/// The texts that senders streamed.
 struct Texts<'a, 'h> {
     index: &'a Index<'h>,
     /// Each message's appends in the order of their first events: that event, the offset and the piece.

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use roost_protocol::Message;
 
 use crate::history::{Answer, Op, Stage};
-use crate::index::causes::{Miss, Place};
+use crate::index::causes::{Location, Miss};
 use crate::index::{Call, Index, Position, SeenMessages};
 use crate::report::Report;
 
@@ -82,7 +82,7 @@ fn page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>, call:
         }
         last = message.seq;
     }
-    let miss = Miss { event, reader: Some(user), place: Place::History };
+    let miss = Miss { event, reader: Some(user), location: Location::History };
     for reply in threads.get(&(conversation.as_str(), *root)).into_iter().flatten() {
         if let Some(seq) = reply.seq.filter(|seq| seq > after)
             && (seq < last || !more && reply.shows_at(*applied))
@@ -108,9 +108,9 @@ fn count<'h>(
         changes.is_some_and(|changes| changes.recalls.iter().any(|one| one.shows_at(applied)))
     };
     let is_kept = |seq| !index.may_be_gone((conversation, seq), None, event);
-    let most = replies.iter().filter(|it| it.begin < event && !it.seq.is_some_and(is_recalled));
-    let least = replies.iter().filter(|it| it.shows_at(applied) && it.seq.is_some_and(is_kept));
-    let (possible, shown) = (least.count() as u64..=most.count() as u64, root.status().reply_count);
+    let max = replies.iter().filter(|it| it.begin < event && !it.seq.is_some_and(is_recalled));
+    let min = replies.iter().filter(|it| it.shows_at(applied) && it.seq.is_some_and(is_kept));
+    let (possible, shown) = (min.count() as u64..=max.count() as u64, root.status().reply_count);
     if !possible.contains(&shown) {
         let what = || {
             format!("message {} of {conversation} has {shown} replies, not {possible:?}", root.seq)

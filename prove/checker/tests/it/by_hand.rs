@@ -9,7 +9,7 @@ use crate::support::{
 };
 
 /// Two sends that everything went well with, read by both on two nodes.
-pub(crate) fn sound() -> Script {
+pub(crate) fn valid_history() -> Script {
     let mut script = Script::default();
     script.call(1, send("a"), sent(1));
     script.call(1, send("b"), sent(2));
@@ -39,12 +39,12 @@ pub(crate) fn holds(script: &Script) {
 
 #[test]
 fn a_sound_history_is_valid() {
-    holds(&sound());
+    holds(&valid_history());
 }
 
 #[test]
 fn an_acknowledged_send_that_one_node_lacks_is_a_lost_write() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.drain(1, "bob", vec![item(1, "a", 1), item(2, "b", 2), item(3, "c", 3)]);
     script.drain(1, "alice", vec![item(1, "a", 1), item(2, "b", 2), item(3, "c", 3)]);
@@ -68,7 +68,7 @@ fn a_send_whose_outcome_is_unknown_may_be_there_or_not() {
 }
 
 #[test]
-fn what_was_never_looked_for_is_unseen_and_not_lost() {
+fn an_unchecked_write_is_unseen_and_not_lost() {
     let mut script = Script::default();
     script.call(1, send("a"), sent(1));
     script.drain(1, "alice", vec![item(1, "a", 1)]);
@@ -78,14 +78,14 @@ fn what_was_never_looked_for_is_unseen_and_not_lost() {
 
 #[test]
 fn an_item_that_nobody_sent_is_unexpected() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.drain(3, "bob", vec![item(1, "a", 1), item(2, "b", 2), item(3, "x", 3)]);
     breaks(&script, 2, "unexpected");
 }
 
 #[test]
 fn an_item_of_a_failed_send_is_an_aborted_read() {
-    let mut script = sound();
+    let mut script = valid_history();
     let begun = script.begin(1, 1, send("c"));
     script.fail(begun, "not_available");
     script.drain(3, "bob", vec![item(1, "a", 1), item(2, "b", 2), item(3, "c", 3)]);
@@ -94,7 +94,7 @@ fn an_item_of_a_failed_send_is_an_aborted_read() {
 
 #[test]
 fn an_item_with_another_body_is_corrupt() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.call(2, pull("bob", 2, false, None), page(vec![item_with(3, 3, "c", "?", 3)], 3));
     breaks(&script, 2, "corrupt");
@@ -109,15 +109,15 @@ fn an_item_that_is_read_before_it_is_sent_is_a_future_read() {
 }
 
 #[test]
-fn two_contents_at_one_place_are_an_inconsistent_offset() {
-    let mut script = sound();
+fn two_contents_at_one_position_are_an_inconsistent_offset() {
+    let mut script = valid_history();
     script.drain(3, "bob", vec![item(1, "b", 2), item(2, "a", 1)]);
     breaks(&script, 3, "inconsistent offset");
 }
 
 #[test]
 fn a_hole_in_a_queue_is_a_gap() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.drain(3, "bob", vec![item(1, "a", 1), item(3, "c", 3)]);
     breaks(&script, 4, "gap");
@@ -125,7 +125,7 @@ fn a_hole_in_a_queue_is_a_gap() {
 
 #[test]
 fn a_hole_in_a_conversation_is_a_gap() {
-    let mut script = sound();
+    let mut script = valid_history();
     let op = Op::History { user: "bob".into(), conversation: "d".into(), after: 0, last: true };
     let messages = [item(2, "b", 2)].map(|item| match item.content {
         ItemContent::Message { message, .. } => message,
@@ -162,7 +162,7 @@ fn a_repetition_gets_the_first_reply() {
 
 #[test]
 fn two_replies_that_differ_are_duplicates() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send("a"), duplicate(2));
     breaks(&script, 5, "duplicate");
     breaks(&script, 5, "not linearizable");
@@ -170,24 +170,24 @@ fn two_replies_that_differ_are_duplicates() {
 
 #[test]
 fn another_body_under_a_client_id_must_be_refused() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send_body("a", "other"), duplicate(1));
     breaks(&script, 5, "reused client id");
 }
 
 #[test]
 fn a_first_attempt_cannot_be_a_duplicate() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send("c"), duplicate(3));
     breaks(&script, 5, "false duplicate");
 }
 
 #[test]
 fn a_page_that_passes_over_an_item_is_a_poll_skip() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(2, "b", 2)], 2));
     breaks(&script, 6, "poll skip");
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1), item(3, "c", 3)], 2));
     breaks(&script, 6, "internal poll skip");
@@ -196,7 +196,7 @@ fn a_page_that_passes_over_an_item_is_a_poll_skip() {
 #[test]
 fn a_page_that_ends_below_its_tail_must_say_that_there_is_more() {
     let short = |more| {
-        let mut script = sound();
+        let mut script = valid_history();
         let items = vec![item(1, "a", 1)];
         let answer = Answer::Items { items, head: 1, tail: 2, more, applied: 2 };
         script.call(2, pull("bob", 0, false, None), answer);
@@ -208,18 +208,18 @@ fn a_page_that_ends_below_its_tail_must_say_that_there_is_more() {
 
 #[test]
 fn a_page_that_goes_back_is_a_nonmonotonic_poll() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(2, pull("bob", 1, false, None), page(vec![item(1, "a", 1), item(2, "b", 2)], 2));
     breaks(&script, 6, "nonmonotonic poll");
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1), item(1, "a", 1)], 2));
     breaks(&script, 6, "internal nonmonotonic poll");
 }
 
 #[test]
-fn pushes_go_on_where_the_connection_was() {
+fn pushes_resume_at_the_connections_position() {
     let stream = |first: u64, second: u64| {
-        let mut script = sound();
+        let mut script = valid_history();
         let begun = script.begin(2, 1, connect(Some(0)));
         script.ok(begun, connected(2, 0));
         let names = ["", "a", "b"];
@@ -235,11 +235,11 @@ fn pushes_go_on_where_the_connection_was() {
 
 #[test]
 fn a_linearizable_read_without_a_completed_send_is_stale() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(2, pull("bob", 0, true, None), page(vec![item(1, "a", 1)], 1));
     breaks(&script, 7, "stale read");
     // A default read may lag.
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1)], 1));
     holds(&script);
 }
@@ -258,7 +258,7 @@ fn a_read_that_began_before_the_ack_may_miss_it() {
 #[test]
 fn a_client_that_carries_its_index_is_not_shown_less() {
     let with = |carried| {
-        let mut script = sound();
+        let mut script = valid_history();
         let both = vec![item(1, "a", 1), item(2, "b", 2)];
         script.call(2, pull("bob", 0, false, None), page(both, 2));
         script.call(2, pull("bob", 0, false, carried), page(vec![item(1, "a", 1)], 1));
@@ -266,7 +266,7 @@ fn a_client_that_carries_its_index_is_not_shown_less() {
     };
     breaks(&with(Some(2)), 7, "nonmonotonic read");
     holds(&with(None));
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(1, pull("alice", 0, false, Some(2)), page(vec![item(1, "a", 1)], 1));
     breaks(&script, 7, "own write unseen");
 }
@@ -303,7 +303,7 @@ fn a_message_in_one_recipients_queue_only_is_a_partial_fan_out() {
 
 #[test]
 fn a_node_that_applied_a_send_shows_it_to_every_recipient() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1)], 2));
     breaks(&script, 9, "partial fan-out");
 }
@@ -321,17 +321,17 @@ fn status(references: u64, digest: &str) -> Answer {
 
 #[test]
 fn counts_are_what_a_full_reading_finds() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(9, Op::Status {}, status(4, "x"));
     holds(&script);
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(9, Op::Status {}, status(5, "x"));
     breaks(&script, 10, "count mismatch");
 }
 
 #[test]
 fn equal_indices_have_equal_digests() {
-    let mut script = sound();
+    let mut script = valid_history();
     script.call(9, Op::Status {}, status(4, "x"));
     script.call(9, Op::Status {}, status(4, "y"));
     breaks(&script, 13, "diverged");
@@ -366,7 +366,7 @@ fn a_clock_that_was_ahead_may_be_set_right() {
 #[test]
 fn a_cursor_does_not_go_back() {
     let after = |cursor| {
-        let mut script = sound();
+        let mut script = valid_history();
         script.call(2, ack(2), Answer::Acked { cursor: 2 });
         script.call(2, connect(None), connected(2, cursor));
         script
@@ -380,7 +380,7 @@ fn a_cursor_does_not_go_back() {
 
 #[test]
 fn an_acknowledgement_whose_outcome_is_unknown_may_count_late() {
-    let mut script = sound();
+    let mut script = valid_history();
     let begun = script.begin(2, 1, ack(2));
     script.unknown(begun);
     script.call(3, connect(None), connected(2, 0));
@@ -392,7 +392,7 @@ fn an_acknowledgement_whose_outcome_is_unknown_may_count_late() {
 
 #[test]
 fn a_history_survives_its_lines() {
-    let history = sound().history();
+    let history = valid_history().history();
     let mut lines = Vec::new();
     history.write(&mut lines).unwrap();
     assert_eq!(History::read(lines.as_slice()).unwrap(), history);
@@ -422,28 +422,28 @@ fn a_violation_has_a_picture_with_its_calls_and_faults() {
 }
 
 #[test]
-fn a_back_end_that_follows_the_feed_hears_of_each_message_once_and_in_order() {
-    let heard = |seqs: &[u64], last| Answer::Heard {
+fn a_backend_that_follows_the_feed_receives_each_message_once_and_in_order() {
+    let received = |seqs: &[u64], last| Answer::Heard {
         messages: seqs.iter().map(|seq| ("d".to_owned(), *seq)).collect(),
         last,
     };
-    let told = |pages: &[&[u64]]| {
+    let reported = |pages: &[&[u64]]| {
         let mut script = Script::default();
-        script.call(9, Op::Follow {}, heard(&[], false));
+        script.call(9, Op::Follow {}, received(&[], false));
         script.call(1, send("a"), sent(1));
         script.call(1, send("b"), sent(2));
         for page in pages {
-            script.call(9, Op::Follow {}, heard(page, false));
+            script.call(9, Op::Follow {}, received(page, false));
         }
-        script.call(9, Op::Follow {}, heard(&[], true));
+        script.call(9, Op::Follow {}, received(&[], true));
         for node in [1, 2] {
             script.drain(node, "alice", vec![item(1, "a", 1), item(2, "b", 2)]);
             script.drain(node, "bob", vec![item(1, "a", 1), item(2, "b", 2)]);
         }
         script
     };
-    holds(&told(&[&[1], &[2]]));
-    breaks(&told(&[&[1, 2], &[2]]), 19, "told twice");
-    breaks(&told(&[&[1]]), 19, "untold write");
-    breaks(&told(&[&[1], &[3]]), 19, "feed skip");
+    holds(&reported(&[&[1], &[2]]));
+    breaks(&reported(&[&[1, 2], &[2]]), 19, "told twice");
+    breaks(&reported(&[&[1]]), 19, "untold write");
+    breaks(&reported(&[&[1], &[3]]), 19, "feed skip");
 }

@@ -4,7 +4,7 @@ use roost_checker::{Answer, Op};
 use roost_protocol::limits::DEDUP_WINDOW_MS;
 use roost_protocol::{Item, ItemContent, MemberChange};
 
-use crate::by_hand::{breaks, holds, sound};
+use crate::by_hand::{breaks, holds, valid_history};
 use crate::support::{Script, ack, connected, item, item_with, page, pull, send, sent, sent_at};
 
 /// A direct send of alice's with a lifetime, and its item.
@@ -84,7 +84,7 @@ fn a_clock_that_was_ahead_says_nothing_of_when_lifetimes_ended() {
     let mut script = Script::default();
     script.call(1, brief_send("a", 500), sent(1));
     script.call(1, send("b"), sent_at(2, 4_000_000));
-    // The time has come back, to less than the next stamp.
+    // Time rolls back to before the next timestamp.
     script.call(2, pull("bob", 0, false, None), page(vec![brief_item(1, "a", 1, 501)], 2));
     script.call(1, send("c"), sent_at(3, 900));
     script.call(1, send("d"), sent_at(4, 901));
@@ -142,7 +142,7 @@ fn a_client_id_may_be_used_again_after_the_window_and_not_before() {
 #[test]
 fn pushes_stay_within_the_window() {
     let with = |window, acknowledged| {
-        let mut script = sound();
+        let mut script = valid_history();
         let op = Op::Connect {
             user: "bob".into(),
             device: "phone".into(),
@@ -212,7 +212,7 @@ fn removed(bobs: Vec<Item>) -> Script {
 }
 
 #[test]
-fn who_was_removed_gets_nothing_more() {
+fn a_removed_member_gets_nothing_more() {
     use MemberChange::{Joined, Removed};
     let mut bobs = vec![member(1, "bob", Joined), item(2, "a", 1), member(3, "bob", Removed)];
     holds(&removed(bobs.clone()));

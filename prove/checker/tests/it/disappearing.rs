@@ -1,4 +1,4 @@
-//! Promise 20, by hand: for each cause a history that has it, and ones that nearly do.
+//! Hand-written histories for promise 20: each cause of removal, and near misses.
 
 use roost_checker::{Answer, History, Op, Verdict, check};
 use roost_protocol::{Item, ItemContent, Reacted, Recalled, Retention};
@@ -323,12 +323,12 @@ fn delivery_waits_for_a_member_without_a_device() {
 fn delivery_waits_for_webhooks() {
     let name = || "audit".to_owned();
     let set = |script: &mut Script| script.done(Op::SetWebhook { name: name(), user: None }, 0);
-    let told = |script: &mut Script| {
-        let heard = Answer::Heard { messages: vec![("d".into(), 1)], last: false };
-        script.call(5, Op::Webhook { name: name() }, heard);
+    let reported = |script: &mut Script| {
+        let received = Answer::Heard { messages: vec![("d".into(), 1)], last: false };
+        script.call(5, Op::Webhook { name: name() }, received);
     };
     breaks(&nearly_delivered(set, |_| {}), 20, EARLY);
-    nearly_delivered(set, told).breaks_nothing();
+    nearly_delivered(set, reported).breaks_nothing();
     nearly_delivered(set, |script| script.done(Op::RemoveWebhook { name: name() }, 0))
         .breaks_nothing();
     nearly_delivered(|_| {}, set).breaks_nothing();

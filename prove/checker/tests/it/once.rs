@@ -1,4 +1,4 @@
-//! One call takes effect once: by hand.
+//! Hand-written histories for at-most-once effects.
 
 use roost_checker::{Answer, Op};
 use roost_protocol::MemberChange::{self, Joined, Left, Removed};

@@ -9,10 +9,10 @@ use crate::support::{Script, item, send, sent};
 
 /// A way to corrupt a page.
 #[derive(Debug, Clone, Copy)]
-enum Spoil {
+enum Corruption {
     /// An item is missing, the last one too: a page says whether there is more.
     Drop,
-    /// An item comes twice in a row, as two places.
+    /// An item is duplicated at the next position.
     Double,
     /// Two items have changed their contents.
     Swap,
@@ -22,26 +22,26 @@ enum Spoil {
     Body,
 }
 
-fn spoil(items: &mut Vec<Item>, at: usize, how: Spoil) {
+fn spoil(items: &mut Vec<Item>, at: usize, how: Corruption) {
     let at = at % items.len();
     match how {
-        Spoil::Drop => {
+        Corruption::Drop => {
             items.remove(at);
         }
-        Spoil::Double => {
+        Corruption::Double => {
             let again = items[at].clone();
             items.insert(at, again);
             for (n, item) in items.iter_mut().enumerate().skip(at) {
                 item.seq = n as u64 + 1;
             }
         }
-        Spoil::Swap => {
+        Corruption::Swap => {
             let other = (at + 1) % items.len();
             let content = items[at].content.clone();
             items[at].content = std::mem::replace(&mut items[other].content, content);
         }
-        Spoil::Shift => items[at..].iter_mut().for_each(|item| item.seq += 1),
-        Spoil::Body => {
+        Corruption::Shift => items[at..].iter_mut().for_each(|item| item.seq += 1),
+        Corruption::Body => {
             if let ItemContent::Message { message, .. } = &mut items[at].content {
                 message.body = "spoilt".into();
             }
@@ -53,7 +53,7 @@ fn spoil(items: &mut Vec<Item>, at: usize, how: Spoil) {
 fn pages(history: &mut History) -> Vec<&mut Vec<Item>> {
     let answers = history.events.iter_mut().filter_map(|event| event.answer.as_mut());
     let items = answers.filter_map(|answer| match answer {
-        // A page that begins at 1, so that places and sequences agree.
+        // A page that begins at 1, so that indexes and sequences agree.
         Answer::Items { items, .. } if items.len() > 1 && items[0].seq == 1 => Some(items),
         _ => None,
     });
@@ -76,7 +76,7 @@ proptest! {
         page: prop::sample::Index,
         at: usize,
         how in prop::sample::select(
-            vec![Spoil::Drop, Spoil::Double, Spoil::Swap, Spoil::Shift, Spoil::Body]
+            vec![Corruption::Drop, Corruption::Double, Corruption::Swap, Corruption::Shift, Corruption::Body]
         ),
     ) {
         let mut history = history(seed, 300);

@@ -1,4 +1,4 @@
-//! What comes back is what was sent, edited or reacted with: by hand.
+//! Hand-written histories for edits and reactions: reads must return what was written.
 
 use roost_checker::Op;
 use roost_checker::history::Extras;

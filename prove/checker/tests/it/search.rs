@@ -1,4 +1,4 @@
-//! A search shows nothing that its user cannot read: by hand.
+//! Hand-written histories for search visibility.
 
 use roost_checker::{Answer, Op};
 use roost_protocol::Message;

@@ -1,5 +1,5 @@
-//! A made-up service in a few lines that keeps every promise, seen by clients whose calls overlap,
-//! fail and time out: histories that a checker must find nothing in.
+//! A minimal correct service, with clients whose calls overlap, fail and time out. The checker must accept all of its
+//! histories.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ struct Open {
     event: Event,
     /// Its answer, once it has taken effect.
     answer: Option<Answer>,
-    /// How it will end.
+    /// Its planned outcome.
     ends: Stage,
 }
 

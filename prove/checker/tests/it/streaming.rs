@@ -1,4 +1,4 @@
-//! Readers of a streamed reply get the sender's text: by hand.
+//! Hand-written histories for streamed replies.
 
 use roost_checker::history::Extras;
 use roost_checker::{Answer, Op};

@@ -1,4 +1,4 @@
-//! A short way to write a history down.
+//! Helpers for writing histories concisely.
 
 use roost_checker::{Answer, Event, History, Op, Report, Stage, check};
 use roost_protocol::{Item, ItemContent, Message};
@@ -75,7 +75,7 @@ impl Script {
         assert!(report.violations.is_empty(), "{}", report.text(&self.history()));
     }
 
-    /// What a node pushed.
+    /// Records a push.
     pub(crate) fn pushed(&mut self, user: &str, connection: Begun, items: Vec<Item>) {
         self.calls += 1;
         let op = Op::Push { user: user.into(), connection: connection.call };

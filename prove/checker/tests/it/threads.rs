@@ -1,4 +1,4 @@
-//! A thread has exactly its replies: by hand.
+//! Hand-written histories for threads.
 
 use roost_checker::history::Extras;
 use roost_checker::{Answer, Op};
