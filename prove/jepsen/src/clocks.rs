@@ -1,6 +1,5 @@
-//! The nodes' clocks, moved while they run: `libfaketime` is loaded before the server and reads an
-//! offset from a file. Only the time of day moves; what measures durations does not, as on a machine
-//! whose clock was set.
+//! Clock skew injection: `libfaketime` is preloaded into each node and reads an offset from a file. Only the wall clock
+//! moves, not the monotonic one.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,9 +7,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 
 /// How far a clock is moved at most, in milliseconds.
-pub(crate) const MOST_OFFSET_MS: i64 = 90_000;
+pub(crate) const MAX_OFFSET_MS: i64 = 90_000;
 
-/// Where Debian's `libfaketime` is, whatever the architecture.
+/// Locates Debian's `libfaketime` on any architecture.
 fn library() -> anyhow::Result<PathBuf> {
     let found = fs::read_dir("/usr/lib")?
         .filter_map(Result::ok)

@@ -1,4 +1,4 @@
-//! The nodes: real `roost serve` processes, each in its namespace, started, killed and asked.
+//! Starts, kills and queries `roost serve` processes, each in its own network namespace.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -38,11 +38,11 @@ pub(crate) use replacing::Gone;
 pub(crate) use saving::Saved;
 
 /// Timeout for a node to become ready, or for the cluster to converge.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Poll interval.
 const POLL: Duration = Duration::from_millis(50);
-/// How long a node may take to stop when it is asked to.
-const STOP_PATIENCE: Duration = Duration::from_secs(20);
+/// Graceful shutdown timeout.
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The cluster under test.
 pub(crate) struct Cluster {
@@ -57,7 +57,7 @@ pub(crate) struct Cluster {
     /// Whether nodes verify their whole store at startup, and reject an inconsistent one.
     verifying: AtomicBool,
     nodes: Vec<Mutex<Node>>,
-    /// Held while a node is replaced, or its store damaged: two that are gone for good are one too many.
+    /// Held while a node is replaced or its store corrupted, so that at most one node is permanently lost at a time.
     replacing: tokio::sync::Mutex<()>,
     /// A disk for each node, where the faults need them.
     disks: Vec<LossyDisk>,
@@ -125,7 +125,7 @@ impl Cluster {
                 fs::create_dir_all(cluster.data(node))?;
                 let disk = LossyDisk::mount(&cluster.data(node));
                 cluster.disks.push(disk.context("cannot mount a disk (FUSE)")?);
-                cluster.disk(node).set_lasting_sync(options.lasting.sync_time.unwrap_or_default());
+                cluster.disk(node).set_base_sync(options.lasting.sync_time.unwrap_or_default());
             }
         }
         cluster.launch_all().await?;
@@ -170,13 +170,13 @@ impl Cluster {
 
     /// Sets whether a node may exit on its own.
     pub(crate) fn may_end(&self, node: u64, may: bool) {
-        self.look_for_ends();
+        self.poll_exits();
         self.node(node).lock().may_end = may;
     }
 
     /// Notes it if a node is still there that a fault should have stopped.
     pub(crate) fn must_have_ended(&self, node: u64) {
-        self.look_for_ends();
+        self.poll_exits();
         if self.node(node).lock().process.is_some() {
             self.ended.lock().push(format!("node {node} went on after a sync that failed"));
         }
@@ -187,7 +187,7 @@ impl Cluster {
         self.folder.join(format!("node-{node}.log"))
     }
 
-    fn last_words(&self, node: u64) -> String {
+    fn log_tail(&self, node: u64) -> String {
         let text = fs::read_to_string(self.log(node)).unwrap_or_default();
         text.lines().last().unwrap_or_default().to_owned()
     }
@@ -286,7 +286,7 @@ impl Cluster {
 
     /// Kills a node at once; nothing if it is down.
     pub(crate) async fn kill(&self, node: u64) -> anyhow::Result<()> {
-        self.look_for_ends();
+        self.poll_exits();
         let process = self.node(node).lock().process.take();
         if let Some(mut process) = process {
             process.kill().await?;
@@ -311,8 +311,8 @@ impl Cluster {
 
     /// Asks a node to stop, and waits for it. Until then no other fault starts it again.
     pub(crate) async fn stop(&self, node: u64) -> anyhow::Result<()> {
-        self.look_for_ends();
-        self.go_on(node)?;
+        self.poll_exits();
+        self.resume(node)?;
         self.signal(node, Signal::TERM)?;
         let process = {
             let mut state = self.node(node).lock();
@@ -320,7 +320,7 @@ impl Cluster {
             state.process.take()
         };
         if let Some(mut process) = process
-            && tokio::time::timeout(STOP_PATIENCE, process.wait()).await.is_err()
+            && tokio::time::timeout(STOP_TIMEOUT, process.wait()).await.is_err()
         {
             // A disk that is broken on purpose may hold it up.
             if !self.node(node).lock().may_end {
@@ -339,7 +339,7 @@ impl Cluster {
     }
 
     /// Resumes a suspended node.
-    pub(crate) fn go_on(&self, node: u64) -> anyhow::Result<()> {
+    pub(crate) fn resume(&self, node: u64) -> anyhow::Result<()> {
         self.node(node).lock().paused = false;
         self.signal(node, Signal::CONT)
     }
@@ -360,7 +360,7 @@ impl Cluster {
     }
 
     /// Drops a node's inbound packets from these sources (0: the clients), for the fault `by`.
-    pub(crate) async fn deafen(&self, by: u64, node: u64, to: BTreeSet<u64>) -> anyhow::Result<()> {
+    pub(crate) async fn block(&self, by: u64, node: u64, to: BTreeSet<u64>) -> anyhow::Result<()> {
         let all = {
             let mut state = self.node(node).lock();
             state.deaf.retain(|(fault, _)| *fault != by);
@@ -369,11 +369,11 @@ impl Cluster {
             }
             state.deaf.iter().flat_map(|(_, to)| to.iter().copied()).collect()
         };
-        network::deafen(node, &all).await
+        network::block(node, &all).await
     }
 
     /// Notes nodes that ended by themselves; they count as down.
-    pub(crate) fn look_for_ends(&self) {
+    pub(crate) fn poll_exits(&self) {
         for node in self.numbers() {
             let mut state = self.node(node).lock();
             let ended =
@@ -383,15 +383,15 @@ impl Cluster {
                 if state.may_end {
                     continue;
                 }
-                let last = self.last_words(node);
+                let last = self.log_tail(node);
                 self.ended.lock().push(format!("node {node} ended by itself ({status}): {last}"));
             }
         }
     }
 
     /// Takes the unexpected exits recorded so far.
-    pub(crate) fn take_ends(&self) -> Vec<String> {
-        self.look_for_ends();
+    pub(crate) fn take_exits(&self) -> Vec<String> {
+        self.poll_exits();
         std::mem::take(&mut self.ended.lock())
     }
 
@@ -424,7 +424,7 @@ impl Cluster {
     }
 
     /// A one-line summary of every node's status.
-    pub(crate) async fn stand(&self) -> String {
+    pub(crate) async fn status_line(&self) -> String {
         let mut all = Vec::new();
         for node in self.numbers() {
             let asked = tokio::time::timeout(Duration::from_millis(500), self.status(node)).await;
@@ -443,15 +443,15 @@ impl Cluster {
     /// Waits until a node says that it can serve.
     pub(crate) async fn await_ready(&self, node: u64) -> anyhow::Result<()> {
         let url = format!("http://{}:{CLIENT_PORT}/readyz", network::address(node));
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let answer = self.http.get(&url).send().await;
             if answer.is_ok_and(|answer| answer.status().is_success()) {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                self.look_for_ends();
-                bail!("node {node} is not ready after {PATIENCE:?}");
+                self.poll_exits();
+                bail!("node {node} is not ready after {TIMEOUT:?}");
             }
             tokio::time::sleep(POLL).await;
         }
@@ -461,15 +461,15 @@ impl Cluster {
     async fn start_until<F: Future<Output = bool>>(
         &self,
         node: u64,
-        patience: Duration,
+        timeout: Duration,
         is_done: impl Fn() -> F,
     ) -> anyhow::Result<()> {
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         while !is_done().await {
             if Instant::now() > deadline {
-                bail!("not within {patience:?}");
+                bail!("not within {timeout:?}");
             }
-            self.look_for_ends();
+            self.poll_exits();
             self.launch(node)?;
             tokio::time::sleep(POLL).await;
         }
@@ -478,8 +478,8 @@ impl Cluster {
     }
 
     /// Waits until all nodes have reached the same entry.
-    pub(crate) async fn await_standstill(&self) -> anyhow::Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+    pub(crate) async fn await_convergence(&self) -> anyhow::Result<()> {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let mut applied = Vec::new();
             for node in self.numbers() {

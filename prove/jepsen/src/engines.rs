@@ -24,15 +24,15 @@ use crate::witness::END;
 /// Keys that are written again and again, as cursors are; the others are new ones, as messages are.
 const OLD_KEYS: u64 = 3_000;
 /// Checkpoints that come one after the other before the writer rests.
-const STRETCH: u64 = 12;
-/// How long it rests: merges go on, and nothing else that would make their files durable.
-const REST: Duration = Duration::from_millis(300);
+const CHECKPOINTS_PER_BURST: u64 = 12;
+/// The pause between bursts, in which only compactions run, so that nothing else syncs their files.
+const BURST_PAUSE: Duration = Duration::from_millis(300);
 /// Findings that are shown for each disk.
-const SHOWN: usize = 5;
+const MAX_SHOWN: usize = 5;
 
 /// The state that the engine reported as durable.
 #[derive(Default)]
-pub(crate) struct Said {
+pub(crate) struct Reported {
     /// The checkpoint that last wrote each existing key.
     durable: BTreeMap<u64, u64>,
     /// The newest durable checkpoint; they begin at 1.
@@ -41,14 +41,14 @@ pub(crate) struct Said {
     begun: bool,
 }
 
-impl Said {
+impl Reported {
     /// Durability violations among the keys that a reader found.
     fn breaches(&self, seed: u64, found: &BTreeMap<u64, u64>) -> Vec<String> {
-        let under_way = match self.begun {
+        let in_progress = match self.begun {
             true => checkpoint(seed, self.number + 1),
             false => BTreeMap::new(),
         };
-        let newer = |key: u64| under_way.get(&key).map(|length| length.map(|_| self.number + 1));
+        let newer = |key: u64| in_progress.get(&key).map(|length| length.map(|_| self.number + 1));
         let keys =
             self.durable.keys().chain(found.keys().filter(|key| !self.durable.contains_key(key)));
         let mut breaches = Vec::new();
@@ -62,7 +62,7 @@ impl Said {
     }
 }
 
-impl Subject for Said {
+impl Subject for Reported {
     const WRITER: &'static str = "engine-writer";
     const READER: &'static str = "engine-reader";
 
@@ -70,8 +70,8 @@ impl Subject for Said {
         self.number + 1
     }
 
-    fn hear(&mut self, seed: u64, said: &str) -> anyhow::Result<()> {
-        for line in said.lines() {
+    fn parse_output(&mut self, seed: u64, output: &str) -> anyhow::Result<()> {
+        for line in output.lines() {
             match line.split_once(' ').context("a writer says two words")? {
                 ("begins", _) => self.begun = true,
                 ("durable", number) => {
@@ -97,7 +97,7 @@ impl Subject for Said {
         };
         let found = read.lines().map(pair).collect::<anyhow::Result<_>>()?;
         let breaches = self.breaches(seed, &found);
-        let shown = breaches[..breaches.len().min(SHOWN)].join("; ");
+        let shown = breaches[..breaches.len().min(MAX_SHOWN)].join("; ");
         Ok((!breaches.is_empty()).then(|| format!("{} keys, {shown}", breaches.len())))
     }
 }
@@ -133,7 +133,7 @@ pub(crate) fn write(part: &Part) -> anyhow::Result<()> {
     let mut next = part.from;
     if part.engine == EngineKind::Fjall && part.seed.is_multiple_of(2) {
         // As an earlier release, so that the power also fails during the migration.
-        next += STRETCH / 2;
+        next += CHECKPOINTS_PER_BURST / 2;
         write_checkpoints(part, &BlobEngine::open(&part.folder)?, part.from..next)?;
     }
     write_checkpoints(part, &*open(part)?, next..u64::MAX)
@@ -155,8 +155,8 @@ fn write_checkpoints(part: &Part, engine: &dyn Engine, numbers: Range<u64>) -> a
         })?;
         engine.flush()?;
         writeln!(stdout, "durable {number}")?;
-        if number.is_multiple_of(STRETCH) {
-            sleep(REST);
+        if number.is_multiple_of(CHECKPOINTS_PER_BURST) {
+            sleep(BURST_PAUSE);
         }
     }
     Ok(())

@@ -26,7 +26,7 @@ pub(crate) async fn read_everything(
     shared.cluster.launch_all().await?;
     let mut everybody = [everybody, &operator::finish(shared).await?].concat();
     everybody.extend_from_slice(&shared.community.lock().everybody);
-    shared.cluster.await_standstill().await?;
+    shared.cluster.await_convergence().await?;
     for node in shared.cluster.numbers() {
         read_groups(shared, node).await?;
         let conversations = shared.community.lock().conversations.clone();

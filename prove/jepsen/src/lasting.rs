@@ -6,7 +6,7 @@ use clap::Args;
 use tokio::time::sleep;
 
 use crate::cluster::Cluster;
-use crate::links::{self, Weather};
+use crate::links::{self, NetworkConditions};
 use crate::nemesis::{DELIVERY_BOUND, RECOVERY_BOUND};
 
 /// How long a cluster may take to settle on a leader after its start or its last fault.
@@ -49,8 +49,11 @@ impl Lasting {
     }
 
     /// The links without a fault.
-    pub(crate) fn weather(&self) -> Weather {
-        Weather { delay: self.round_trip.unwrap_or_default() / 2, ..Weather::default() }
+    pub(crate) fn conditions(&self) -> NetworkConditions {
+        NetworkConditions {
+            delay: self.round_trip.unwrap_or_default() / 2,
+            ..NetworkConditions::default()
+        }
     }
 
     /// Sends all packets between nodes over the slow links, if there are any.
@@ -63,16 +66,16 @@ impl Lasting {
         Ok(())
     }
 
-    /// Watches a slow cluster while there is no fault, and says what is wrong if it does not keep its leader.
+    /// Watches a slow but fault-free cluster, and returns an error message if its leader changes.
     pub(crate) async fn hold_leader(&self, cluster: &Cluster, when: &str) -> Option<String> {
         self.round_trip.or(self.sync_time)?;
         sleep(SETTLE).await;
-        let (before, stood) = (term(cluster).await, cluster.stand().await);
+        let (before, stood) = (term(cluster).await, cluster.status_line().await);
         sleep(HOLD).await;
         if term(cluster).await == before && cluster.leader().await.is_some() {
             return None;
         }
-        let stands = cluster.stand().await;
+        let stands = cluster.status_line().await;
         Some(format!("election without a cause {when}: at first {stood}; after {HOLD:?} {stands}"))
     }
 }

@@ -1,16 +1,14 @@
-//! Real nodes, real faults: starts a cluster of `roost serve` processes, each in a network namespace
-//! of its own, drives clients over QUIC and WebSocket against all of them, makes faults, then reads
-//! everything and has the history checked against the promises.
+//! Real nodes, real faults: starts a cluster of `roost serve` processes, each in a network namespace of its own, drives
+//! clients over QUIC and WebSocket against all of them, injects faults, then reads everything and checks the history
+//! against the promises.
 //!
-//! Everything lives in namespaces that belong to this process tree (`sandbox`): processes, mounts
-//! and networks end with it, also when it is killed. What is left is a scratch folder, which the
-//! next run or `clean` removes.
+//! Everything lives in namespaces that belong to this process tree (`sandbox`): processes, mounts and networks end with
+//! it, also when it is killed. What is left is a scratch folder, which the next run or `clean` removes.
 //!
 //! The server's own `roost prove` runs the same with whatever the machine allows ([`prove`]).
 //!
 //! Reading order: `sandbox`, `network`, `links`, `disk`, `lasting`, `clocks`, `cluster`, `recorder`, `tried`, `clients`,
-//! `nemesis`, `finish`, `page`, `run`; and `lives`, disks that lose their power under `engines` and `stores`
-//! alone.
+//! `nemesis`, `finish`, `page`, `run`; and `lives`, which tests power loss with `engines` and `stores` alone.
 
 mod clients;
 mod clocks;
@@ -57,10 +55,10 @@ pub fn main() -> anyhow::Result<ExitCode> {
         Command::Engines(_) | Command::Stores(_) if !sandbox::inside() => {
             Err(sandbox::enter(std::env::current_exe()?))
         }
-        Command::Engines(options) => lives::run::<engines::Said>(&options),
+        Command::Engines(options) => lives::run::<engines::Reported>(&options),
         Command::EngineWriter(part) => engines::write(&part).map(|()| ExitCode::SUCCESS),
         Command::EngineReader(part) => engines::read(&part).map(|()| ExitCode::SUCCESS),
-        Command::Stores(options) => lives::run::<stores::Said>(&options),
+        Command::Stores(options) => lives::run::<stores::Reported>(&options),
         Command::StoreWriter(part) => stores::write(&part).map(|()| ExitCode::SUCCESS),
         Command::StoreReader(part) => stores::read(&part).map(|()| ExitCode::SUCCESS),
         Command::Run(options) => {

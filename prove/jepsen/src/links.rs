@@ -24,11 +24,11 @@ use crate::shell::sh;
 const DEVICE: &str = "slow0";
 const LONGEST_PACKET: usize = 65_536;
 /// Packets that are held back at most; more are lost, as in any router.
-const MOST_HELD: usize = 20_000;
+const MAX_HELD: usize = 20_000;
 
 /// Network conditions.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Weather {
+pub(crate) struct NetworkConditions {
     /// Every packet's delay.
     pub(crate) delay: Duration,
     /// Maximum random extra delay, which reorders packets.
@@ -41,9 +41,9 @@ pub(crate) struct Weather {
 
 /// The detour's far end.
 pub(crate) struct Links {
-    weather: Arc<Mutex<Weather>>,
+    conditions: Arc<Mutex<NetworkConditions>>,
     /// The delay that all packets between nodes have without a fault.
-    lasting: Duration,
+    base_delay: Duration,
 }
 
 /// Packets by the time when they are due; the number keeps equal ones in order.
@@ -58,44 +58,45 @@ struct Queue {
 impl Links {
     /// No detour, for runs without slow links.
     pub(crate) fn none() -> Self {
-        Self { weather: Arc::default(), lasting: Duration::ZERO }
+        Self { conditions: Arc::default(), base_delay: Duration::ZERO }
     }
 
     /// Makes the detour; no node takes it yet.
-    pub(crate) async fn make(lasting: Weather) -> anyhow::Result<Self> {
+    pub(crate) async fn make(lasting: NetworkConditions) -> anyhow::Result<Self> {
         let device = Arc::new(device::create(DEVICE).context("cannot make a TUN device")?);
         sh(&format!("ip link set {DEVICE} up")).await?;
         fs::write("/proc/sys/net/ipv4/ip_forward", "1")?;
-        for place in ["all", "br0", DEVICE] {
+        for interface in ["all", "br0", DEVICE] {
             for setting in ["rp_filter", "send_redirects"] {
-                fs::write(format!("/proc/sys/net/ipv4/conf/{place}/{setting}"), "0")?;
+                fs::write(format!("/proc/sys/net/ipv4/conf/{interface}/{setting}"), "0")?;
             }
         }
         sh("ip rule add iif br0 lookup 100").await?;
         sh(&format!("ip route add {} dev {DEVICE} table 100", network::SUBNET)).await?;
 
-        let weather = Arc::new(Mutex::new(lasting));
+        let conditions = Arc::new(Mutex::new(lasting));
         let queue = Arc::new(Queue::default());
         // They end with the process: both wait in the kernel or for each other.
         let (taker, sender) = (device.clone(), queue.clone());
-        let today = weather.clone();
+        let today = conditions.clone();
         std::thread::Builder::new()
             .name("links-in".into())
             .spawn(move || take(&taker, &today, &sender))?;
         std::thread::Builder::new()
             .name("links-out".into())
-            .spawn(move || give(&device, &queue))?;
-        Ok(Self { weather, lasting: lasting.delay })
+            .spawn(move || release_due(&device, &queue))?;
+        Ok(Self { conditions, base_delay: lasting.delay })
     }
 
-    /// Whether all nodes take the detour for good.
-    pub(crate) fn are_lasting(&self) -> bool {
-        !self.lasting.is_zero()
+    /// Whether all nodes' traffic is always routed through the delay device.
+    pub(crate) fn are_permanent(&self) -> bool {
+        !self.base_delay.is_zero()
     }
 
     /// Sets the network conditions, in addition to the permanent delay.
-    pub(crate) fn set(&self, weather: Weather) {
-        *self.weather.lock() = Weather { delay: self.lasting + weather.delay, ..weather };
+    pub(crate) fn set(&self, conditions: NetworkConditions) {
+        *self.conditions.lock() =
+            NetworkConditions { delay: self.base_delay + conditions.delay, ..conditions };
     }
 }
 
@@ -112,25 +113,25 @@ pub(crate) async fn detour(node: u64, nodes: &[u64], on: bool) -> anyhow::Result
     Ok(())
 }
 
-/// Takes packets, and says when each is due.
-fn take(device: &Device, weather: &Mutex<Weather>, queue: &Queue) {
+/// Reads packets and schedules their delivery.
+fn take(device: &Device, conditions: &Mutex<NetworkConditions>, queue: &Queue) {
     let mut rng = rand::rng();
     let mut buffer = vec![0; LONGEST_PACKET];
     let mut number = 0;
     while let Ok(size) = device.recv(&mut buffer) {
-        let weather = *weather.lock();
+        let conditions = *conditions.lock();
         let copies = match rng.random::<f64>() {
-            chance if chance < weather.loss => 0,
-            chance if chance < weather.loss + weather.doubled => 2,
+            chance if chance < conditions.loss => 0,
+            chance if chance < conditions.loss + conditions.doubled => 2,
             _ => 1,
         };
         let mut held = queue.held.lock();
         for _ in 0..copies {
-            if held.len() >= MOST_HELD {
+            if held.len() >= MAX_HELD {
                 break;
             }
             number += 1;
-            let due = Instant::now() + weather.delay + weather.jitter.mul_f64(rng.random());
+            let due = Instant::now() + conditions.delay + conditions.jitter.mul_f64(rng.random());
             held.push(Reverse((due, number, buffer[..size].to_vec())));
         }
         queue.more.notify_one();
@@ -138,7 +139,7 @@ fn take(device: &Device, weather: &Mutex<Weather>, queue: &Queue) {
 }
 
 /// Gives packets back when they are due.
-fn give(device: &Device, queue: &Queue) {
+fn release_due(device: &Device, queue: &Queue) {
     let mut held = queue.held.lock();
     loop {
         let due = held.peek().map(|Reverse((due, ..))| *due);

@@ -21,9 +21,9 @@ use crate::disk::LossyDisk;
 use crate::sandbox;
 
 /// Crash cycles per disk.
-const LIVES: u64 = 12;
-/// How long a reader may take; sled's may wait for ever for a thread that has panicked.
-const PATIENCE: Duration = Duration::from_secs(60);
+const CRASH_CYCLES: u64 = 12;
+/// Timeout for a reader. With sled it may otherwise wait forever for a panicked thread.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Disks and what befalls them.
 #[derive(Debug, Clone, Args)]
@@ -56,14 +56,14 @@ pub(crate) struct Part {
 pub(crate) trait Subject: Default {
     /// The writer's subcommand: writes until it is killed, or fails.
     const WRITER: &'static str;
-    /// The reader's subcommand: opens what is left and says what it found.
+    /// The reader's subcommand, which opens the surviving data and prints it.
     const READER: &'static str;
 
     /// Where the next writer begins.
     fn next(&self) -> u64;
 
     /// Processes a writer's output.
-    fn hear(&mut self, seed: u64, said: &str) -> anyhow::Result<()>;
+    fn parse_output(&mut self, seed: u64, output: &str) -> anyhow::Result<()>;
 
     /// Checks a reader's output, and returns any violation.
     fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>>;
@@ -78,7 +78,7 @@ pub(crate) fn run<S: Subject>(options: &Options) -> anyhow::Result<ExitCode> {
         let folder = sandbox::scratch().join(format!("disk-{seed}"));
         fs::create_dir_all(&folder)?;
         let disk = LossyDisk::mount(&folder).context("cannot mount a disk (FUSE)")?;
-        let found = lives::<S>(options, seed, &folder, &disk)?;
+        let found = run_crash_cycles::<S>(options, seed, &folder, &disk)?;
         lost += u64::from(found.is_some());
         let verdict = found.unwrap_or_else(|| "kept everything".to_owned());
         writeln!(stdout, "{} seed {seed}: {verdict}", options.engine)?;
@@ -88,7 +88,7 @@ pub(crate) fn run<S: Subject>(options: &Options) -> anyhow::Result<ExitCode> {
 }
 
 /// Runs one disk's crash cycles, and returns any data loss.
-fn lives<S: Subject>(
+fn run_crash_cycles<S: Subject>(
     options: &Options,
     seed: u64,
     folder: &Path,
@@ -96,12 +96,12 @@ fn lives<S: Subject>(
 ) -> anyhow::Result<Option<String>> {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut subject = S::default();
-    let said = folder.with_extension("said");
-    for life in 1..=LIVES {
+    let text = folder.with_extension("said");
+    for cycle in 1..=CRASH_CYCLES {
         let mut faults = Vec::new();
         let from = subject.next();
-        let spawn = |verb, said: &Path| part(verb, options.engine, folder, seed, from, said);
-        let mut writer = spawn(S::WRITER, &said)?;
+        let spawn = |verb, text: &Path| part(verb, options.engine, folder, seed, from, text);
+        let mut writer = spawn(S::WRITER, &text)?;
         sleep(Duration::from_millis(rng.random_range(100..1_500)));
         if !options.roomy && rng.random_bool(0.4) {
             disk.fill(rng.random_range(0..400_000));
@@ -111,17 +111,17 @@ fn lives<S: Subject>(
         // A full disk may have ended it already.
         let _ = writer.kill();
         writer.wait()?;
-        disk.mend();
+        disk.clear_faults();
         if rng.random_bool(0.8) {
             disk.lose_power(&mut rng);
             faults.push("power lost");
         }
-        subject.hear(seed, &fs::read_to_string(&said)?)?;
-        let mut reader = spawn(S::READER, &said)?;
+        subject.parse_output(seed, &fs::read_to_string(&text)?)?;
+        let mut reader = spawn(S::READER, &text)?;
         let hangs = !has_ended(&mut reader)?;
         let output = reader.wait_with_output()?;
         let before = subject.next();
-        let when = format!("life {life} ({}), before {before}", faults.join(", then "));
+        let when = format!("life {cycle} ({}), before {before}", faults.join(", then "));
         if hangs {
             return Ok(Some(format!("{when}: opening it never ends")));
         }
@@ -129,7 +129,7 @@ fn lives<S: Subject>(
             let why = String::from_utf8_lossy(&output.stderr);
             return Ok(Some(format!("{when}: does not open ({}): {}", output.status, why.trim())));
         }
-        if let Some(wrong) = subject.judge(seed, &fs::read_to_string(&said)?)? {
+        if let Some(wrong) = subject.judge(seed, &fs::read_to_string(&text)?)? {
             return Ok(Some(format!("{when}: {wrong}")));
         }
     }
@@ -138,7 +138,7 @@ fn lives<S: Subject>(
 
 /// Waits until a process ends, and kills one that does not.
 fn has_ended(process: &mut Child) -> anyhow::Result<bool> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
         if process.try_wait()?.is_some() {
             return Ok(true);
@@ -156,14 +156,14 @@ fn part(
     folder: &Path,
     seed: u64,
     from: u64,
-    said: &Path,
+    output: &Path,
 ) -> anyhow::Result<Child> {
     Process::new(std::env::current_exe()?)
         .args([verb, engine.as_str()])
         .arg(folder)
         .args([seed.to_string(), from.to_string()])
         .env("RUST_BACKTRACE", "0")
-        .stdout(File::create(said)?)
+        .stdout(File::create(output)?)
         .stderr(Stdio::piped())
         .spawn()
         .context("cannot start this program again")

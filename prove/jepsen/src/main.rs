@@ -1,4 +1,4 @@
-//! The runner as a program of its own: all of it is in the library.
+//! The fault runner's entry point. The implementation is in the library.
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
     roost_jepsen::main()

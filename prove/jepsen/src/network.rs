@@ -17,9 +17,9 @@ pub(crate) fn address(node: u64) -> String {
     if sandbox::inside() { format!("10.77.0.{node}") } else { format!("127.0.77.{node}") }
 }
 
-/// Where all of them are.
+/// The nodes' subnet.
 pub(crate) const SUBNET: &str = "10.77.0.0/24";
-/// Where the clients are.
+/// The clients' address.
 pub(crate) const CLIENTS: &str = "10.77.0.254";
 
 /// The command that runs another one where a node is.
@@ -63,8 +63,8 @@ table inet jepsen {
 }
 ";
 
-/// From now on a node hears nothing from these nodes; 0 stands for the clients.
-pub(crate) async fn deafen(node: u64, to: &BTreeSet<u64>) -> anyhow::Result<()> {
+/// Drops a node's incoming packets from these nodes; 0 means the clients.
+pub(crate) async fn block(node: u64, to: &BTreeSet<u64>) -> anyhow::Result<()> {
     let mut script = "flush set inet jepsen cut\n".to_owned();
     for &other in to {
         let address = if other == 0 { CLIENTS.to_owned() } else { address(other) };

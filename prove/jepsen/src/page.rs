@@ -8,18 +8,18 @@ use crate::options::Options;
 use crate::tried::Gap;
 
 /// A round's results.
-pub(crate) struct Shown<'a> {
+pub(crate) struct RoundResult<'a> {
     pub(crate) options: &'a Options,
     pub(crate) seed: u64,
     /// Whether every promise was kept.
-    pub(crate) sound: bool,
+    pub(crate) passed: bool,
     /// Problems other than broken promises.
     pub(crate) wrong: &'a [String],
     /// The operations that succeeded.
     pub(crate) tried: &'a str,
     /// Coverage gaps.
     pub(crate) gaps: &'a [Gap],
-    /// The report in words.
+    /// The report's text.
     pub(crate) text: &'a str,
 }
 
@@ -45,9 +45,9 @@ pub(crate) fn faults(history: &History) -> Vec<Row> {
 }
 
 /// Writes the page.
-pub(crate) fn write(shown: &Shown<'_>, faults: &[Row]) -> String {
-    let Shown { options, seed, sound, wrong, tried, gaps, text } = shown;
-    let (colour, verdict) = match sound {
+pub(crate) fn write(shown: &RoundResult<'_>, faults: &[Row]) -> String {
+    let RoundResult { options, seed, passed, wrong, tried, gaps, text } = shown;
+    let (colour, verdict) = match passed {
         true => ("#1a7f37", "Every promise was kept"),
         false => ("#b3261e", "A promise was broken"),
     };

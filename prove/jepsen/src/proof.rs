@@ -32,7 +32,7 @@ const EVERYWHERE: [Kind; 12] = [
 /// effects.
 const FIRST: [Kind; 2] = [Kind::CutOff, Kind::LostResponses];
 /// Faults that need a network namespace.
-const APART: [Kind; 1] = [Kind::Partition];
+const NAMESPACE_FAULTS: [Kind; 1] = [Kind::Partition];
 /// Faults that need the user-space file system.
 const ON_DISKS: [Kind; 2] = [Kind::PowerLoss, Kind::PowerLossAll];
 
@@ -41,9 +41,9 @@ const ON_DISKS: [Kind; 2] = [Kind::PowerLoss, Kind::PowerLossAll];
 pub struct Proof {
     /// The binary under test.
     pub program: PathBuf,
-    /// How long faults are made.
+    /// The duration of fault injection.
     pub time: Duration,
-    /// How many nodes there are.
+    /// The cluster size.
     pub nodes: u64,
     /// The random seed; generated if absent.
     pub seed: Option<u64>,
@@ -51,13 +51,12 @@ pub struct Proof {
     pub out: PathBuf,
 }
 
-/// Runs nodes and clients through faults, and says whether every promise was kept.
+/// Runs nodes and clients under faults, and returns whether every promise held.
 ///
-/// Where the machine allows it, this process runs itself again in namespaces of its own: it must come here again by
-/// the same command line.
+/// If the machine allows it, the process re-executes itself in new namespaces, so its command line must lead here again.
 ///
 /// # Errors
-/// What kept it from coming to a verdict.
+/// Any failure that prevented a verdict.
 pub fn prove(proof: Proof) -> anyhow::Result<bool> {
     if !sandbox::inside() && sandbox::is_possible() {
         return Err(sandbox::enter(proof.program));
@@ -76,7 +75,7 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
     let mut faults = EVERYWHERE.to_vec();
     let mut missing = Vec::new();
     if sandbox::inside() {
-        faults = [&FIRST[..], &faults, &APART].concat();
+        faults = [&FIRST[..], &faults, &NAMESPACE_FAULTS].concat();
     } else {
         // The only fault here during which delivery is checked comes first.
         faults.sort_by_key(|kind| !kind.awaits_delivery());
@@ -119,6 +118,6 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
 
 /// Whether a disk that can lose its power can be mounted here.
 fn has_disks(scratch: &std::path::Path) -> bool {
-    let place = scratch.join("trial");
-    std::fs::create_dir_all(&place).is_ok() && LossyDisk::mount(&place).is_ok()
+    let path = scratch.join("trial");
+    std::fs::create_dir_all(&path).is_ok() && LossyDisk::mount(&path).is_ok()
 }

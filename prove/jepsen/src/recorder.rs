@@ -14,18 +14,18 @@ use roost_client::protocol::{Body, Item, ItemContent, Message};
 
 /// The longest body that the history holds in full, in bytes.
 pub(crate) const LONGEST_BODY: usize = 64;
-/// How often the history says how far clocks have come.
-const CLOCK_EVERY: Duration = Duration::from_millis(250);
+/// Interval between clock readings in the history.
+const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Writes events down in the order in which they come. Shared by all clients.
 pub(crate) struct Recorder {
     start: Instant,
     /// How far a node's clock may be ahead of this machine's, in milliseconds.
     ahead_ms: u64,
-    book: Mutex<Book>,
+    book: Mutex<Recording>,
 }
 
-struct Book {
+struct Recording {
     events: Vec<Event>,
     file: BufWriter<File>,
     calls: u64,
@@ -44,8 +44,9 @@ pub(crate) struct Ticket {
 impl Recorder {
     pub(crate) fn new(path: &Path, ahead_ms: u64) -> anyhow::Result<Self> {
         let file = BufWriter::new(File::create(path)?);
-        let book = Book { events: Vec::new(), file, calls: 0, clock: (Instant::now(), 0) };
-        Ok(Self { start: Instant::now(), ahead_ms, book: Mutex::new(book) })
+        let recording =
+            Recording { events: Vec::new(), file, calls: 0, clock: (Instant::now(), 0) };
+        Ok(Self { start: Instant::now(), ahead_ms, book: Mutex::new(recording) })
     }
 
     /// A call is about to be made.
@@ -53,7 +54,7 @@ impl Recorder {
         self.write(Event { op: Some(op), ..blank(process, node, Stage::Invoke) })
     }
 
-    /// It was carried out.
+    /// Records a success.
     pub(crate) fn ok(&self, ticket: Ticket, answer: Answer) {
         self.end(ticket, Stage::Ok, Some(answer), None);
     }
@@ -83,10 +84,10 @@ impl Recorder {
 
     /// Everything so far; the file is complete too.
     pub(crate) fn history(&self) -> anyhow::Result<History> {
-        let mut book = self.book.lock();
-        self.write_clock(&mut book);
-        book.file.flush()?;
-        Ok(History { events: book.events.clone() })
+        let mut recording = self.book.lock();
+        self.write_clock(&mut recording);
+        recording.file.flush()?;
+        Ok(History { events: recording.events.clone() })
     }
 
     /// A moment as the history's events have it.
@@ -102,39 +103,39 @@ impl Recorder {
 
     fn write(&self, mut event: Event) -> Ticket {
         shorten(&mut event);
-        let mut book = self.book.lock();
-        if book.clock.0.elapsed() >= CLOCK_EVERY {
-            self.write_clock(&mut book);
+        let mut recording = self.book.lock();
+        if recording.clock.0.elapsed() >= CLOCK_INTERVAL {
+            self.write_clock(&mut recording);
         }
-        self.append(&mut book, event)
+        self.append(&mut recording, event)
     }
 
     /// The clock is read under the lock, so it is no earlier than at any event before.
-    fn write_clock(&self, book: &mut Book) {
+    fn write_clock(&self, recording: &mut Recording) {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         // The machine's clock may have been set back since the last record.
-        let since = book.clock.0.elapsed();
-        let unmoved = Duration::from_millis(book.clock.1) + since;
+        let since = recording.clock.0.elapsed();
+        let unmoved = Duration::from_millis(recording.clock.1) + since;
         let latest_ms = u64::try_from(now.max(unmoved).as_millis()).unwrap_or(u64::MAX);
-        book.clock = (Instant::now(), latest_ms);
+        recording.clock = (Instant::now(), latest_ms);
         let op = Some(Op::Clock { latest_ms: latest_ms.saturating_add(self.ahead_ms) });
         let answer = Some(Answer::Done { applied: 0 });
-        self.append(book, Event { op, answer, ..blank(0, 0, Stage::Ok) });
+        self.append(recording, Event { op, answer, ..blank(0, 0, Stage::Ok) });
     }
 
     /// Gives the event its time, and a number if it has none.
-    fn append(&self, book: &mut Book, mut event: Event) -> Ticket {
+    fn append(&self, recording: &mut Recording, mut event: Event) -> Ticket {
         if event.call == 0 {
-            book.calls += 1;
-            event.call = book.calls;
+            recording.calls += 1;
+            event.call = recording.calls;
         }
         // Read under the lock, so that times ascend in event order.
         event.time_ns = u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX);
         let ticket = Ticket { call: event.call, process: event.process, node: event.node };
         // A full disk of the runner's must not pass for a fault of the server's: the history in
         // memory is the one that is checked.
-        let _ = write_event(&event, &mut book.file);
-        book.events.push(event);
+        let _ = write_event(&event, &mut recording.file);
+        recording.events.push(event);
         ticket
     }
 }

@@ -16,9 +16,9 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::clients::{Clients, uploader};
 use crate::cluster::Cluster;
 use crate::links::Links;
-use crate::nemesis::{self, Figures, Kind};
+use crate::nemesis::{self, FaultStats, Kind};
 use crate::options::Options;
-use crate::page::Shown;
+use crate::page::RoundResult;
 use crate::recorder::Recorder;
 use crate::shell::sh;
 use crate::{clocks, finish, network, page, sandbox};
@@ -48,8 +48,11 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     fs::create_dir_all(&options.out)?;
     network::make(options.nodes).await?;
     let slow = options.kinds().contains(&Kind::Slow) || options.lasting.round_trip.is_some();
-    let links =
-        Arc::new(if slow { Links::make(options.lasting.weather()).await? } else { Links::none() });
+    let links = Arc::new(if slow {
+        Links::make(options.lasting.conditions()).await?
+    } else {
+        Links::none()
+    });
     options.lasting.route(&Vec::from_iter(1..=options.nodes)).await?;
     let first = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let mut sound = true;
@@ -97,7 +100,7 @@ async fn live(
 ) -> anyhow::Result<bool> {
     cluster.demote_last(options.replicas).await?;
     let moves_clocks = options.kinds().contains(&Kind::Clock);
-    let ahead_ms = if moves_clocks { clocks::MOST_OFFSET_MS.unsigned_abs() } else { 0 };
+    let ahead_ms = if moves_clocks { clocks::MAX_OFFSET_MS.unsigned_abs() } else { 0 };
     let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
     if let Some(what) = options.lasting.hold_leader(cluster, "while idle").await {
         // Clients might not even connect, and their error would hide the cause.
@@ -110,7 +113,7 @@ async fn live(
     let figures = nemesis::run(options, &clients, &mut rng).await;
     let (shared, everybody) = (clients.shared.clone(), clients.everybody());
     clients.stop().await?;
-    let mut wrong = cluster.take_ends();
+    let mut wrong = cluster.take_exits();
     wrong.extend(busy);
     let figures = figures?;
     wrong.extend(figures.too_slow.iter().map(|what| format!("slow recovery: {what}")));
@@ -134,7 +137,7 @@ async fn live(
             Err(error) => wrong.push(format!("not every node was replaced: {error:#}")),
         }
     }
-    wrong.extend(cluster.take_ends());
+    wrong.extend(cluster.take_exits());
 
     let history = recorder.history()?;
     let faults = page::faults(&history);
@@ -145,7 +148,7 @@ async fn live(
     .await
     .context("the checker panicked")?;
     let (text, verdict, pictures, report) = report;
-    let sound = verdict == Verdict::Valid && wrong.is_empty();
+    let passed = verdict == Verdict::Valid && wrong.is_empty();
     for (name, picture) in pictures {
         fs::write(out.join(name), picture)?;
     }
@@ -156,15 +159,22 @@ async fn live(
     let summary = format!("Operations that succeeded: {tried}\n{untried}{text}");
     fs::write(out.join("report.txt"), &summary)?;
     say(&summary);
-    let shown =
-        Shown { options, seed, sound, wrong: &wrong, tried: &tried, gaps: &gaps, text: &text };
+    let shown = RoundResult {
+        options,
+        seed,
+        passed,
+        wrong: &wrong,
+        tried: &tried,
+        gaps: &gaps,
+        text: &text,
+    };
     let page = page::write(&shown, &faults);
     fs::write(out.join("report.html"), page)?;
-    if !sound {
+    if !passed {
         say(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
     }
     drop(report);
-    Ok(sound)
+    Ok(passed)
 }
 
 fn draw(report: &roost_checker::Report, history: &roost_checker::History) -> Vec<(String, String)> {
@@ -175,7 +185,7 @@ fn draw(report: &roost_checker::Report, history: &roost_checker::History) -> Vec
     pictures.collect()
 }
 
-fn figures_text(figures: &Figures) -> String {
+fn figures_text(figures: &FaultStats) -> String {
     let mut text = String::from("faults:\n");
     for (name, count) in &figures.faults {
         text += &format!("  {count:>4} {name}\n");
@@ -201,9 +211,9 @@ fn spread(times: &[Duration]) -> String {
     let mut sorted = times.to_vec();
     sorted.sort_unstable();
     match sorted.last() {
-        Some(most) => {
+        Some(max) => {
             let median = sorted[sorted.len() / 2];
-            format!("{} times, median {median:.0?}, at most {most:.0?}", sorted.len())
+            format!("{} times, median {median:.0?}, at most {max:.0?}", sorted.len())
         }
         None => "not measured".to_owned(),
     }

@@ -1,14 +1,12 @@
-//! Namespaces of this run's own, so that nothing of it outlives it.
+//! Runs the test in its own Linux namespaces, so that nothing outlives it.
 //!
-//! The run executes itself again under `unshare`, as the first process of a process namespace, with
-//! a network and a mount namespace of its own. When that process ends, however it ends, the kernel
-//! kills every node with it, and networks, mounts and bridges go with their last process. The
-//! keeper outside is `unshare` itself, whose death kills the first process inside.
+//! The program re-executes itself under `unshare`, as PID 1 of a PID namespace with private network and mount
+//! namespaces. When it exits, the kernel kills every node and removes the networks, mounts and bridges. The parent
+//! ("keeper") is `unshare` itself, whose death kills PID 1.
 //!
-//! Who is not root gets a user namespace besides, in which they are, where the system allows that.
+//! An unprivileged user also gets a user namespace, if the system allows it.
 //!
-//! What is left of a killed run is a scratch folder, named by the number of its keeper. Whoever
-//! starts next removes those whose keeper is gone.
+//! A killed run leaves only a scratch folder, named after its keeper's PID. The next run removes such folders.
 
 use std::fs;
 use std::io;
@@ -40,7 +38,7 @@ pub(crate) fn scratch() -> PathBuf {
 pub(crate) fn enter(binary: PathBuf) -> anyhow::Error {
     match prepare() {
         Ok((scratch, own)) => {
-            let failed = apart()
+            let failed = in_namespaces()
                 .arg(own)
                 .args(std::env::args_os().skip(1))
                 .env(INSIDE, scratch)
@@ -53,7 +51,7 @@ pub(crate) fn enter(binary: PathBuf) -> anyhow::Error {
 }
 
 /// A command that runs its arguments in new namespaces.
-fn apart() -> Command {
+fn in_namespaces() -> Command {
     let mut command = Command::new("unshare");
     if !rustix::process::geteuid().is_root() {
         command.args(["--user", "--map-root-user"]);
@@ -67,7 +65,7 @@ fn apart() -> Command {
 pub(crate) fn is_possible() -> bool {
     const TRIAL: &str = "mount -t tmpfs tmpfs /run && ip link add br0 type bridge && ip netns add n1 \
                          && ip netns exec n1 nft list ruleset";
-    let mut trial = apart();
+    let mut trial = in_namespaces();
     trial.args(["sh", "-c", TRIAL]).stdout(Stdio::null()).stderr(Stdio::null());
     trial.status().is_ok_and(|status| status.success())
 }

@@ -28,45 +28,45 @@ use roost_storage::store::{AppliedState, Payload, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 
 use crate::lives::{Part, Subject};
-use crate::witness::{Held, Witnessed};
+use crate::witness::{Held, TracedEngine};
 
 /// Little, so that checkpoints are many.
 const DIRTY_BYTES: usize = 256 * 1024;
 /// Entries, on average, between two snapshots.
 const SNAPSHOT_EVERY: u32 = 3_000;
 /// Lost keys that are shown for each disk.
-const SHOWN: usize = 3;
+const MAX_SHOWN: usize = 3;
 /// Printed once the reader has dumped the engine, before it opens the store.
-const LOOKED_AT: &str = "looked at\n";
+const DUMPED: &str = "looked at\n";
 /// The store's folder on the disk.
 const DIR: &str = "state";
-/// The store's time between two entries, so that the dedup window moves on in a life.
+/// Log time between entries, chosen so that the dedup window advances within a crash cycle.
 const ENTRY_MS: u64 = 60_000;
 
 /// The state reported as durable, and the reference store.
-pub(crate) struct Said {
+pub(crate) struct Reported {
     engine: Held,
     /// Entries that are durable: their indexes are below this.
     durable: u64,
-    /// Where the store stood when it was read, and its digest; or why it was not.
-    stands: Result<(u64, String), String>,
+    /// The recovered store's position and digest, or the error.
+    recovered: Result<(u64, String), String>,
     reference: Store,
     /// The reference's digest after each entry.
     digests: Vec<String>,
 }
 
-impl Default for Said {
+impl Default for Reported {
     fn default() -> Self {
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new());
         let options = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
         let reference = Store::open(disk, Path::new(DIR), Arc::new(MemoryEngine::new()), options);
         let reference = reference.expect("an empty store in memory opens");
-        let stands = Err("it was never read".to_owned());
-        Self { engine: Held::default(), durable: 0, stands, reference, digests: Vec::new() }
+        let recovered = Err("it was never read".to_owned());
+        Self { engine: Held::default(), durable: 0, recovered, reference, digests: Vec::new() }
     }
 }
 
-impl Said {
+impl Reported {
     /// The expected digest after `entries` entries.
     fn due(&mut self, seed: u64, entries: u64) -> anyhow::Result<Option<&str>> {
         while (self.digests.len() as u64) < entries {
@@ -77,7 +77,7 @@ impl Said {
     }
 }
 
-impl Subject for Said {
+impl Subject for Reported {
     const WRITER: &'static str = "store-writer";
     const READER: &'static str = "store-reader";
 
@@ -85,17 +85,17 @@ impl Subject for Said {
         self.durable
     }
 
-    fn hear(&mut self, _seed: u64, said: &str) -> anyhow::Result<()> {
-        for line in said.lines() {
+    fn parse_output(&mut self, _seed: u64, output: &str) -> anyhow::Result<()> {
+        for line in output.lines() {
             match line.split_once(' ') {
                 Some(("durable", entries)) => self.durable = entries.parse()?,
-                Some(("refused", why)) => self.stands = Err(why.to_owned()),
-                Some(("stands", place)) => {
+                Some(("refused", why)) => self.recovered = Err(why.to_owned()),
+                Some(("stands", index)) => {
                     let (entries, digest) =
-                        place.split_once(' ').context("a place is two words")?;
-                    self.stands = Ok((entries.parse()?, digest.to_owned()));
+                        index.split_once(' ').context("a place is two words")?;
+                    self.recovered = Ok((entries.parse()?, digest.to_owned()));
                 }
-                _ if self.engine.hear(line)? => {}
+                _ if self.engine.parse_output(line)? => {}
                 _ => bail!("a store's process said {line:?}"),
             }
         }
@@ -103,18 +103,18 @@ impl Subject for Said {
     }
 
     fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>> {
-        let (before, after) = read.split_at(read.find(LOOKED_AT).context("it is looked at")?);
-        self.hear(seed, before)?;
+        let (before, after) = read.split_at(read.find(DUMPED).context("it is looked at")?);
+        self.parse_output(seed, before)?;
         let mut lost = self.engine.lost();
         // The store's recovery writes to the engine, which then must hold that as well.
-        self.hear(seed, &after[LOOKED_AT.len()..])?;
+        self.parse_output(seed, &after[DUMPED.len()..])?;
         lost.extend(self.engine.lost());
-        let shown = lost[..lost.len().min(SHOWN)].join(", ");
+        let shown = lost[..lost.len().min(MAX_SHOWN)].join(", ");
         let whose = match lost.len() {
             0 => "the engine holds all that it said to be durable".to_owned(),
             lost => format!("the engine lost {lost} keys ({shown})"),
         };
-        let wrong = match self.stands.clone() {
+        let wrong = match self.recovered.clone() {
             Err(why) => format!("refused: {why}"),
             Ok((entries, _)) if entries < self.durable => {
                 format!("{entries} entries are left of {}", self.durable)
@@ -170,22 +170,22 @@ fn applies(part: &Part, store: &Store, alone: &Mutex<()>) -> anyhow::Result<()> 
 /// Dumps the engine, verifies the store, and prints its position and the engine's later changes.
 pub(crate) fn read(part: &Part) -> anyhow::Result<()> {
     let engine = engine(part)?;
-    engine.tell()?;
-    write!(std::io::stdout().lock(), "{LOOKED_AT}")?;
-    let said = match open(part, engine.clone()) {
+    engine.dump()?;
+    write!(std::io::stdout().lock(), "{DUMPED}")?;
+    let output = match open(part, engine.clone()) {
         Ok(store) => format!("stands {} {}", entries(&store.applied_state()), store.digest().1),
         Err(why) => format!("refused {why}"),
     };
-    writeln!(std::io::stdout().lock(), "{said}")?;
-    engine.tell()?;
+    writeln!(std::io::stdout().lock(), "{output}")?;
+    engine.dump()?;
     Ok(())
 }
 
-fn engine(part: &Part) -> Result<Witnessed, Fault> {
-    engine::open(part.engine, &part.folder.join("engine")).map(Witnessed)
+fn engine(part: &Part) -> Result<TracedEngine, Fault> {
+    engine::open(part.engine, &part.folder.join("engine")).map(TracedEngine)
 }
 
-fn open(part: &Part, engine: Witnessed) -> Result<Store, Fault> {
+fn open(part: &Part, engine: TracedEngine) -> Result<Store, Fault> {
     let disk =
         RealDisk::open(part.folder.clone()).map_err(|error| Fault::io("open the folder", error))?;
     let options =
@@ -193,7 +193,7 @@ fn open(part: &Part, engine: Witnessed) -> Result<Store, Fault> {
     Store::open(Arc::new(disk), Path::new(DIR), Arc::new(engine), options)
 }
 
-/// How many entries a state has taken in: the index of the one that comes next.
+/// The number of applied entries, which is also the next index.
 fn entries(state: &AppliedState) -> u64 {
     state.applied.map_or(0, |position| position.index + 1)
 }
@@ -211,19 +211,19 @@ fn chance(seed: u64, index: u64) -> StdRng {
 
 fn entry(seed: u64, index: u64) -> Batch {
     let mut rng = chance(seed, index);
-    let commands = (0..rng.random_range(1..8)).map(|place| match rng.random_range(0..20) {
-        // Asked for again by a client that had no answer.
-        0 => command(seed, index.saturating_sub(rng.random_range(1..2_000)), place, 2),
-        _ => command(seed, index, place, 1),
+    let commands = (0..rng.random_range(1..8)).map(|position| match rng.random_range(0..20) {
+        // A retry by a client that got no response.
+        0 => command(seed, index.saturating_sub(rng.random_range(1..2_000)), position, 2),
+        _ => command(seed, index, position, 1),
     });
     Batch { commands: commands.collect(), at_ms: (index + 1) * ENTRY_MS }
 }
 
-/// A command that an entry holds in its place, or one that could be there.
-fn command(seed: u64, index: u64, place: u64, attempt: u64) -> Command {
-    let mut rng = chance(seed ^ (place + 1).rotate_left(40), index);
+/// Generates the command at a position in an entry, or an alternative for it.
+fn command(seed: u64, index: u64, position: u64, attempt: u64) -> Command {
+    let mut rng = chance(seed ^ (position + 1).rotate_left(40), index);
     let attempt = Attempt(attempt);
-    let client_id = id(&format!("{index}-{place}"));
+    let client_id = id(&format!("{index}-{position}"));
     match rng.random_range(0..100) {
         0..60 => Command::Send {
             sender: user(&mut rng),
@@ -233,7 +233,7 @@ fn command(seed: u64, index: u64, place: u64, attempt: u64) -> Command {
             },
             client_id,
             attempt,
-            body: vec![place as u8; body_bytes(&mut rng)].into(),
+            body: vec![position as u8; body_bytes(&mut rng)].into(),
             content_type: None,
             ttl_ms: rng.random_bool(0.1).then_some(3 * ENTRY_MS),
         },
@@ -284,8 +284,8 @@ fn user(rng: &mut StdRng) -> UserId {
     id(&format!("u{}", rng.random_range(0..80)))
 }
 
-fn users(rng: &mut StdRng, most: usize) -> Vec<UserId> {
-    (0..rng.random_range(1..most)).map(|_| user(rng)).collect()
+fn users(rng: &mut StdRng, max: usize) -> Vec<UserId> {
+    (0..rng.random_range(1..max)).map(|_| user(rng)).collect()
 }
 
 fn device(rng: &mut StdRng) -> DeviceId {

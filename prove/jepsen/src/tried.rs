@@ -1,4 +1,4 @@
-//! Which operations a round really issued, and which operations and faults it did not try.
+//! A round's coverage of operations and faults.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub(crate) const RECEIVE_PIECE: &str = "receive a piece of a streamed reply";
 const READ_THREAD: &str = "read a thread";
 
 /// Backend and operator operations. This runner issues only those that have a constant.
-const BACK_END: [&str; 15] = [
+const BACKEND: [&str; 15] = [
     DELETE_CONVERSATION,
     DELETE_USER,
     DELETE_USER_AND_MESSAGES,
@@ -84,9 +84,9 @@ pub(crate) fn names(request: &AnyOperation) -> Vec<&'static str> {
 
 /// The operations that were issued, and how often each succeeded.
 #[derive(Debug, Default)]
-pub(crate) struct Tried(Mutex<BTreeMap<&'static str, u64>>);
+pub(crate) struct OperationCounts(Mutex<BTreeMap<&'static str, u64>>);
 
-impl Tried {
+impl OperationCounts {
     /// A request has left, and ended.
     pub(crate) fn note(&self, name: &'static str, succeeded: bool) {
         *self.0.lock().entry(name).or_default() += u64::from(succeeded);
@@ -105,7 +105,7 @@ impl Tried {
         let mut all: Vec<&str> = AnyKind::all().map(AnyKind::as_str).collect();
         let mut seen = std::collections::BTreeSet::new();
         all.retain(|name| seen.insert(*name));
-        all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACK_END));
+        all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACKEND));
         all.extend([READ_THREAD, RECEIVE_PIECE, FIND]);
         let operations = |successes: Option<&u64>| {
             let names = all.iter().filter(|name| issued.get(**name) == successes);
@@ -133,7 +133,7 @@ impl Tried {
     }
 }
 
-/// One list of what a round did not try.
+/// One category of a round's missing coverage.
 #[derive(Debug)]
 pub(crate) struct Gap {
     pub(crate) title: &'static str,
@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn the_lists_follow_from_what_was_issued() {
-        let tried = Tried::default();
+        let tried = OperationCounts::default();
         tried.note("edit", false);
         tried.note("edit", true);
         tried.note("recall", false);

@@ -17,17 +17,17 @@ pub(crate) const END: [u8; 1] = [0xff];
 
 /// An engine whose changes are written down before they are made.
 #[derive(Debug, Clone)]
-pub(crate) struct Witnessed(pub(crate) Arc<dyn Engine>);
+pub(crate) struct TracedEngine(pub(crate) Arc<dyn Engine>);
 
-impl Witnessed {
+impl TracedEngine {
     /// Writes down everything that it holds.
-    pub(crate) fn tell(&self) -> Result<(), Fault> {
-        let mut told = Ok(());
+    pub(crate) fn dump(&self) -> Result<(), Fault> {
+        let mut result = Ok(());
         self.0.visit(&[], &END, Direction::Ascending, &mut |key, value| {
-            told = say(&format!("found {} {:x}", hex(key), hash(value)));
-            if told.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            result = say(&format!("found {} {:x}", hex(key), hash(value)));
+            if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
-        told
+        result
     }
 }
 
@@ -56,7 +56,7 @@ fn hash(value: &[u8]) -> u64 {
     hasher.finish()
 }
 
-impl Engine for Witnessed {
+impl Engine for TracedEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         self.0.get(key)
     }
@@ -115,7 +115,7 @@ type Value = Option<u64>;
 /// An engine's expected contents.
 #[derive(Default)]
 pub(crate) struct Held {
-    /// What it holds now, if nothing was lost.
+    /// The expected contents, if nothing was lost.
     current: BTreeMap<String, u64>,
     /// For each key changed since the last flush, its flushed and later values. A crash may leave any of them.
     open: BTreeMap<String, BTreeSet<Value>>,
@@ -125,7 +125,7 @@ pub(crate) struct Held {
 
 impl Held {
     /// Processes a line; `false` if it is not part of an engine trace.
-    pub(crate) fn hear(&mut self, line: &str) -> anyhow::Result<bool> {
+    pub(crate) fn parse_output(&mut self, line: &str) -> anyhow::Result<bool> {
         let words: Vec<&str> = line.split(' ').collect();
         match words[..] {
             ["put", key, "-"] => self.change(key, None),
@@ -180,13 +180,13 @@ fn number(text: &str) -> anyhow::Result<u64> {
 mod tests {
     use super::*;
 
-    /// What is lost, if each line of `said` was heard and the keys were found with these values.
-    fn lost(held: &mut Held, said: &[&str], found: &[(&str, u64)]) -> Vec<String> {
-        for line in said {
-            assert!(held.hear(line).unwrap(), "{line}");
+    /// The losses found after parsing `output`, if the keys have these values.
+    fn lost(held: &mut Held, output: &[&str], found: &[(&str, u64)]) -> Vec<String> {
+        for line in output {
+            assert!(held.parse_output(line).unwrap(), "{line}");
         }
         for (key, value) in found {
-            assert!(held.hear(&format!("found {key} {value:x}")).unwrap());
+            assert!(held.parse_output(&format!("found {key} {value:x}")).unwrap());
         }
         held.lost()
     }
@@ -194,9 +194,9 @@ mod tests {
     #[test]
     fn only_what_was_not_flushed_may_go_back() {
         let held = &mut Held::default();
-        let said = ["put a 1", "put b 1", "flushed", "put b 2", "put c 2"];
-        assert!(lost(held, &said, &[("a", 1), ("b", 1)]).is_empty());
-        // What a crash left may go back further, until it is flushed.
+        let output = ["put a 1", "put b 1", "flushed", "put b 2", "put c 2"];
+        assert!(lost(held, &output, &[("a", 1), ("b", 1)]).is_empty());
+        // A recovered state may regress further until it is flushed.
         assert!(lost(held, &[], &[("a", 1), ("b", 2), ("c", 2)]).is_empty());
         assert_eq!(
             lost(held, &["flushed"], &[("b", 1), ("c", 2)]),
@@ -207,8 +207,8 @@ mod tests {
     #[test]
     fn a_clear_may_be_left_half_way() {
         let held = &mut Held::default();
-        let said = ["put a 1", "put b 1", "flushed", "clear", "put a 2"];
-        assert!(lost(held, &said, &[("b", 1), ("a", 2)]).is_empty());
+        let output = ["put a 1", "put b 1", "flushed", "clear", "put a 2"];
+        assert!(lost(held, &output, &[("b", 1), ("a", 2)]).is_empty());
         assert_eq!(lost(held, &["flushed"], &[("a", 2), ("b", 3)]), ["b has another value"]);
         assert_eq!(lost(held, &["put a -", "flushed"], &[("a", 2), ("b", 3)]), ["a is back"]);
     }

@@ -16,7 +16,7 @@ use crate::tried;
 const PROCESS: u64 = 30_000;
 
 pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
-    while shared.goes_on() {
+    while shared.is_running() {
         if shared.cluster.is_upgrade_due() {
             // The first release has no feed.
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -24,7 +24,7 @@ pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
         }
         let nodes = shared.cluster.numbers();
         let node = nodes[rng.random_range(0..nodes.len())];
-        if take(&shared, node, false).await.is_err() {
+        if read_page(&shared, node, false).await.is_err() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }
@@ -32,15 +32,15 @@ pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
 
 /// Drains the feed once the cluster is idle.
 pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<()> {
-    while take(shared, 1, true).await.context("reading the feed")? {}
+    while read_page(shared, 1, true).await.context("reading the feed")? {}
     Ok(())
 }
 
 /// Reads the next page; returns whether it had events.
-async fn take(shared: &Shared, node: u64, last: bool) -> anyhow::Result<bool> {
-    let place = shared.place.lock().clone();
-    let path = match &place {
-        Some(place) => format!("/v1/events?after={place}&wait=1s&limit=500"),
+async fn read_page(shared: &Shared, node: u64, last: bool) -> anyhow::Result<bool> {
+    let position = shared.feed_position.lock().clone();
+    let path = match &position {
+        Some(position) => format!("/v1/events?after={position}&wait=1s&limit=500"),
         None => "/v1/events".to_owned(),
     };
     let ticket = shared.recorder.invoke(PROCESS, node, Op::Follow {});
@@ -56,8 +56,9 @@ async fn take(shared: &Shared, node: u64, last: bool) -> anyhow::Result<bool> {
     let messages = events.iter().filter(|event| event["kind"] == "message").map(message);
     let messages: Vec<(String, u64)> =
         messages.collect::<Option<_>>().context("a message has its place")?;
-    *shared.place.lock() = Some(page["next"].as_str().context("a page has its end")?.to_owned());
-    let is_over = events.is_empty() && place.is_some();
+    *shared.feed_position.lock() =
+        Some(page["next"].as_str().context("a page has its end")?.to_owned());
+    let is_over = events.is_empty() && position.is_some();
     shared.recorder.ok(ticket, Answer::Heard { messages, last: last && is_over });
     Ok(!is_over)
 }

@@ -21,7 +21,7 @@ const WINDOW: u32 = 64;
 pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdRng) {
     let mut session = Session::new(shared, user, process, "phone", rng);
     let mut newest = 0;
-    while session.shared.goes_on() {
+    while session.shared.is_running() {
         let nodes = session.shared.cluster.numbers();
         let node = nodes[session.rng.random_range(0..nodes.len())];
         // Mostly from the cursor, sometimes from where the device says it is.
@@ -37,7 +37,8 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
         };
         let mut acknowledged = cursor;
         let leave = Instant::now() + Duration::from_secs_f64(session.rng.random_range(1.0..8.0));
-        while session.shared.goes_on() && Instant::now() < leave && session.connection.is_some() {
+        while session.shared.is_running() && Instant::now() < leave && session.connection.is_some()
+        {
             let pushed = tokio::select! {
                 pushed = tokio::time::timeout(Duration::from_millis(200), pushes.next()) => pushed,
                 Some(AddedPush::Piece(piece)) = added.next() => {

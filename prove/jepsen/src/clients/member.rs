@@ -15,21 +15,21 @@ use roost_client::protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::requests::{Draw, Place, topic};
+use super::requests::{Draw, MessageRef, topic};
 use super::session::Session;
 use super::{Shared, User};
 
 /// Retry limit for a request with a client ID and an unknown outcome.
 const REPETITIONS: usize = 20;
 /// Messages that it remembers, of its own and of others.
-const REMEMBERED: usize = 12;
+const MAX_REMEMBERED: usize = 12;
 
 /// The members, and their conversations.
 #[derive(Debug, Default)]
 pub(crate) struct Community {
     /// The users that others may name.
     pub(super) present: Vec<CompactString>,
-    /// All that there ever were.
+    /// All users ever created.
     pub(crate) everybody: Vec<String>,
     /// Every conversation that an answer named.
     pub(crate) conversations: BTreeSet<CompactString>,
@@ -44,16 +44,16 @@ impl Community {
     }
 }
 
-/// The client, and what it knows.
+/// A client and its local state.
 struct Member {
     session: Session,
     names: u64,
     groups: Vec<CompactString>,
     owned: Vec<CompactString>,
-    sent: Vec<Place>,
-    seen: Vec<Place>,
+    sent: Vec<MessageRef>,
+    seen: Vec<MessageRef>,
     /// The first messages of the threads that it got replies in.
-    threads: Vec<Place>,
+    threads: Vec<MessageRef>,
     read_to: u64,
 }
 
@@ -70,7 +70,7 @@ pub(super) async fn run(
     // A deleted user's messages lose their sender, and are then known by their client ids alone.
     let names = process * 1_000_000;
     let mut member = Member { session, names, groups, owned, sent, seen, threads, read_to: 0 };
-    while shared.goes_on() && until.is_none_or(|until| Instant::now() < until) {
+    while shared.is_running() && until.is_none_or(|until| Instant::now() < until) {
         sleep(shared.think.mul_f64(member.session.rng.random_range(0.2..1.8))).await;
         if member.session.rng.random_bool(0.01) {
             member.session.connection = None;
@@ -131,7 +131,7 @@ impl Member {
         let mut search = Search::new(topic(rng));
         search.limit = Some(rng.random_range(1..=100));
         if rng.random_bool(0.3) {
-            search.conversation = self.seen.choose(rng).map(|place| place.0.clone());
+            search.conversation = self.seen.choose(rng).map(|message| message.0.clone());
         }
         AnyOperation::Added(search.into())
     }
@@ -139,7 +139,7 @@ impl Member {
     /// Makes a request, and repeats it where that is safe; whether it succeeded.
     async fn issue(&mut self, request: Operation) -> bool {
         for _ in 0..REPETITIONS {
-            if !self.session.shared.goes_on() {
+            if !self.session.shared.is_running() {
                 break;
             }
             if !self.session.connect_anywhere().await {
@@ -213,9 +213,9 @@ impl Member {
     }
 }
 
-fn remember(places: &mut Vec<Place>, place: Place) {
-    if places.len() == REMEMBERED {
-        places.remove(0);
+fn remember(messages: &mut Vec<MessageRef>, message: MessageRef) {
+    if messages.len() == MAX_REMEMBERED {
+        messages.remove(0);
     }
-    places.push(place);
+    messages.push(message);
 }

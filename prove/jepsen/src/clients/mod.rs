@@ -33,7 +33,7 @@ use tokio::task::JoinHandle;
 use crate::cluster::Cluster;
 use crate::options::Options;
 use crate::recorder::Recorder;
-use crate::tried::Tried;
+use crate::tried::OperationCounts;
 
 pub(crate) use idle::Idle;
 pub(crate) use probe::Probes;
@@ -59,15 +59,15 @@ pub(crate) struct Shared {
     pub(crate) groups: Vec<Group>,
     pub(crate) users: Vec<User>,
     /// The backend's feed position.
-    pub(crate) place: Mutex<Option<String>>,
+    pub(crate) feed_position: Mutex<Option<String>>,
     pub(crate) community: Mutex<member::Community>,
     pub(crate) uploads: Mutex<uploader::Uploads>,
-    pub(crate) tried: Tried,
+    pub(crate) tried: OperationCounts,
     /// True from shortly before a fault until it has begun.
     pub(crate) is_fault_near: AtomicBool,
 }
 
-/// A conversation and who is in it.
+/// A conversation and its members.
 #[derive(Debug, Clone)]
 pub(crate) struct Group {
     pub(crate) id: String,
@@ -90,17 +90,17 @@ pub(crate) struct Clients {
 }
 
 impl Shared {
-    /// Whether the clients shall go on.
-    pub(crate) fn goes_on(&self) -> bool {
+    /// Whether the workload is still running.
+    pub(crate) fn is_running(&self) -> bool {
         !*self.stop.borrow()
     }
 
-    /// Waits until every node has all features; whether the clients shall go on.
+    /// Waits until every node has all features. Returns whether the workload is still running.
     async fn await_features(&self) -> bool {
-        while self.goes_on() && !self.cluster.has_all_features() {
+        while self.is_running() && !self.cluster.has_all_features() {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        self.goes_on()
+        self.is_running()
     }
 
     /// A user whom the members do not know, and whose queue is read in the end like theirs.
@@ -143,10 +143,10 @@ impl Clients {
             think: Duration::from_millis(options.think_ms),
             groups: Vec::new(),
             users,
-            place: Mutex::default(),
+            feed_position: Mutex::default(),
             community: Mutex::default(),
             uploads: Mutex::default(),
-            tried: Tried::default(),
+            tried: OperationCounts::default(),
             is_fault_near: AtomicBool::new(false),
         };
         shared.groups = make_groups(&shared).await?;

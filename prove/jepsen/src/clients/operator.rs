@@ -23,11 +23,11 @@ const LIMITED: [&str; 2] = ["m0", "m1"];
 /// The prefix of guest names.
 const GUEST: &str = "guest";
 /// Groups and channels beyond which the oldest one is deleted.
-const MOST_GROUPS: usize = 10;
+const MAX_GROUPS: usize = 10;
 /// Maximum attempts per request.
 const ATTEMPTS: usize = 20;
 /// How long deletions may take once all faults have ended.
-const PATIENCE: Duration = Duration::from_secs(60);
+const DELETION_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 
 /// Limits queues and deletes conversations.
@@ -41,7 +41,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
         }
         let conversation = {
             let mut community = shared.community.lock();
-            let chosen = match community.groups.len() > MOST_GROUPS {
+            let chosen = match community.groups.len() > MAX_GROUPS {
                 true => community.groups.first().cloned(),
                 // It may be a direct one, which begins again with its next message.
                 false if turn % 3 == 0 => community.conversations.iter().choose(&mut rng).cloned(),
@@ -119,10 +119,10 @@ pub(super) async fn host_guests(shared: Arc<Shared>, mut rng: StdRng) {
     }
 }
 
-/// Waits for a while, and until every node has all features; whether clients shall go on.
+/// Sleeps, then waits until every node has all features. Returns whether the workload is still running.
 async fn pause(shared: &Shared, time: Duration) -> bool {
     let until = Instant::now() + time;
-    while shared.goes_on() && Instant::now() < until {
+    while shared.is_running() && Instant::now() < until {
         sleep(POLL).await;
     }
     shared.await_features().await
@@ -139,7 +139,7 @@ async fn issue(
     let Shared { cluster, recorder, .. } = shared;
     for _ in 0..ATTEMPTS {
         let numbers = cluster.numbers();
-        let Some(&node) = numbers.choose(rng).filter(|_| shared.goes_on()) else { return };
+        let Some(&node) = numbers.choose(rng).filter(|_| shared.is_running()) else { return };
         let ticket = recorder.invoke(PROCESS, node, op.clone());
         match cluster.request(node, method.clone(), path, body.clone()).await {
             Ok((status, _)) if status.is_success() => {
@@ -193,7 +193,7 @@ async fn settled(
     path: &str,
     is_expected: impl Fn(&Value) -> bool,
 ) -> anyhow::Result<Option<Value>> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + DELETION_TIMEOUT;
     loop {
         match shared.cluster.request(1, method.clone(), path, None).await {
             Ok((StatusCode::NOT_FOUND, _)) => return Ok(None),

@@ -14,9 +14,9 @@ use super::session::{SendEnd, Session};
 use super::{SINK, Shared, User};
 
 /// The time between two probes of a node.
-const EVERY: Duration = Duration::from_millis(50);
+const INTERVAL: Duration = Duration::from_millis(50);
 /// How long one probe waits.
-const PATIENCE: Duration = Duration::from_millis(1_000);
+const TIMEOUT: Duration = Duration::from_millis(1_000);
 /// The probes' processes are numbered from here.
 const PROCESSES: u64 = 10_000;
 
@@ -40,8 +40,8 @@ pub(crate) async fn run(shared: Arc<Shared>, probes: Arc<Probes>, user: User, no
     let rng = StdRng::seed_from_u64(node);
     let mut session = Session::new(shared, user, PROCESSES + node, "probe", rng);
     let mut number = 0_u64;
-    while session.shared.goes_on() {
-        tokio::time::sleep(EVERY).await;
+    while session.shared.is_running() {
+        tokio::time::sleep(INTERVAL).await;
         if session.connection.is_none() {
             let transport = Some(Transport::WebSocketJson);
             let connecting = session.connect(node, transport, None, 0);
@@ -49,12 +49,12 @@ pub(crate) async fn run(shared: Arc<Shared>, probes: Arc<Probes>, user: User, no
                 continue;
             }
         }
-        let begun = Instant::now();
+        let started = Instant::now();
         let client_id = format!("p{number}");
         let body = format!("probe {number} at node {node}");
         let sending = session.send(Target::User(SINK.into()), &client_id, &body);
-        match tokio::time::timeout(PATIENCE, sending).await {
-            Ok(SendEnd::Stored) => probes.0.lock().push((node, begun, Instant::now())),
+        match tokio::time::timeout(TIMEOUT, sending).await {
+            Ok(SendEnd::Stored) => probes.0.lock().push((node, started, Instant::now())),
             Ok(SendEnd::Failed) => {}
             // Left as it is: the call stays open in the history, which says unknown.
             Ok(SendEnd::Unknown) | Err(_) => session.connection = None,

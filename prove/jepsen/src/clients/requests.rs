@@ -1,4 +1,4 @@
-//! Draws requests of every operation of the protocol, with fields up to their limits.
+//! Generates random requests for every protocol operation, with fields up to their limits.
 //!
 //! What a member knows may be out of date, so some of its requests are refused.
 
@@ -63,7 +63,7 @@ const MIX: [(Kind, u32); 32] = [
 const BURST: usize = 64;
 
 /// A message: its conversation and its sequence.
-pub(super) type Place = (CompactString, u64);
+pub(super) type MessageRef = (CompactString, u64);
 
 /// The inputs for generating a member's next requests.
 pub(super) struct Draw<'a> {
@@ -77,10 +77,10 @@ pub(super) struct Draw<'a> {
     /// Those that it created.
     pub(super) owned: &'a [CompactString],
     /// Its newest messages, and the newest that it got.
-    pub(super) sent: &'a [Place],
-    pub(super) seen: &'a [Place],
+    pub(super) sent: &'a [MessageRef],
+    pub(super) seen: &'a [MessageRef],
     /// The first messages of threads that it knows.
-    pub(super) threads: &'a [Place],
+    pub(super) threads: &'a [MessageRef],
     /// Whether no node runs a release that drops newer fields or fails at them.
     pub(super) is_upgraded: bool,
 }
@@ -336,8 +336,8 @@ impl Draw<'_> {
     }
 
     /// A text that is short, or as long as it may be.
-    fn text(&mut self, most: usize) -> CompactString {
-        let length = if self.rng.random_bool(0.3) { most } else { 8 };
+    fn text(&mut self, max: usize) -> CompactString {
+        let length = if self.rng.random_bool(0.3) { max } else { 8 };
         numbered(self.rng.random_range(0..1_000_000), length)
     }
 
@@ -350,8 +350,8 @@ impl Draw<'_> {
     }
 
     /// At least one of the others.
-    fn users(&mut self, most: usize) -> Vec<CompactString> {
-        let count = self.rng.random_range(1..=most);
+    fn users(&mut self, max: usize) -> Vec<CompactString> {
+        let count = self.rng.random_range(1..=max);
         self.others.choose_multiple(self.rng, count).cloned().collect()
     }
 }
@@ -381,16 +381,16 @@ mod tests {
     ];
 
     fn drawn(is_upgraded: bool) -> Vec<Operation> {
-        let (groups, places) = (["g".into()], [("g".into(), 1)]);
+        let (groups, messages) = (["g".into()], [("g".into(), 1)]);
         let mut draw = Draw {
             rng: &mut StdRng::seed_from_u64(1),
             names: &mut 0,
             others: &["m1".into(), "m2".into()],
             groups: &groups,
             owned: &groups,
-            sent: &places,
-            seen: &places,
-            threads: &places,
+            sent: &messages,
+            seen: &messages,
+            threads: &messages,
             is_upgraded,
         };
         (0..5_000).flat_map(|_| draw.next()).collect()

@@ -1,5 +1,4 @@
-//! One client that makes one call at a time, on whichever node takes it, and writes every call into
-//! the history.
+//! A sequential client that fails over between nodes, and records every call in the history.
 
 use std::sync::Arc;
 
@@ -24,7 +23,7 @@ pub(crate) struct Session {
     pub(crate) user: User,
     pub(crate) process: u64,
     pub(crate) rng: StdRng,
-    /// The newest applied index that it was told; carried to the next node.
+    /// The newest applied index that it has seen, which it passes to the next node.
     pub(crate) applied: u64,
     pub(crate) connection: Option<Connection>,
     pub(crate) node: u64,
@@ -35,7 +34,7 @@ pub(crate) struct Session {
 pub(crate) enum SendEnd {
     /// It is stored.
     Stored,
-    /// It is surely not, or was refused.
+    /// The send definitely failed.
     Failed,
     /// The outcome is unknown.
     Unknown,

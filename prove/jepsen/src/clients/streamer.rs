@@ -41,7 +41,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
 
 async fn write(mut session: Session) {
     let (mut number, mut abandoned) = (0, Vec::new());
-    while session.shared.goes_on() {
+    while session.shared.is_running() {
         sleep(POLL).await;
         number += 1;
         // The history holds longer bodies only as a hash.
@@ -81,7 +81,8 @@ async fn write(mut session: Session) {
 /// Appends from wherever the current node's text ends, until it has all or refuses.
 async fn append(session: &mut Session, sent: &Sent, text: &str) {
     let mut offset = PIECE;
-    while let Some(body) = text.get(offset..offset + PIECE).filter(|_| session.shared.goes_on()) {
+    while let Some(body) = text.get(offset..offset + PIECE).filter(|_| session.shared.is_running())
+    {
         sleep(session.shared.think).await;
         if session.rng.random_bool(0.1) {
             session.connection = None;

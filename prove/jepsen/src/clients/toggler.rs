@@ -35,7 +35,7 @@ pub(super) async fn run(shared: Arc<Shared>, host: User, number: u64, mut rng: S
         Session::new(shared.clone(), host.clone(), process, &process.to_string(), rng)
     });
     let mut groups = 0;
-    while shared.goes_on() {
+    while shared.is_running() {
         sleep(POLL).await;
         for (session, node) in sessions.iter_mut().zip(nodes) {
             session.connection = None;
@@ -68,7 +68,7 @@ async fn toggle(shared: &Shared, [own, other]: &mut [Session; 2], group: &Compac
     let is_open =
         |it: &Session| it.connection.as_ref().is_some_and(|it| it.close_reason().is_none());
     let mut adds = false;
-    while shared.goes_on() && is_open(own) && is_open(other) {
+    while shared.is_running() && is_open(own) && is_open(other) {
         if !shared.is_fault_near.load(Ordering::Relaxed) {
             sleep(POLL).await;
             continue;

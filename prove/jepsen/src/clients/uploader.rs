@@ -18,9 +18,9 @@ use super::Shared;
 use crate::tried;
 
 /// Files beyond which the oldest but one is deleted. The oldest meets every fault.
-const MOST_FILES: usize = 6;
+const MAX_FILES: usize = 6;
 /// How long nodes may take to fetch and remove parts once the faults have ended.
-const PATIENCE: Duration = Duration::from_secs(90);
+const REPLICATION_TIMEOUT: Duration = Duration::from_secs(90);
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// The uploader's state.
@@ -29,7 +29,7 @@ pub(crate) struct Uploads {
     /// Each acknowledged file's ID, with its bytes.
     stored: Vec<(String, Vec<u8>)>,
     /// Files that are to be deleted, until a node has confirmed that.
-    needless: Vec<String>,
+    to_delete: Vec<String>,
     /// Inconsistent responses from nodes.
     wrong: Vec<String>,
 }
@@ -46,7 +46,7 @@ fn header(answer: &Response, name: &str) -> Option<String> {
 }
 
 pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
-    while shared.goes_on() {
+    while shared.is_running() {
         sleep(PAUSE).await;
         if !shared.cluster.has_all_features() {
             continue;
@@ -54,11 +54,11 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
         upload(&shared, &mut rng).await;
         {
             let uploads = &mut *shared.uploads.lock();
-            if uploads.stored.len() > MOST_FILES {
-                uploads.needless.push(uploads.stored.remove(1).0);
+            if uploads.stored.len() > MAX_FILES {
+                uploads.to_delete.push(uploads.stored.remove(1).0);
             }
         }
-        delete_needless(&shared, any_node(&shared, &mut rng)).await;
+        delete_pending(&shared, any_node(&shared, &mut rng)).await;
     }
 }
 
@@ -68,8 +68,8 @@ fn any_node(shared: &Shared, rng: &mut StdRng) -> u64 {
 
 /// Uploads one file, unless the clients stop first.
 async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
-    let most = if rng.random_bool(0.15) { 2 * MAX_PART_BYTES as usize } else { 50_000 };
-    let mut bytes = vec![0; rng.random_range(1..=most)];
+    let max = if rng.random_bool(0.15) { 2 * MAX_PART_BYTES as usize } else { 50_000 };
+    let mut bytes = vec![0; rng.random_range(1..=max)];
     StdRng::seed_from_u64(rng.random()).fill_bytes(&mut bytes);
     let create =
         tus(shared, any_node(shared, rng), Method::POST, "").header("upload-length", bytes.len());
@@ -78,8 +78,8 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
     let (path, mut acknowledged) = (format!("/{id}"), 0);
     let offset_in = |answer: Response| header(&answer, "upload-offset")?.parse::<usize>().ok();
     while acknowledged < bytes.len() {
-        if !shared.goes_on() {
-            shared.uploads.lock().needless.push(id);
+        if !shared.is_running() {
+            shared.uploads.lock().to_delete.push(id);
             return None;
         }
         let node = any_node(shared, rng);
@@ -97,7 +97,7 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
             sleep(PAUSE).await;
             continue;
         };
-        let end = bytes.len().min(offset + rng.random_range(1..=most));
+        let end = bytes.len().min(offset + rng.random_range(1..=max));
         let piece = tus(shared, node, Method::PATCH, &path).header("upload-offset", offset);
         let piece = piece
             .header("content-type", "application/offset+octet-stream")
@@ -109,19 +109,19 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
     Some(())
 }
 
-async fn delete_needless(shared: &Shared, node: u64) {
-    let needless = shared.uploads.lock().needless.clone();
-    for id in needless {
+async fn delete_pending(shared: &Shared, node: u64) {
+    let unneeded = shared.uploads.lock().to_delete.clone();
+    for id in unneeded {
         let answer = tus(shared, node, Method::DELETE, &format!("/{id}")).send().await;
         if answer.is_ok_and(|it| it.status().is_success() || it.status() == StatusCode::NOT_FOUND) {
-            shared.uploads.lock().needless.retain(|other| *other != id);
+            shared.uploads.lock().to_delete.retain(|other| *other != id);
         }
     }
 }
 
 /// After the faults: what is wrong with the files, once the nodes have had time to fetch and remove parts.
 pub(crate) async fn finish(shared: &Shared) -> Vec<String> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + REPLICATION_TIMEOUT;
     let mut wrong = std::mem::take(&mut shared.uploads.lock().wrong);
     for node in shared.cluster.numbers() {
         while let Err(what) = check(shared, node).await {
@@ -136,7 +136,7 @@ pub(crate) async fn finish(shared: &Shared) -> Vec<String> {
 }
 
 async fn check(shared: &Shared, node: u64) -> anyhow::Result<()> {
-    delete_needless(shared, node).await;
+    delete_pending(shared, node).await;
     let (mut parts, stored) =
         (BTreeMap::<String, Vec<_>>::new(), shared.uploads.lock().stored.clone());
     for folder in fs::read_dir(shared.cluster.data(node).join(FOLDER)).into_iter().flatten() {

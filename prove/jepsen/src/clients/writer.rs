@@ -26,7 +26,7 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
     let mut session = Session::new(shared, user, process, "writer", rng);
     let mut sent: Vec<Draft> = Vec::new();
     let mut read_to = 0;
-    while session.shared.goes_on() {
+    while session.shared.is_running() {
         let think = session.shared.think.mul_f64(session.rng.random_range(0.2..1.8));
         tokio::time::sleep(think).await;
         if session.connection.is_none() || session.rng.random_bool(0.01) {
@@ -80,7 +80,7 @@ fn draft(session: &mut Session, number: usize) -> Draft {
 /// Sends until the outcome is known, on any node, for a while.
 async fn deliver(session: &mut Session, draft: &Draft) {
     for _ in 0..REPETITIONS {
-        if !session.shared.goes_on() {
+        if !session.shared.is_running() {
             return;
         }
         if !session.connect_anywhere().await {

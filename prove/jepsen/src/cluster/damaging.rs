@@ -11,9 +11,10 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use roost_storage::parts;
 
-use super::{Cluster, PATIENCE};
+use super::{Cluster, TIMEOUT};
 
-/// A byte in the first frame of a segment of the log. Damage to the newest frame can't be told from a torn write.
+/// A byte in the first frame of a segment of the log. Damage to the newest frame can't be distinguished from a torn
+/// write.
 const IN_FIRST_FRAME: u64 = 4096 + 8;
 
 /// A kind of file damage.
@@ -45,7 +46,7 @@ impl Damage {
     }
 
     /// Applies the damage, and returns its target.
-    fn happen(self, shard: &Path, rng: &mut StdRng) -> anyhow::Result<PathBuf> {
+    fn inject(self, shard: &Path, rng: &mut StdRng) -> anyhow::Result<PathBuf> {
         let (engine, log) = (shard.join("engine"), shard.join("log"));
         let is_segment = |file: &PathBuf| file.extension().is_some_and(|end| end == "log");
         let victim = match self {
@@ -68,11 +69,11 @@ impl Damage {
 }
 
 /// Flips a bit of a file's byte, if it has that byte.
-fn flip(file: &Path, place: u64, rng: &mut StdRng) -> anyhow::Result<()> {
+fn flip(file: &Path, offset: u64, rng: &mut StdRng) -> anyhow::Result<()> {
     let file = File::options().read(true).write(true).open(file)?;
     let mut byte = [0];
-    if file.read_at(&mut byte, place)? == 1 {
-        file.write_all_at(&[byte[0] ^ 1 << rng.random_range(0..8)], place)?;
+    if file.read_at(&mut byte, offset)? == 1 {
+        file.write_all_at(&[byte[0] ^ 1 << rng.random_range(0..8)], offset)?;
     }
     Ok(())
 }
@@ -106,7 +107,7 @@ impl Cluster {
         // It exits if no peer responds for a while, which other faults may cause.
         self.may_end(node, true);
         self.hold_down(node).await?;
-        let victim = damage.happen(&self.data(node).join("shards/0"), &mut rng)?;
+        let victim = damage.inject(&self.data(node).join("shards/0"), &mut rng)?;
         // And a bit of an uploaded file, if it has one.
         if let Some(part) =
             files(&self.data(node).join(parts::FOLDER)).unwrap_or_default().choose(&mut rng)
@@ -117,10 +118,10 @@ impl Cluster {
         fs::remove_file(self.data(node).join("repairs.toml")).ok();
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;
-        let is_whole = self.start_until(node, 2 * PATIENCE, move || self.is_whole(node));
+        let is_whole = self.start_until(node, 2 * TIMEOUT, move || self.is_whole(node));
         is_whole.await.with_context(|| {
-            let (victim, said) = (victim.display(), self.last_words(node));
-            format!("node {node} does not mend {victim}, and says {said:?}")
+            let (victim, output) = (victim.display(), self.log_tail(node));
+            format!("node {node} does not mend {victim}, and says {output:?}")
         })
     }
 

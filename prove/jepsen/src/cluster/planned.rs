@@ -10,17 +10,17 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{Cluster, PATIENCE};
+use super::{Cluster, TIMEOUT};
 use crate::network::{self, CLIENT_PORT};
 
 /// The window for a kill: roughly the operation's duration.
 const HAND_OVER: Duration = Duration::from_millis(300);
 const START: Duration = Duration::from_millis(2_500);
-/// How long the upgrade of a node waits until it serves; with another fault about, it may not.
-const READY: Duration = Duration::from_secs(15);
+/// How long an upgrade waits for readiness, which a concurrent fault may prevent.
+const READY_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Cluster {
-    /// Has another node lead. One of the two may be killed meanwhile, and starts again.
+    /// Transfers leadership. Either node may be killed and restarted meanwhile.
     pub(crate) async fn hand_over(
         &self,
         leader: u64,
@@ -30,8 +30,8 @@ impl Cluster {
         let url = format!("http://{}:{CLIENT_PORT}/v1/cluster/leader", network::address(successor));
         // A replaced node's ID differs from its slot number.
         let Some(status) = self.status(successor).await else { return Ok(()) };
-        let wish = json!({ "node": status["node"] });
-        let asked = self.http.post(url).bearer_auth(&self.admin).json(&wish).send();
+        let request = json!({ "node": status["node"] });
+        let asked = self.http.post(url).bearer_auth(&self.admin).json(&request).send();
         let victim = [None, Some(leader), Some(successor)].choose(&mut rng).copied().flatten();
         let killed = async {
             let Some(victim) = victim else { return anyhow::Ok(()) };
@@ -65,7 +65,7 @@ impl Cluster {
             }
             false
         };
-        let known = self.start_until(node, PATIENCE, is_known).await;
+        let known = self.start_until(node, TIMEOUT, is_known).await;
         known.with_context(|| format!("nobody hears that node {node} moved to {there}"))
     }
 
@@ -85,7 +85,7 @@ impl Cluster {
             self.launch(node)?;
             self.perhaps_kill(node, &mut rng).await?;
             // It is left to the end if it does not get ready.
-            let _ = timeout(READY, self.await_ready(node)).await;
+            let _ = timeout(READY_TIMEOUT, self.await_ready(node)).await;
         }
         Ok(())
     }

@@ -9,30 +9,30 @@ use rand::{Rng as _, SeedableRng as _};
 use reqwest::StatusCode;
 use tokio::time::{Instant, sleep};
 
-use super::{Cluster, PATIENCE, POLL};
+use super::{Cluster, POLL, TIMEOUT};
 use crate::network::{self, CLIENT_PORT};
 use crate::shell::sh;
 
 /// The node that issues invitations. It is never replaced during faults.
-const OFFICE: u64 = 1;
+const INVITING_NODE: u64 = 1;
 /// For how long a node that lost its disk tries to be the old one.
-const PRETENDS: Duration = Duration::from_secs(2);
+const STALE_IDENTITY_PERIOD: Duration = Duration::from_secs(2);
 
 /// Why a node is replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Gone {
     /// It died.
     Dead,
-    /// It is still there.
+    /// The node is still running.
     Leaving,
-    /// Its disk is lost, and somebody started it all the same.
+    /// It was restarted with an empty disk.
     Wiped,
 }
 
 impl Cluster {
-    /// The nodes whose place may be taken.
+    /// The nodes that may be replaced.
     pub(crate) fn replaceable(&self) -> Vec<u64> {
-        self.numbers().into_iter().filter(|node| *node != OFFICE).collect()
+        self.numbers().into_iter().filter(|node| *node != INVITING_NODE).collect()
     }
 
     /// Replaces a node; the new one may be killed while it joins.
@@ -51,19 +51,21 @@ impl Cluster {
         if why == Gone::Wiped {
             self.empty(node)?;
             self.launch(node)?;
-            sleep(PRETENDS).await;
+            sleep(STALE_IDENTITY_PERIOD).await;
         }
         self.remove(node).await?;
         self.hold_down(node).await?;
         self.empty(node)?;
-        let invitation =
-            self.invite(if node == OFFICE { OFFICE + 1 } else { OFFICE }).await? + role;
+        let invitation = self
+            .invite(if node == INVITING_NODE { INVITING_NODE + 1 } else { INVITING_NODE })
+            .await?
+            + role;
         self.node(node).lock().invitation = Some(invitation);
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;
         // It exits if the inviting node does not respond.
         let has_joined =
-            self.start_until(node, PATIENCE, move || async move { self.has_joined(node) });
+            self.start_until(node, TIMEOUT, move || async move { self.has_joined(node) });
         has_joined
             .await
             .with_context(|| format!("the new node in the place of {node} does not join"))
@@ -82,7 +84,7 @@ impl Cluster {
     async fn remove(&self, node: u64) -> anyhow::Result<()> {
         // By its host: one that has moved may be shown at either port.
         let host = format!("{}:", network::address(node));
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let others = self.numbers().into_iter().filter(|other| *other != node);
             for other in others {
@@ -103,24 +105,24 @@ impl Cluster {
                 }
             }
             if Instant::now() > deadline {
-                bail!("node {node} is not removed: {}", self.stand().await);
+                bail!("node {node} is not removed: {}", self.status_line().await);
             }
             sleep(POLL).await;
         }
     }
 
     /// Creates an invitation for a new node.
-    async fn invite(&self, office: u64) -> anyhow::Result<String> {
+    async fn invite(&self, inviter: u64) -> anyhow::Result<String> {
         // A node that has joined has keys of its own.
-        let own = Some(self.data(office).join("keys")).filter(|keys| keys.exists());
+        let own = Some(self.data(inviter).join("keys")).filter(|keys| keys.exists());
         let (roost, keys) = (self.binary.display(), own.unwrap_or_else(|| self.keys()));
-        let address = format!("{}:{CLIENT_PORT}", network::address(office));
+        let address = format!("{}:{CLIENT_PORT}", network::address(inviter));
         let invite = format!("{roost} node invite --addr {address} --keys {}", keys.display());
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             match sh(&invite).await {
-                Ok(said) => {
-                    let invitation = said.trim().strip_prefix("roost join ");
+                Ok(output) => {
+                    let invitation = output.trim().strip_prefix("roost join ");
                     return invitation.map(str::to_owned).context("an invitation is a command");
                 }
                 // Another fault may keep the office from answering.
@@ -131,8 +133,8 @@ impl Cluster {
     }
 
     fn has_joined(&self, node: u64) -> bool {
-        let told = fs::read_to_string(self.data(node).join("joined.toml"));
-        told.is_ok_and(|told| !told.contains("invitation"))
+        let output = fs::read_to_string(self.data(node).join("joined.toml"));
+        output.is_ok_and(|output| !output.contains("invitation"))
     }
 
     /// Empties a node's data folder, which may be a mount point.

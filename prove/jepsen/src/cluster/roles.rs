@@ -7,7 +7,7 @@ use reqwest::Method;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::{Cluster, PATIENCE, POLL};
+use super::{Cluster, POLL, TIMEOUT};
 
 impl Cluster {
     /// Makes the last `count` nodes replicas.
@@ -60,7 +60,7 @@ impl Cluster {
 
     /// The leader's slot and its view of the cluster status.
     async fn leaders_status(&self) -> anyhow::Result<(u64, Value)> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
             if let Some(leader) = self.leader().await
                 && let Some(status) = self.status(leader).await
@@ -69,18 +69,18 @@ impl Cluster {
             }
             sleep(POLL).await;
         }
-        bail!("nobody leads: {}", self.stand().await)
+        bail!("nobody leads: {}", self.status_line().await)
     }
 
-    /// The member in a place, with its node ID.
+    /// The member on this machine, with its node ID.
     fn member_at<'a>(&self, status: &'a Value, node: u64) -> Option<(&'a String, &'a Value)> {
         let there = self.peer_address(node);
         status["nodes"].as_object()?.iter().find(|(_, member)| member["peer_addr"] == *there)
     }
 
-    /// Asks until it is done: other faults may be in the way for a while.
+    /// Retries until it succeeds, since other faults may block it temporarily.
     async fn change_role(&self, node: u64, change: &str) -> anyhow::Result<()> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let (leader, status) = self.leaders_status().await?;
             let id = self.member_at(&status, node).map_or("0", |(id, _)| id);

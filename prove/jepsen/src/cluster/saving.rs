@@ -15,12 +15,12 @@ use roost_client::protocol::{Item, ItemContent};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
-use super::{Cluster, PATIENCE, POLL};
+use super::{Cluster, POLL, TIMEOUT};
 use crate::network::{self, CLIENT_PORT, PEER_PORT};
 use crate::recorder::Recorder;
 use crate::shell::sh;
 
-/// Where the restored cluster's one node is, beside the clients.
+/// The address of the restored single-node cluster, in the clients' network.
 const RESTORED: &str = "127.0.77.200";
 /// The window for killing the node: roughly a backup's duration.
 const MIDDLE: Duration = Duration::from_millis(400);
@@ -53,7 +53,7 @@ impl Cluster {
         if let Ok(saved) = broken {
             self.keep(saved);
         }
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             for node in self.numbers() {
                 match self.saving(node).await {
@@ -86,8 +86,8 @@ impl Cluster {
         Ok(Saved { begun })
     }
 
-    /// What is wrong with the last backup, if one was made. The queues of `everybody` never change, and are compared
-    /// here. Those of the `members` are recorded as the reads of a node that is behind, for the checker to judge.
+    /// Verifies the last backup, if any. The queues of `everybody` never change, and are compared here. Those of
+    /// `members` are recorded as a lagging node's reads, for the checker.
     pub(crate) async fn restored(
         &self,
         everybody: &[String],
@@ -100,15 +100,15 @@ impl Cluster {
         sh(&format!("{roost} restore {} --data {}", backups.display(), data.display())).await?;
         let _node = self.serve(&data)?;
         // Its first start makes its keys.
-        let deadline = Instant::now() + PATIENCE;
-        let said = loop {
+        let deadline = Instant::now() + TIMEOUT;
+        let output = loop {
             match sh(&format!("{roost} token --admin --data {}", data.display())).await {
-                Ok(said) => break said,
+                Ok(output) => break output,
                 Err(why) if Instant::now() > deadline => return Err(why),
                 Err(_) => sleep(POLL).await,
             }
         };
-        let token = said.lines().last().context("no token")?;
+        let token = output.lines().last().context("no token")?;
         let mut wrong = Vec::new();
         let mut there = HashSet::new();
         for user in everybody {
@@ -158,7 +158,7 @@ impl Cluster {
 
     /// All that a user has, at a node that may not serve yet.
     async fn queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Pages> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         let mut pages = Pages::new();
         let mut after = 0;
         loop {

@@ -1,4 +1,4 @@
-//! What a cluster supports before, during and after an upgrade.
+//! The cluster's supported versions before, during and after an upgrade.
 
 use anyhow::Context as _;
 

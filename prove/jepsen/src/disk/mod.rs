@@ -1,7 +1,6 @@
-//! A disk that can lose its power: a file system in user space that remembers what was synced.
+//! A FUSE file system that tracks syncs, to simulate power loss.
 //!
-//! `tree` is the file system itself, in memory, with both what processes see and what would be left
-//! of it; `mount` brings it into the kernel, below a node's data folder.
+//! `tree` is the in-memory file system, with live and durable contents. `mount` mounts it under a node's data folder.
 
 #[cfg(target_os = "linux")]
 mod mount;
@@ -30,12 +29,12 @@ struct State {
     /// Bytes that may be held; no bound if `None`.
     capacity: Option<u64>,
     /// How long each sync takes without a fault.
-    lasting_sync: Duration,
-    /// How much longer it takes now.
+    base_sync_time: Duration,
+    /// Extra sync latency injected by a fault.
     sync_takes: Duration,
     /// Syncs fail, and what they should have written is never written.
     sync_fails: bool,
-    /// While syncs hang, those that wait. They hold no thread, so other operations go on.
+    /// The syncs that are hanging. They hold no thread, so other operations continue.
     hung_syncs: Option<Vec<HungSync>>,
 }
 
@@ -56,22 +55,21 @@ impl LossyDisk {
         anyhow::bail!("disks that lose power need Linux")
     }
 
-    /// The power fails: what was not synced is gone, or, by chance, in part. Nobody may have files
-    /// open.
+    /// Simulates power loss: unsynced data is lost, entirely or randomly in part. No files may be open.
     pub(crate) fn lose_power(&self, rng: &mut StdRng) {
         let mut state = self.state.lock();
         state.sync_fails = false;
         state.tree.lose_power(rng);
     }
 
-    /// Limits free space to `room` bytes.
-    pub(crate) fn fill(&self, room: u64) {
+    /// Limits free space to `space` bytes.
+    pub(crate) fn fill(&self, space: u64) {
         let mut state = self.state.lock();
-        state.capacity = Some(state.tree.used() + room);
+        state.capacity = Some(state.tree.used() + space);
     }
 
     /// Clears the space limit and sync faults.
-    pub(crate) fn mend(&self) {
+    pub(crate) fn clear_faults(&self) {
         let mut state = self.state.lock();
         state.capacity = None;
         state.sync_takes = Duration::ZERO;
@@ -86,9 +84,9 @@ impl LossyDisk {
         self.state.lock().hung_syncs.get_or_insert_default();
     }
 
-    /// Each sync takes this long for good.
-    pub(crate) fn set_lasting_sync(&self, each: Duration) {
-        self.state.lock().lasting_sync = each;
+    /// Sets the sync latency that applies without a fault.
+    pub(crate) fn set_base_sync(&self, each: Duration) {
+        self.state.lock().base_sync_time = each;
     }
 
     /// From now on each sync takes this much longer.

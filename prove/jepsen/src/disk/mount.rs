@@ -1,5 +1,4 @@
-//! The tree as a file system of the kernel's. Nothing stays cached there, so that a power cut is seen
-//! by whoever opens files after it.
+//! Mounts the tree through FUSE. The kernel keeps nothing cached, so files opened after a power cut reflect it.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -22,7 +21,7 @@ const TTL: Duration = Duration::ZERO;
 /// `fallocate` without growing the file.
 const KEEP_SIZE: i32 = 1;
 /// The size that `statfs` reports for an unlimited disk.
-const PLENTY: u64 = 1 << 40;
+const UNLIMITED_SIZE: u64 = 1 << 40;
 /// The path of the search index, whose files a node maps into memory.
 const MAPPED: [&str; 3] = ["shards", "0", "search"];
 
@@ -88,7 +87,7 @@ fn done(reply: ReplyEmpty, result: Result<(), Refused>) {
 
 impl State {
     /// Whether `bytes` more bytes fit.
-    fn has_room(&self, bytes: u64) -> bool {
+    fn has_space(&self, bytes: u64) -> bool {
         self.capacity.is_none_or(|capacity| self.tree.used() + bytes <= capacity)
     }
 }
@@ -108,7 +107,7 @@ impl Mounted {
     ) {
         let takes = {
             let state = self.0.lock();
-            state.lasting_sync + state.sync_takes
+            state.base_sync_time + state.sync_takes
         };
         std::thread::sleep(takes);
         let mut state = self.0.lock();
@@ -196,8 +195,8 @@ impl Filesystem for Mounted {
         _: i32,
         reply: ReplyCreate,
     ) {
-        let made = self.make(parent, name, false);
-        let opened = made.and_then(|attributes| {
+        let created = self.make(parent, name, false);
+        let opened = created.and_then(|attributes| {
             self.0.lock().tree.opened(attributes.ino.0)?;
             Ok(attributes)
         });
@@ -255,7 +254,7 @@ impl Filesystem for Mounted {
         reply: ReplyWrite,
     ) {
         let mut state = self.0.lock();
-        if !state.has_room(data.len() as u64) {
+        if !state.has_space(data.len() as u64) {
             return reply.error(Errno::ENOSPC);
         }
         match state.tree.write(ino.0, offset, data) {
@@ -278,7 +277,7 @@ impl Filesystem for Mounted {
         if mode & !KEEP_SIZE != 0 {
             return reply.error(Errno::EOPNOTSUPP);
         }
-        if state.capacity.is_some() && !state.has_room(length) {
+        if state.capacity.is_some() && !state.has_space(length) {
             return reply.error(Errno::ENOSPC);
         }
         let len = state.tree.len(ino.0).unwrap_or(0);
@@ -344,8 +343,17 @@ impl Filesystem for Mounted {
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
         let state = self.0.lock();
-        let (total, used) = (state.capacity.unwrap_or(PLENTY), state.tree.used());
+        let (total, used) = (state.capacity.unwrap_or(UNLIMITED_SIZE), state.tree.used());
         let free = total.saturating_sub(used) / BLOCK;
-        reply.statfs(total / BLOCK, free, free, PLENTY, PLENTY, BLOCK as u32, 255, BLOCK as u32);
+        reply.statfs(
+            total / BLOCK,
+            free,
+            free,
+            UNLIMITED_SIZE,
+            UNLIMITED_SIZE,
+            BLOCK as u32,
+            255,
+            BLOCK as u32,
+        );
     }
 }

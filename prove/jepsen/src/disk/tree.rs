@@ -1,7 +1,7 @@
-//! Folders and files, each in two versions: what a process sees, and what a power cut leaves.
+//! An in-memory file tree in two versions: the live one, and the one that survives power loss.
 //!
-//! The strictest reading of the rules: a file's bytes and length are durable after it was synced, a
-//! name after its folder was synced. Most file systems keep more than that, and none promises it.
+//! It gives the weakest guarantees: a file's bytes and length are durable after its fsync, and a name after its
+//! folder's. Most file systems keep more, but none promises to.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::{OsStr, OsString};
@@ -223,7 +223,7 @@ impl Tree {
         self.sweep();
     }
 
-    /// Forgets what neither version of any folder names and nobody has open.
+    /// Removes inodes that are neither open nor linked in the live or the durable tree.
     fn sweep(&mut self) {
         let mut named = BTreeSet::from([ROOT]);
         for node in self.nodes.values() {

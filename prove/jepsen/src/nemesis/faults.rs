@@ -1,4 +1,4 @@
-//! Each fault: how it begins and how it ends.
+//! Injects and heals each kind of fault.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,9 +10,9 @@ use rand::{Rng as _, SeedableRng as _};
 use tokio::task::JoinHandle;
 
 use super::Kind;
-use crate::clocks::MOST_OFFSET_MS;
+use crate::clocks::MAX_OFFSET_MS;
 use crate::cluster::{Cluster, Damage, Gone};
-use crate::links::{self, Weather};
+use crate::links::{self, NetworkConditions};
 
 /// The ID that represents the clients in a partition.
 const CLIENTS: u64 = 0;
@@ -25,7 +25,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
 /// For each node, the sources whose packets it drops.
 type Cuts = BTreeMap<u64, BTreeSet<u64>>;
 
-/// A fault that is under way.
+/// An active fault.
 pub(crate) struct Fault {
     pub(crate) name: String,
     pub(crate) nodes: Vec<u64>,
@@ -35,14 +35,14 @@ pub(crate) struct Fault {
 /// An action that ends a fault.
 enum End {
     Start,
-    GoOn,
+    Resume,
     Join(u64),
     Flapping(u64, JoinHandle<anyhow::Result<()>>),
     /// It ends by itself.
     Done(JoinHandle<anyhow::Result<()>>),
     Direct,
     Clock,
-    Mend,
+    ClearDiskFaults,
     /// The node must have reported its hung disk.
     MustReportDisk,
     /// The node must have ended by itself, unless another fault kept it from syncing.
@@ -52,8 +52,8 @@ enum End {
 }
 
 impl Fault {
-    /// Begins a fault; `id` tells it from others that are under way, unless it is `alone`. `None` if there is nothing to
-    /// do it to.
+    /// Injects a fault. `id` distinguishes concurrent faults, unless it runs `alone`. Returns `None` if it has no
+    /// target.
     pub(crate) async fn begin(
         kind: Kind,
         id: u64,
@@ -83,19 +83,19 @@ impl Fault {
             }
             Kind::Pause => {
                 cluster.pause(one)?;
-                fault("pause", vec![one], End::GoOn)
+                fault("pause", vec![one], End::Resume)
             }
             Kind::PauseLeader => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
                 cluster.pause(leader)?;
-                fault("pause the leader", vec![leader], End::GoOn)
+                fault("pause the leader", vec![leader], End::Resume)
             }
             Kind::Partition => Self::partition(id, cluster, rng, nodes).await?,
             Kind::CutOff | Kind::LongPause => {
                 let Some(&one) = cluster.dispensable().await?.choose(rng) else { return Ok(None) };
                 if kind == Kind::LongPause {
                     cluster.pause(one)?;
-                    return Ok(Some(fault("long pause", vec![one], End::GoOn)));
+                    return Ok(Some(fault("long pause", vec![one], End::Resume)));
                 }
                 nodes.retain(|node| *node != one);
                 let mut cuts: Cuts = nodes.iter().map(|&other| (other, [one].into())).collect();
@@ -109,7 +109,7 @@ impl Fault {
                     return Ok(None);
                 };
                 let follower = nodes.remove(at);
-                cluster.deafen(id, follower, nodes.into_iter().collect()).await?;
+                cluster.block(id, follower, nodes.into_iter().collect()).await?;
                 fault("lost responses", vec![follower], End::Join(id))
             }
             Kind::Restart => {
@@ -121,14 +121,14 @@ impl Fault {
                 for &node in &slow {
                     links::detour(node, &nodes, true).await?;
                 }
-                let weather = weather(rng);
+                let weather = conditions(rng);
                 cluster.links.set(weather);
                 fault(&format!("slow links: {}", describe(&weather)), slow, End::Direct)
             }
             Kind::Clock => {
                 let far = rng.random_bool(0.5);
                 let offset_ms =
-                    rng.random_range(-MOST_OFFSET_MS..MOST_OFFSET_MS) / if far { 1 } else { 100 };
+                    rng.random_range(-MAX_OFFSET_MS..MAX_OFFSET_MS) / if far { 1 } else { 100 };
                 cluster.set_clock(one, offset_ms)?;
                 fault(if far { "clock, far" } else { "clock, near" }, vec![one], End::Clock)
             }
@@ -143,12 +143,12 @@ impl Fault {
             Kind::FullDisk => {
                 cluster.may_end(one, true);
                 cluster.disk(one).fill(rng.random_range(0..200_000));
-                fault("full disk", vec![one], End::Mend)
+                fault("full disk", vec![one], End::ClearDiskFaults)
             }
             Kind::SlowDisk => {
                 let each = Duration::from_millis(rng.random_range(20..600));
                 cluster.disk(one).slow_syncs(each);
-                fault("slow disk", vec![one], End::Mend)
+                fault("slow disk", vec![one], End::ClearDiskFaults)
             }
             Kind::HungDisk => {
                 let able = cluster.dispensable().await?;
@@ -235,7 +235,7 @@ impl Fault {
         Ok(Self { name: format!("partition: {name}"), nodes, end: End::Join(id) })
     }
 
-    /// Whether it is under way until it is done.
+    /// Whether the fault ends without being healed.
     pub(crate) fn ends_by_itself(&self) -> bool {
         matches!(self.end, End::Done(_))
     }
@@ -248,9 +248,9 @@ impl Fault {
                     cluster.release(node)?;
                 }
             }
-            End::GoOn => {
+            End::Resume => {
                 for node in self.nodes {
-                    cluster.go_on(node)?;
+                    cluster.resume(node)?;
                 }
             }
             End::Join(id) => join(id, cluster).await?,
@@ -262,9 +262,9 @@ impl Fault {
             }
             End::Done(task) => task.await??,
             End::Direct => {
-                cluster.links.set(Weather::default());
+                cluster.links.set(NetworkConditions::default());
                 for node in self.nodes {
-                    links::detour(node, &cluster.numbers(), cluster.links.are_lasting()).await?;
+                    links::detour(node, &cluster.numbers(), cluster.links.are_permanent()).await?;
                 }
             }
             End::Clock => {
@@ -272,9 +272,9 @@ impl Fault {
                     cluster.set_clock(node, 0)?;
                 }
             }
-            End::Mend => {
+            End::ClearDiskFaults => {
                 for node in self.nodes {
-                    cluster.disk(node).mend();
+                    cluster.disk(node).clear_faults();
                     cluster.may_end(node, false);
                     cluster.launch(node)?;
                 }
@@ -284,7 +284,7 @@ impl Fault {
                     let reported =
                         tokio::time::timeout(REPORT_TIMEOUT, await_disk_report(cluster, node))
                             .await;
-                    cluster.disk(node).mend();
+                    cluster.disk(node).clear_faults();
                     anyhow::ensure!(
                         reported.is_ok(),
                         "node {node} did not report its disk, or still served or led"
@@ -300,7 +300,7 @@ impl Fault {
                     cluster.hold_down(node).await?;
                     // The disk's state after a failed sync is undefined.
                     cluster.disk(node).lose_power(&mut StdRng::from_os_rng());
-                    cluster.disk(node).mend();
+                    cluster.disk(node).clear_faults();
                     cluster.may_end(node, false);
                     cluster.release(node)?;
                 }
@@ -314,7 +314,7 @@ async fn await_exit(cluster: &Cluster, node: u64) {
     let deadline = tokio::time::Instant::now() + EXIT_TIMEOUT;
     while cluster.is_up(node) && tokio::time::Instant::now() < deadline {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        cluster.look_for_ends();
+        cluster.poll_exits();
     }
 }
 
@@ -363,7 +363,7 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
             "minority and majority"
         }
         3 => {
-            // Everybody hears its two neighbours only; of three nodes, each loses one direction.
+            // Each node reaches only the two adjacent nodes in a ring. With three nodes, each loses one direction.
             for (at, &node) in nodes.iter().enumerate() {
                 let next = nodes[(at + 1) % count];
                 let before = nodes[(at + count - 1) % count];
@@ -382,7 +382,7 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
             "nobody hears one"
         }
         _ => {
-            // Two halves that only the first node hears, and that both hear it.
+            // Two halves that are connected only through the first node.
             let half = 1 + (count - 1) / 2;
             for &one in &nodes[1..half.max(2)] {
                 for &other in &nodes[half.max(2)..] {
@@ -398,14 +398,14 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
 
 async fn cut(id: u64, cluster: &Cluster, cuts: &Cuts) -> anyhow::Result<()> {
     for (&node, to) in cuts {
-        cluster.deafen(id, node, to.clone()).await?;
+        cluster.block(id, node, to.clone()).await?;
     }
     Ok(())
 }
 
 async fn join(id: u64, cluster: &Cluster) -> anyhow::Result<()> {
     for node in cluster.numbers() {
-        cluster.deafen(id, node, BTreeSet::new()).await?;
+        cluster.block(id, node, BTreeSet::new()).await?;
     }
     Ok(())
 }
@@ -423,7 +423,7 @@ async fn restart_in_turn(cluster: Arc<Cluster>, nodes: Vec<u64>) -> anyhow::Resu
     for node in nodes {
         cluster.stop(node).await?;
         cluster.launch(node)?;
-        // With another fault about, it may not get ready; then it is left to the end.
+        // A concurrent fault may keep it from becoming ready until the run ends.
         let _ = tokio::time::timeout(Duration::from_secs(15), cluster.await_ready(node)).await;
     }
     Ok(())
@@ -440,8 +440,8 @@ async fn cut_power(cluster: &Cluster, nodes: &[u64], rng: &mut StdRng) -> anyhow
     Ok(())
 }
 
-fn weather(rng: &mut StdRng) -> Weather {
-    Weather {
+fn conditions(rng: &mut StdRng) -> NetworkConditions {
+    NetworkConditions {
         delay: Duration::from_millis(rng.random_range(0..150)),
         jitter: Duration::from_millis(rng.random_range(0..100)),
         loss: *[0.0, 0.01, 0.1].choose(rng).unwrap_or(&0.0),
@@ -449,8 +449,8 @@ fn weather(rng: &mut StdRng) -> Weather {
     }
 }
 
-fn describe(weather: &Weather) -> &'static str {
-    match (weather.loss > 0.0, weather.doubled > 0.0) {
+fn describe(conditions: &NetworkConditions) -> &'static str {
+    match (conditions.loss > 0.0, conditions.doubled > 0.0) {
         (false, false) => "delay, reordering",
         (true, false) => "delay, reordering, loss",
         (false, true) => "delay, reordering, doubling",

@@ -1,4 +1,4 @@
-//! The faults: which there are, when they come, and how fast the cluster recovers from each.
+//! The nemesis: fault kinds, their schedule, and recovery times.
 
 mod faults;
 mod schedule;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 
 pub(crate) use faults::Fault;
-pub(crate) use schedule::{Figures, run};
+pub(crate) use schedule::{FaultStats, run};
 
 /// How long after a fault's end writes may take to resume on every node.
 pub(crate) const RECOVERY_BOUND: Duration = Duration::from_secs(10);

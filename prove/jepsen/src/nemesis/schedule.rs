@@ -17,20 +17,20 @@ use crate::recorder::Ticket;
 use crate::run::say;
 
 /// How long a fault lasts.
-const LASTS: std::ops::Range<f64> = 2.0..7.0;
+const FAULT_DURATION: std::ops::Range<f64> = 2.0..7.0;
 /// The calm after a recovery, before the next fault.
-const CALM: std::ops::Range<f64> = 0.5..2.5;
+const FAULT_GAP: std::ops::Range<f64> = 0.5..2.5;
 /// How long responses are lost: longer than a node waits before it resends a request, and shorter than the request's deadline.
 const RESPONSES_LOST: std::ops::Range<f64> = 3.0..3.3;
 /// How long before a fault the clients learn that it is near.
 const NOTICE: Duration = Duration::from_millis(150);
 /// Faults at a time, at most.
-const AT_A_TIME: usize = 3;
+const CONCURRENCY: usize = 3;
 
 /// A run's fault measurements.
 #[derive(Debug, Default)]
-pub(crate) struct Figures {
-    /// How many there were of each.
+pub(crate) struct FaultStats {
+    /// Fault counts by kind.
     pub(crate) faults: BTreeMap<String, usize>,
     /// Their kinds, in order.
     pub(crate) kinds: Vec<Kind>,
@@ -38,33 +38,33 @@ pub(crate) struct Figures {
     pub(crate) after_leader_kill: Vec<Duration>,
     /// From the end of all faults to the first write on the last node.
     pub(crate) after_end: Vec<Duration>,
-    /// Recoveries that took too long, in words.
+    /// Descriptions of slow recoveries.
     pub(crate) too_slow: Vec<String>,
     /// From a send during a lasting fault until the last idle client had it.
     pub(crate) during_fault: Vec<Duration>,
-    /// Deliveries during such faults that took too long, in words.
+    /// Descriptions of slow deliveries during such faults.
     pub(crate) undelivered: Vec<String>,
 }
 
-/// A fault under way, with its place in the history.
+/// An active fault and its history entry.
 struct Running {
     fault: Fault,
     ticket: Ticket,
 }
 
-/// Makes faults for as long as the options say; all have ended when it returns.
+/// Injects faults for the configured duration. All are healed on return.
 pub(crate) async fn run(
     options: &Options,
     clients: &Clients,
     rng: &mut StdRng,
-) -> anyhow::Result<Figures> {
-    let mut figures = Figures::default();
+) -> anyhow::Result<FaultStats> {
+    let mut figures = FaultStats::default();
     let cluster = &clients.shared.cluster;
     let until = Instant::now() + options.time;
     let mut id = 0;
     let mut turn = 0;
     while Instant::now() < until {
-        tokio::time::sleep(seconds(rng, CALM)).await;
+        tokio::time::sleep(seconds(rng, FAULT_GAP)).await;
         let kinds = kinds(options, rng, &mut turn);
         let mut running = Vec::new();
         let idle = match kinds.iter().any(|kind| kind.awaits_delivery()) {
@@ -73,7 +73,7 @@ pub(crate) async fn run(
             true => Some(Idle::connect(&clients.shared, rng).await?),
             false => None,
         };
-        let lasts = if kinds == [Kind::LostResponses] { RESPONSES_LOST } else { LASTS };
+        let lasts = if kinds == [Kind::LostResponses] { RESPONSES_LOST } else { FAULT_DURATION };
         for kind in kinds {
             id += 1;
             clients.shared.is_fault_near.store(true, Ordering::Relaxed);
@@ -82,16 +82,16 @@ pub(crate) async fn run(
             clients.shared.is_fault_near.store(false, Ordering::Relaxed);
             let Some(fault) = fault else { continue };
             // A probe that began after this cannot have been taken by the node that was killed.
-            let begun = Instant::now();
+            let started = Instant::now();
             *figures.faults.entry(fault.name.clone()).or_default() += 1;
             figures.kinds.push(kind);
-            let passed = begun.saturating_duration_since(until - options.time);
+            let passed = started.saturating_duration_since(until - options.time);
             say(&format!("{:>4} s  {} (nodes {:?})", passed.as_secs(), fault.name, fault.nodes));
             let op = Op::Fault { name: fault.name.clone(), nodes: fault.nodes.clone() };
             let ticket = clients.shared.recorder.invoke(0, 0, op);
             if kind == Kind::KillLeader && running.is_empty() && !options.together {
                 let killed = fault.nodes.clone();
-                figures.after_leader_kill.extend(leader_gap(clients, begun, &killed).await);
+                figures.after_leader_kill.extend(leader_gap(clients, started, &killed).await);
             }
             running.push(Running { fault, ticket });
             if options.together && idle.is_none() {
@@ -119,7 +119,7 @@ pub(crate) async fn run(
             }
             clients.shared.recorder.ok(one.ticket, Answer::Ended {});
         }
-        cluster.look_for_ends();
+        cluster.poll_exits();
         for node in cluster.numbers() {
             cluster.launch(node)?;
         }
@@ -141,7 +141,7 @@ fn seconds(rng: &mut StdRng, range: std::ops::Range<f64>) -> Duration {
 /// The next faults: one after the other in turn, or some at a time.
 fn kinds(options: &Options, rng: &mut StdRng, turn: &mut usize) -> Vec<Kind> {
     if options.together {
-        let count = rng.random_range(1..=AT_A_TIME);
+        let count = rng.random_range(1..=CONCURRENCY);
         let kinds = options.kinds();
         let drawn: Vec<Kind> = (0..count).filter_map(|_| kinds.choose(rng).copied()).collect();
         return match drawn.first() {
@@ -171,23 +171,28 @@ async fn leader_gap(clients: &Clients, before: Instant, killed: &[u64]) -> Optio
 }
 
 /// Waits until every node has acknowledged a write that began after the faults' end.
-async fn measure_recovery(clients: &Clients, name: &str, bound: Duration, figures: &mut Figures) {
+async fn measure_recovery(
+    clients: &Clients,
+    name: &str,
+    bound: Duration,
+    figures: &mut FaultStats,
+) {
     let ended = Instant::now();
     let nodes = clients.shared.cluster.numbers();
     let deadline = ended + 3 * bound;
-    let mut stand = None;
+    let mut status = None;
     loop {
         // Capture the nodes' status during a slow recovery, for diagnosis.
-        if stand.is_none() && ended.elapsed() > bound / 2 {
-            stand = Some(clients.shared.cluster.stand().await);
+        if status.is_none() && ended.elapsed() > bound / 2 {
+            status = Some(clients.shared.cluster.status_line().await);
         }
-        let stand = stand.as_deref().unwrap_or_default();
+        let status = status.as_deref().unwrap_or_default();
         let resumed: Vec<_> =
             nodes.iter().map(|&node| clients.probes.first_after(&[node], ended)).collect();
         if let Some(last) = resumed.iter().copied().collect::<Option<Vec<_>>>() {
             let took = last.into_iter().max().unwrap_or(ended) - ended;
             if took > bound {
-                figures.too_slow.push(format!("{took:.1?} after {name}; half way: {stand}"));
+                figures.too_slow.push(format!("{took:.1?} after {name}; half way: {status}"));
             }
             figures.after_end.push(took);
             return;
@@ -200,7 +205,7 @@ async fn measure_recovery(clients: &Clients, name: &str, bound: Duration, figure
                 .map(|(node, _)| *node)
                 .collect();
             figures.too_slow.push(format!(
-                "nodes {without:?} do not write {:?} after {name}; at first: {stand}",
+                "nodes {without:?} do not write {:?} after {name}; at first: {status}",
                 deadline - ended
             ));
             return;
