@@ -14,11 +14,11 @@ use tempfile::TempDir;
 use super::process::Processes;
 
 /// How long nodes may take to start.
-const START: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Ports that a server may use, from `--port` on.
 pub(crate) const PORTS: u16 = 30;
 /// Poll interval.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Which Roost, and where.
 #[derive(Debug, Clone, Args)]
@@ -71,7 +71,7 @@ impl Roost {
             command.arg("--engine").arg(engine);
         }
         command.envs(self.environment.iter().copied()).stderr(Stdio::null());
-        let supervisor = launcher.start(START)?;
+        let supervisor = launcher.start(START_TIMEOUT)?;
         // `roost dev` turns search on, unlike `roost serve`. Older releases have no search.
         if Command::new(&program).args(["search", "--help"]).output()?.status.success() {
             let mut disable = Command::new(&program);
@@ -95,7 +95,7 @@ impl Cluster {
     /// Stops all nodes cleanly, and starts them again on their data.
     pub(crate) fn restart(&mut self) -> anyhow::Result<()> {
         self.supervisor.stop(Signal::INT)?;
-        self.supervisor = self.launcher.start(START)?;
+        self.supervisor = self.launcher.start(START_TIMEOUT)?;
         Ok(())
     }
 
@@ -171,13 +171,13 @@ impl Drop for Cluster {
 
 /// Polls until a condition holds.
 pub(crate) fn until(
-    patience: Duration,
+    timeout: Duration,
     holds: impl Fn() -> anyhow::Result<bool>,
 ) -> anyhow::Result<()> {
-    let began = Instant::now();
+    let started = Instant::now();
     while !holds()? {
-        ensure!(began.elapsed() < patience, "the nodes did not get there within {patience:?}");
-        std::thread::sleep(LOOK_EVERY);
+        ensure!(started.elapsed() < timeout, "the nodes did not get there within {timeout:?}");
+        std::thread::sleep(POLL_INTERVAL);
     }
     Ok(())
 }
@@ -186,11 +186,11 @@ pub(crate) fn until(
 fn line_of(mut command: Command) -> anyhow::Result<Value> {
     let output =
         command.output().with_context(|| format!("cannot run {:?}", command.get_program()))?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let printed = String::from_utf8_lossy(&output.stderr);
     let text = String::from_utf8_lossy(&output.stdout);
     let last = text.lines().rfind(|line| line.starts_with('{'));
     match last {
         Some(line) if output.status.success() => Ok(serde_json::from_str(line)?),
-        _ => bail!("{:?} failed: {}", command.get_program(), said.trim()),
+        _ => bail!("{:?} failed: {}", command.get_program(), printed.trim()),
     }
 }

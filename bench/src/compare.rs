@@ -1,8 +1,8 @@
-//! Roost and peers in turn, on the same workload and machine, within one sitting.
+//! Benchmarks Roost and other systems in turn, with the same workload and machine.
 //!
-//! A configuration is `roost-N` with N nodes, or one Redis: `redis-always` or `redis-everysec`, by its
-//! `appendfsync`. Each starts on empty data, is driven, and stops. Each round runs every
-//! configuration once with every group, so that a slow minute of the machine does not fall on one.
+//! A configuration is `roost-N` with N nodes, or one Redis: `redis-always` or `redis-everysec`, by its `appendfsync`.
+//! Each starts on empty data, is driven, and stops. Each round runs every configuration once with every group, so that a
+//! slow minute of the machine does not fall on one.
 
 use std::path::PathBuf;
 use std::time::Duration;

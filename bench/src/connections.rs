@@ -1,7 +1,7 @@
-//! What idle WebSocket connections cost one node, and how long they take to come back after its restart.
+//! Measures a node's cost per idle WebSocket connection, and the time for all to reconnect after a restart.
 //!
-//! Each client is a device of its own user, with an Ed25519 token. It answers pings, and reconnects with the pauses of the
-//! JavaScript SDK. Clients come from several loopback addresses, since one address has only some 28,000 ports.
+//! Each client is a device of its own user, with an Ed25519 token. It answers pings, and reconnects with the pauses of
+//! the JavaScript SDK. Clients come from several loopback addresses, since one address has only some 28,000 ports.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -25,16 +25,16 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-use super::cluster::{LOOK_EVERY, beside_this_program};
+use super::cluster::{POLL_INTERVAL, beside_this_program};
 
 /// Clients for each source address. The system slows down when it runs short of ports.
 const PER_ADDRESS: usize = 8_000;
 /// Clients that make their first connection at the same time. After the restart there is no such limit.
 const FIRST_AT_A_TIME: usize = 256;
 /// How long one attempt may take.
-const ATTEMPT: Duration = Duration::from_secs(10);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long all clients may take to connect.
-const PATIENCE: Duration = Duration::from_secs(900);
+const CONNECT_ALL_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -67,7 +67,7 @@ impl Node {
 }
 
 /// State shared by all clients.
-struct Crowd {
+struct Shared {
     node: SocketAddr,
     first: Semaphore,
     /// Connections that were made, and that ended, since the beginning.
@@ -75,18 +75,21 @@ struct Crowd {
     ended: AtomicUsize,
 }
 
-impl Crowd {
+impl Shared {
     /// Waits until `open` connections are open, after `ended` have closed.
     async fn reaches(&self, open: usize, ended: usize) -> anyhow::Result<()> {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             let (made, gone) =
                 (self.made.load(Ordering::SeqCst), self.ended.load(Ordering::SeqCst));
             if gone >= ended && made.saturating_sub(gone) >= open {
                 return Ok(());
             }
-            ensure!(began.elapsed() < PATIENCE, "{made} connections were made, and {gone} ended");
-            sleep(LOOK_EVERY / 10).await;
+            ensure!(
+                started.elapsed() < CONNECT_ALL_TIMEOUT,
+                "{made} connections were made, and {gone} ended"
+            );
+            sleep(POLL_INTERVAL / 10).await;
         }
     }
 }
@@ -107,7 +110,7 @@ impl Connections {
         let node = self.start(data.path(), count)?;
         let key = SigningKey::new(ClusterKeys::open(&data.path().join("keys"))?.token())?;
         let empty = node.resident()?;
-        let crowd = Arc::new(Crowd {
+        let crowd = Arc::new(Shared {
             node: (Ipv4Addr::LOCALHOST, self.port).into(),
             first: Semaphore::new(FIRST_AT_A_TIME),
             made: AtomicUsize::new(0),
@@ -115,13 +118,13 @@ impl Connections {
         });
         let hellos = (0..count).map(|client| hello(&key, client));
         let hellos = hellos.collect::<anyhow::Result<Vec<_>>>()?;
-        let began = Instant::now();
+        let started = Instant::now();
         for (client, hello) in hellos.into_iter().enumerate() {
             let source = Ipv4Addr::from(0x7f00_0101 + u32::try_from(client / PER_ADDRESS)?);
             tokio::spawn(live(crowd.clone(), source, hello));
         }
         crowd.reaches(count, 0).await?;
-        let connect_s = began.elapsed().as_secs_f64();
+        let connect_s = started.elapsed().as_secs_f64();
         sleep(Duration::from_secs(self.idle_seconds)).await;
         let (idle, lost) = (node.resident()?, crowd.ended.load(Ordering::SeqCst));
         ensure!(lost == 0, "{lost} idle connections ended");
@@ -155,7 +158,7 @@ impl Connections {
             .command
             .args(["--log=error", &format!("--max-connections={count}"), "--data"])
             .arg(data);
-        launcher.start(PATIENCE).map(Node)
+        launcher.start(CONNECT_ALL_TIMEOUT).map(Node)
     }
 }
 
@@ -168,10 +171,11 @@ fn hello(key: &SigningKey, client: usize) -> anyhow::Result<Message> {
 }
 
 /// One client: it stays connected for ever.
-async fn live(crowd: Arc<Crowd>, source: Ipv4Addr, hello: Message) {
+async fn live(crowd: Arc<Shared>, source: Ipv4Addr, hello: Message) {
     let (mut turn, mut tries) = (crowd.first.acquire().await.ok(), 0);
     loop {
-        let attempt = timeout(ATTEMPT, Box::pin(connect(source, crowd.node, hello.clone())));
+        let attempt =
+            timeout(ATTEMPT_TIMEOUT, Box::pin(connect(source, crowd.node, hello.clone())));
         if let Ok(Ok(mut socket)) = attempt.await {
             drop(turn.take());
             tries = 0;

@@ -1,4 +1,4 @@
-//! How long a recalled file stays on the disk, and what an idle node uses, beside many unsent and many kept files.
+//! Measures how soon a recalled file leaves the disk, and a node's idle load, with many files stored.
 
 use std::time::{Duration, Instant};
 
@@ -94,12 +94,12 @@ async fn measure(cluster: &Cluster, count: usize, saved: Value) -> anyhow::Resul
 
 /// The seconds until the condition holds.
 async fn until(is_so: impl AsyncFn() -> anyhow::Result<bool>) -> anyhow::Result<f64> {
-    let began = Instant::now();
+    let started = Instant::now();
     while !is_so().await? {
-        ensure!(began.elapsed().as_secs() < 900, "the node does not get there");
+        ensure!(started.elapsed().as_secs() < 900, "the node does not get there");
         sleep(Duration::from_millis(50)).await;
     }
-    Ok(began.elapsed().as_secs_f64())
+    Ok(started.elapsed().as_secs_f64())
 }
 
 async fn idle_percent(nodes: &Processes) -> f64 {

@@ -101,9 +101,9 @@ async fn speed<T>(
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<(f64, T)> {
     nodes.wait_until_idle(Duration::from_secs(20)).await?;
-    let began = Instant::now();
+    let started = Instant::now();
     let result = work.await?;
-    Ok((SIZE as f64 / began.elapsed().as_secs_f64(), result))
+    Ok((SIZE as f64 / started.elapsed().as_secs_f64(), result))
 }
 
 /// Makes three synced copies of the file at once.

@@ -1,4 +1,4 @@
-//! What the requests behind every screen cost one node, at one size and at ten times that.
+//! Measures the cost of common requests at two data sizes, a factor of ten apart.
 //!
 //! Two nodes run side by side. In each, a shop has one unread conversation with each customer, and a reader has one
 //! conversation whose 50 visible messages lie behind many expired ones.
@@ -32,7 +32,7 @@ const EXPIRED_PER_CONVERSATION: usize = 20;
 /// Requests, or notifications, whose CPU time is measured together.
 const BLOCK: usize = 100;
 /// How long a node may take to become idle, or to send its notifications.
-const PATIENCE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -111,7 +111,7 @@ impl Sample {
         self.cluster.restart()?;
         self.backend = Backend::open(&self.cluster).await?;
         let node = Processes::of([self.cluster.pid()])?;
-        node.wait_until_idle(PATIENCE).await?;
+        node.wait_until_idle(IDLE_TIMEOUT).await?;
         let mut costs = Vec::new();
         let unread = json!({ "unread": {} });
         let first = node.cpu_during(self.repeat(1, SHOP, &unread)).await?;
@@ -174,7 +174,7 @@ impl Sample {
             let send = json!({ "to": SHOP, "client_id": client_id(), "body": "x" });
             self.backend.request(&user_id(customer), json!({ "send": send })).await?;
         }
-        timeout(PATIENCE, notified.wait_for(|count| *count >= due))
+        timeout(IDLE_TIMEOUT, notified.wait_for(|count| *count >= due))
             .await
             .context("the last notification did not arrive")??;
         Ok(())

@@ -1,4 +1,4 @@
-//! What a page of a list or of a thread costs one node, at two sizes of data.
+//! Measures the cost of a list or thread page at two data sizes.
 //!
 //! Two nodes run side by side, and are measured in turn after a restart. At size N, a node has N users and a thread of N
 //! replies. One user in 20 has a name, and a conversation with a key. A first page is read again and again, so it comes
@@ -30,7 +30,7 @@ const BLOCK: usize = 50;
 /// The thread's author.
 const WRITER: &str = "writer";
 /// How long a node may take to become idle.
-const PATIENCE: Duration = Duration::from_secs(20);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -106,7 +106,7 @@ impl Lists {
             Sample::fill(&second, self.large as usize).await?,
         ];
         let nodes = Processes::of(samples.iter().map(|sample| sample.cluster.pid()))?;
-        nodes.wait_until_idle(PATIENCE).await?;
+        nodes.wait_until_idle(IDLE_TIMEOUT).await?;
         let mut rows: [[Costs; 2]; PAGES.len()] = Default::default();
         for _ in 0..self.rounds {
             for ((page, _), row) in PAGES.into_iter().zip(&mut rows) {
@@ -207,10 +207,10 @@ impl Sample {
         }
         let read_all = async {
             for (path, field) in requests {
-                let began = Instant::now();
+                let started = Instant::now();
                 let response = self.backend.http(Method::GET, &path).send().await?;
                 let body = response.error_for_status()?.bytes().await?;
-                costs.latency.push(began.elapsed().as_secs_f64());
+                costs.latency.push(started.elapsed().as_secs_f64());
                 let found: Value = serde_json::from_slice(&body)?;
                 let entries = found[field].as_array().map_or(0, Vec::len);
                 ensure!(entries == PAGE, "{path} gave {entries} entries");

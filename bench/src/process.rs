@@ -87,7 +87,7 @@ impl Server {
 
     /// Waits until the server's output has a line with `text`, and returns the rest of that line.
     pub(crate) async fn printed(&mut self, text: &str) -> anyhow::Result<String> {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             let ended = self.child.try_wait()?.is_some();
             let log = String::from_utf8_lossy(&fs::read(&self.log)?).into_owned();
@@ -96,7 +96,7 @@ impl Server {
             {
                 return Ok(line.to_owned());
             }
-            if ended || began.elapsed() > START {
+            if ended || started.elapsed() > START {
                 let last = self.last_output();
                 bail!("the server did not print {text:?}; its output ends with:\n{last}");
             }
@@ -145,10 +145,10 @@ impl Processes {
         }
         // An ended process that its parent has not reaped keeps one thread.
         let has_threads = |pid: &u32| stat(*pid).is_some_and(|fields| fields.get(17) > Some(&1.0));
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             std::thread::sleep(INTERVAL / 2);
-            if !self.0.iter().any(has_threads) || began.elapsed() > START {
+            if !self.0.iter().any(has_threads) || started.elapsed() > START {
                 return;
             }
         }
@@ -192,13 +192,13 @@ impl Processes {
 
     /// Waits until they use less than a twentieth of a core, but no longer than `limit`.
     pub(crate) async fn wait_until_idle(&self, limit: Duration) -> anyhow::Result<()> {
-        let began = Instant::now();
+        let started = Instant::now();
         let pause = async || {
             sleep(INTERVAL).await;
             Ok(())
         };
         while self.cpu_during(pause()).await? > INTERVAL.as_secs_f64() / 20.0
-            && began.elapsed() < limit
+            && started.elapsed() < limit
         {}
         Ok(())
     }

@@ -39,8 +39,8 @@ pub(crate) fn print(file: &Path) -> anyhow::Result<()> {
 
 fn row(configuration: &str, lines: &[Value], first: Option<f64>) -> String {
     let rates: Vec<f64> = lines.iter().filter_map(|line| figure(line, "/sends_per_s")).collect();
-    let least = rates.iter().copied().reduce(f64::min);
-    let most = rates.iter().copied().reduce(f64::max);
+    let min = rates.iter().copied().reduce(f64::min);
+    let max = rates.iter().copied().reduce(f64::max);
     let rate = middle(lines, "/sends_per_s");
     let ms = |path| middle(lines, path).map(|us| us / 1_000.0);
     // Percent of one processor, over sends a second: microseconds a send.
@@ -52,8 +52,8 @@ fn row(configuration: &str, lines: &[Value], first: Option<f64>) -> String {
     format!(
         "| {configuration} | {} ({}, {}) | {} | {} | {} | {} | {} | {} | {errors} | {} | {} |",
         whole(rate),
-        whole(least),
-        whole(most),
+        whole(min),
+        whole(max),
         whole(middle(lines, "/refs_per_s")),
         fraction(ms("/lat/p50_us")),
         fraction(ms("/lat/p99_us")),

@@ -21,7 +21,7 @@ use super::link::{Client, Framing, Link, Protocol, find, log_in_all};
 const BINARY: u8 = 0x82;
 const PING: u8 = 0x89;
 const PONG: u8 = 0x8a;
-/// The remainder of a request's ID says what it is.
+/// A request's kind is its ID modulo this.
 const KINDS: u64 = 4;
 const SEND: u64 = 0;
 const ACK: u64 = 1;

@@ -1,7 +1,7 @@
-//! Throughput, latency and memory against each thing that may grow, one at a time.
+//! Measures throughput, latency and memory while varying one parameter at a time.
 //!
-//! A point is a run with fresh nodes, or, where the store's content is what grows, one of several
-//! runs against the same nodes. Each line has the series' name and its `x`.
+//! A point is a run with fresh nodes, or, where the store's content is what grows, one of several runs against the same
+//! nodes. Each line has the series' name and its `x`.
 
 use std::path::PathBuf;
 

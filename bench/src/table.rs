@@ -98,10 +98,10 @@ impl Table {
             let rate = match self.median(key, |run| run.per_s) {
                 rate if rates().count() < 2 => shown(rate, 0),
                 rate => {
-                    let [rate, least, most] =
+                    let [rate, min, max] =
                         [rate, rates().reduce(f64::min), rates().reduce(f64::max)]
                             .map(|rate| shown(rate, 0));
-                    format!("{rate} ({least} to {most})")
+                    format!("{rate} ({min} to {max})")
                 }
             };
             let columns: [(Column, usize); 6] = [

@@ -133,8 +133,8 @@ enum Workload {
     ChannelReaders,
 }
 
-fn at_least(least: u64) -> RangedU64ValueParser<usize> {
-    RangedU64ValueParser::new().range(least..=10_000_000)
+fn at_least(min: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(min..=10_000_000)
 }
 
 fn seconds(text: &str) -> anyhow::Result<Duration> {
@@ -208,9 +208,9 @@ impl Targets {
                 if workload.has_own_rounds() && round < self.rounds {
                     continue;
                 }
-                let began = Instant::now();
+                let started = Instant::now();
                 let result = block_on(self.measure(workload, system));
-                let (name, took) = (name_of(&workload), began.elapsed().as_secs_f64());
+                let (name, took) = (name_of(&workload), started.elapsed().as_secs_f64());
                 eprint!("round {round}, {name}, {system} ({took:.1} s): ");
                 match result {
                     Ok(results) => self.record(system, results, &mut table)?,
@@ -251,7 +251,7 @@ impl Targets {
         }
         ensure!(!runs.is_empty(), "none of these workloads applies to these systems");
         ensure!(!self.seconds.is_zero(), "--seconds must be more than 0");
-        let has = |wanted| runs.iter().any(|(workload, _)| *workload == wanted);
+        let has = |requested| runs.iter().any(|(workload, _)| *workload == requested);
         if has(Workload::Groups) || has(Workload::GroupsAtOnce) {
             ensure!(self.group <= self.online, "--group must not exceed --online");
         }

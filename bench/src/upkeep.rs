@@ -10,12 +10,12 @@ use anyhow::{anyhow, ensure};
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, LOOK_EVERY, Roost, until};
+use super::cluster::{Cluster, POLL_INTERVAL, Roost, until};
 
 const MESSAGES: &str = r#"roost_stored{kind="messages"}"#;
 /// How long sends are counted before the work: several checkpoints.
 const BEFORE: Duration = Duration::from_secs(15);
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -46,13 +46,13 @@ impl Upkeep {
             if cluster.metric(3, "roost_is_leader")? > 0.0 { (2, "1,3") } else { (3, "1,2") };
         let work = || match self.work {
             Work::Backup => cluster.back_up(node),
-            Work::Mend => mend(&cluster, node),
+            Work::Mend => rebuild_node(&cluster, node),
         };
         let load = [format!("--seconds={}", self.seconds), format!("--nodes={others}")];
         let line = scope(|scope| {
             let bench = scope.spawn(|| cluster.bench(&load));
             let enough = f64::from(self.messages);
-            until(PATIENCE, || Ok(bench.is_finished() || cluster.metric(1, MESSAGES)? >= enough))?;
+            until(TIMEOUT, || Ok(bench.is_finished() || cluster.metric(1, MESSAGES)? >= enough))?;
             let before = counted(&cluster, || {
                 sleep(BEFORE);
                 Ok(())
@@ -76,16 +76,16 @@ impl Upkeep {
 }
 
 /// Destroys a node's store, and waits until it has installed a peer's state and caught up.
-fn mend(cluster: &Cluster, node: u16) -> anyhow::Result<()> {
+fn rebuild_node(cluster: &Cluster, node: u16) -> anyhow::Result<()> {
     cluster.lose_store(node)?;
-    until(PATIENCE, || {
+    until(TIMEOUT, || {
         let all = cluster.metric(1, MESSAGES)?;
-        sleep(LOOK_EVERY);
+        sleep(POLL_INTERVAL);
         Ok(cluster.metric(node, MESSAGES).is_ok_and(|own| own >= all))
     })
 }
 
-/// How long something took, the messages at its start, and the sends meanwhile.
+/// Returns the work's duration, the message count at its start, and the sends during it.
 fn counted(cluster: &Cluster, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<Value> {
     let (messages, began) = (cluster.metric(1, MESSAGES)?, Instant::now());
     work()?;

@@ -25,7 +25,7 @@ const NOBODY: u32 = 65_534;
 const OPEN_STREAM: &str = "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' \
                            to='localhost' version='1.0'>";
 
-/// Where the archive is.
+/// The message archive's storage backend.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Archive {
     /// A Mnesia table in memory, with a log on disk that is not synced.
@@ -76,11 +76,11 @@ pub(crate) fn version(peers: &Peers, archive: Archive) -> anyhow::Result<String>
 /// Runs the plan on a new server, and checks that the archive has every message.
 pub(crate) async fn measure(
     peers: &Peers,
-    place: &Roost,
+    target: &Roost,
     archive: Archive,
     plan: &Plan,
 ) -> anyhow::Result<Figures> {
-    let (folder, port) = (place.folder()?, place.port);
+    let (folder, port) = (target.folder()?, target.port);
     let database = match archive {
         Archive::Postgres => Some(start_postgres(peers, folder.path(), port + 1).await?),
         Archive::Mnesia => None,

@@ -23,7 +23,7 @@ use crate::process::{Processes, Server};
 use crate::table::Figures;
 
 const SERVERS: u16 = 3;
-/// A new cluster occasionally finds "no suitable peers" for a stream and does not recover, so it is started anew.
+/// A new cluster occasionally finds "no suitable peers" for a stream and does not recover, so it is restarted.
 const STARTS: usize = 3;
 /// How long a new cluster may take to create its streams.
 const FORMATION_TIMEOUT: Duration = Duration::from_secs(12);
@@ -31,7 +31,7 @@ const FORMATION_TIMEOUT: Duration = Duration::from_secs(12);
 const API_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long one attempt may take. A server without a leader may not respond at all.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Between two attempts.
+/// Retry delay.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// How JetStream is set up.
@@ -57,15 +57,15 @@ pub(crate) fn version(peers: &Peers) -> anyhow::Result<String> {
 /// Runs the plan on a new cluster, and checks that the streams have every message.
 pub(crate) async fn measure(
     peers: &Peers,
-    place: &Roost,
+    target: &Roost,
     settings: Settings,
     plan: &Plan,
 ) -> anyhow::Result<Figures> {
     let (port, streams) =
-        (place.port, plan.group.map_or(settings.streams, |size| plan.users / size));
+        (target.port, plan.group.map_or(settings.streams, |size| plan.users / size));
     let mut starts = 0;
     let (_folder, servers) = loop {
-        let folder = place.folder()?;
+        let folder = target.folder()?;
         starts += 1;
         match start_cluster(peers, folder.path(), port, settings.sync, streams).await {
             Ok(servers) => break (folder, servers),
@@ -167,11 +167,11 @@ async fn api(port: u16, subject: &str, request: &Value, limit: Duration) -> anyh
             }
         }
     };
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         match timeout(ATTEMPT_TIMEOUT, attempt()).await.context("no response").flatten() {
             Ok(response) => return Ok(response),
-            Err(error) if began.elapsed() > limit => {
+            Err(error) if started.elapsed() > limit => {
                 return Err(error.context(subject.to_owned()));
             }
             Err(_) => sleep(RETRY_PAUSE).await,

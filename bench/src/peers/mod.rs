@@ -21,10 +21,10 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    /// Finds a program: in `place` within the folder, else on the `PATH`.
-    fn program(&self, place: &str, name: &str) -> anyhow::Result<PathBuf> {
+    /// Finds a program: in `target` within the folder, else on the `PATH`.
+    fn program(&self, target: &str, name: &str) -> anyhow::Result<PathBuf> {
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let folders = [self.peers.join(place)].into_iter().chain(std::env::split_paths(&path));
+        let folders = [self.peers.join(target)].into_iter().chain(std::env::split_paths(&path));
         let found = folders.map(|folder| folder.join(name)).find(|program| program.is_file());
         Ok(std::path::absolute(found.with_context(|| self.missing(name))?)?)
     }

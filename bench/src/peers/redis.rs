@@ -71,13 +71,13 @@ pub(crate) fn version(peers: &Peers) -> anyhow::Result<String> {
 /// Runs the load on a new server with this `appendfsync`. The result has the keys of `roost bench --json`.
 pub(crate) async fn measure(
     peers: &Peers,
-    place: &Roost,
+    target: &Roost,
     fsync: &str,
     load: &Load,
 ) -> anyhow::Result<Value> {
     ensure!(load.sizes.iter().all(|size| (2..=USERS).contains(size)), "invalid group size");
     ensure!((1..=load.senders).contains(&load.connections), "each connection needs a sender");
-    let (folder, port) = (place.folder()?, place.port);
+    let (folder, port) = (target.folder()?, target.port);
     let mut servers = Vec::new();
     for own in port..=port + load.replicas {
         let data = folder.path().join(own.to_string());
