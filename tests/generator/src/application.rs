@@ -1,4 +1,4 @@
-//! The commands and fields of the tenth rules: keys, names, threads, streaming messages, open conversations and reports.
+//! The commands and fields of version 10: keys, names, threads, streaming messages, open conversations and reports.
 
 use std::collections::BTreeSet;
 
@@ -51,7 +51,7 @@ impl Generator {
             return None;
         }
         let known = self.known_message(id, |chat| &chat.roots).filter(|_| self.rng.chance(60));
-        Some(known.unwrap_or_else(|| self.place(tail)))
+        Some(known.unwrap_or_else(|| self.position(tail)))
     }
 
     /// No replies, unless it is meant to be refused.
@@ -130,7 +130,7 @@ impl Generator {
             data: self.maybe(50, Self::data).unwrap_or_default(),
             terms: self.terms(),
         };
-        let by_back_end = self.rng.chance(50);
+        let by_backend = self.rng.chance(50);
         Command::Create(Box::new(Creation {
             owner,
             kind,
@@ -139,7 +139,7 @@ impl Generator {
             retention,
             client_id,
             attempt,
-            by_back_end,
+            by_back_end: by_backend,
             details,
         }))
     }

@@ -10,7 +10,7 @@ use roost_storage::store::View;
 
 use crate::Generator;
 
-/// What the store had when it was last observed.
+/// The store's last observed bucket state.
 #[derive(Debug, Default)]
 pub(crate) struct KnownBucket {
     state: BucketState,

@@ -1,7 +1,7 @@
 //! Bursts: more of something than a limit allows, or than one step of a background job handles.
 
 use bytes::Bytes;
-use roost_storage::command::{Actor, Attempt, Command, Relating, Restraint, Target, Wanted};
+use roost_storage::command::{Actor, Attempt, Command, Target};
 use roost_storage::feed::WebhookSettings;
 use roost_storage::limits::{
     MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_DEVICES_PER_USER,
@@ -9,10 +9,13 @@ use roost_storage::limits::{
     MAX_PINNED, MAX_REACTION_BYTES, MAX_REACTIONS, MAX_SETTINGS, MAX_TRIMS, MAX_TTL_MS,
     MAX_WEBHOOKS, RELEASE_STEP, SEGMENT_CACHE_BYTES, TRIM_STEP, TRIM_STEP_USERS,
 };
+use roost_storage::members::MuteOrBan;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{
     ConversationId, ConversationKind, DeviceKind, Extras, Progress, Reported, Retention, UserId,
 };
-use roost_storage::note::About;
+use roost_storage::relations::RelationUpdate;
+use roost_storage::store::MetadataKey;
 
 use crate::{Generator, Kind};
 
@@ -54,7 +57,7 @@ pub enum Burst {
 }
 
 impl Burst {
-    /// All of them.
+    /// All bursts.
     pub const ALL: &[Self] = &[
         Self::FullMessages,
         Self::LongMessages,
@@ -253,17 +256,17 @@ impl Generator {
                 actor: Actor::Admin,
                 conversation: conversation(),
                 user: self.fresh("b"),
-                wanted: Restraint::Banned { on: true },
+                wanted: MuteOrBan::Banned { on: true },
             })),
             Burst::Relations => {
                 for _ in 0..count {
-                    let asks = Relating { contact: Some(true), ..Relating::default() };
+                    let asks = RelationUpdate { contact: Some(true), ..RelationUpdate::default() };
                     all.push(Command::Relate {
                         user: user(),
                         other: self.fresh("r"),
                         wanted: asks,
                     });
-                    let wanted = Relating { blocks: Some(true), ..Relating::default() };
+                    let wanted = RelationUpdate { blocks: Some(true), ..RelationUpdate::default() };
                     all.push(Command::Relate { user: self.fresh("r"), other: user(), wanted });
                 }
             }
@@ -277,7 +280,7 @@ impl Generator {
             Burst::Settings => {
                 all.extend((0..if self.options.shared { count } else { 0 }).map(|_| {
                     Command::Note {
-                        about: About::Setting(self.fresh("t")),
+                        about: MetadataKey::Setting(self.fresh("t")),
                         value: Some(Bytes::from_static(b"on")),
                     }
                 }));
@@ -359,7 +362,7 @@ impl Generator {
     }
 
     fn full_message(&mut self, sender: &UserId, group: &ConversationId, is_long: bool) -> Command {
-        let wanted = Wanted::Message {
+        let wanted = PostRequest::Message {
             target: Target::Conversation(group.clone()),
             body: self.letters(if is_long { MAX_BODY_BYTES } else { 10 }).into(),
             content_type: Some(self.letters(MAX_CONTENT_TYPE_BYTES).into()),
@@ -377,7 +380,7 @@ impl Generator {
 
     fn reply(&mut self, sender: &UserId, group: &ConversationId, root: u64) -> Command {
         let progress = if self.rng.chance(5) { Progress::Streaming } else { Progress::Whole };
-        let wanted = Wanted::Message {
+        let wanted = PostRequest::Message {
             target: Target::Conversation(group.clone()),
             body: self.letters(10).into(),
             content_type: None,

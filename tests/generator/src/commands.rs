@@ -1,8 +1,7 @@
-//! One command of each kind. Every field is named here, so a new one does not compile until it is drawn.
+//! Generates a command of each kind. Every field is named, so a new one does not compile until it is generated.
 
-use roost_storage::command::{
-    Actor, Command, Condition, Description, Ground, Relating, Restraint, Revision, Wanted, Wanting,
-};
+use roost_storage::command::{Actor, Command, Condition, Ground, Revision};
+use roost_storage::conversations::ConversationUpdate;
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{FeedKept, PAUSED_BY_RESTORE, WebhookSettings};
 use roost_storage::limits::{
@@ -10,7 +9,11 @@ use roost_storage::limits::{
     MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS,
     MAX_WEBHOOK_SECRETS,
 };
+use roost_storage::members::MuteOrBan;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationKind, DeviceKind, Role, Trace, UserId};
+use roost_storage::notifications::PreferencesUpdate;
+use roost_storage::relations::RelationUpdate;
 
 use crate::values::{Size, padded};
 use crate::{Generator, Kind};
@@ -42,7 +45,7 @@ impl Generator {
         }
         // A filter may answer differently the second time.
         if let Command::Post { asked: Some(_), wanted, .. } = &mut command {
-            let (Wanted::Message { body, .. } | Wanted::Edit { body, .. }) = wanted;
+            let (PostRequest::Message { body, .. } | PostRequest::Edit { body, .. }) = wanted;
             *body = self.body();
         }
         Some(command)
@@ -110,7 +113,7 @@ impl Generator {
             Kind::Import => self.import(now_ms),
             Kind::Join => self.joining(),
             Kind::Report => self.report(),
-            Kind::CloseReport => Command::CloseReport(self.place(self.known.reports)),
+            Kind::CloseReport => Command::CloseReport(self.position(self.known.reports)),
             Kind::ExpireReports => Command::ExpireReports,
             Kind::Seen => self.sighting(),
             Kind::Link => Command::Link(self.linking()),
@@ -159,9 +162,9 @@ impl Generator {
                 let wanted = match self.rng.chance(60) {
                     true => {
                         let ends = [0, now_ms, now_ms + 300, now_ms + 3_000, u64::MAX];
-                        Restraint::Muted { until_ms: self.rng.pick(&ends) }
+                        MuteOrBan::Muted { until_ms: self.rng.pick(&ends) }
                     }
-                    false => Restraint::Banned { on: self.rng.chance(50) },
+                    false => MuteOrBan::Banned { on: self.rng.chance(50) },
                 };
                 Command::Restrain { actor, conversation, user, wanted }
             }
@@ -172,7 +175,7 @@ impl Generator {
             }
             Kind::Wish => {
                 let (conversation, seq, _) = self.message();
-                let wanted = Wanting {
+                let wanted = PreferencesUpdate {
                     notifications: self.flag(),
                     pinned: self.flag(),
                     hidden: self.flag(),
@@ -182,7 +185,7 @@ impl Generator {
                 Command::Wish { user: self.member(&conversation), conversation, wanted }
             }
             Kind::Relate => {
-                let wanted = Relating {
+                let wanted = RelationUpdate {
                     contact: self.flag(),
                     text: self.maybe_text(MAX_GREETING_BYTES),
                     remark: self.maybe_text(MAX_NAME_BYTES),
@@ -202,7 +205,7 @@ impl Generator {
             }
             Kind::Acknowledge => {
                 let (user, device) = self.device();
-                Command::Acknowledge { seq: self.place(self.known.tail(&user)), user, device }
+                Command::Acknowledge { seq: self.position(self.known.tail(&user)), user, device }
             }
             Kind::RemoveDevice => {
                 let (user, device) = self.device();
@@ -212,7 +215,7 @@ impl Generator {
             Kind::SetWebhook => {
                 let settings = self.webhook_settings();
                 let tail = self.known.tail(&settings.queue());
-                let after = self.maybe(50, |this| this.place(tail));
+                let after = self.maybe(50, |this| this.position(tail));
                 Command::SetWebhook { id: self.any_webhook(), settings, after }
             }
             Kind::RemoveWebhook => Command::RemoveWebhook { id: self.webhook() },
@@ -226,7 +229,7 @@ impl Generator {
                 Command::NotifyOfMentions { user: self.member(&conversation), conversation }
             }
             Kind::Note => {
-                let about = self.about();
+                let about = self.metadata_key();
                 Command::Note { value: self.note(&about, now_ms), about }
             }
             Kind::DeleteUser => {
@@ -254,10 +257,10 @@ impl Generator {
             }
             Kind::Expire => {
                 let (conversation, last, _) = self.message();
-                let most = MAX_EXPIRED_PER_COMMAND as usize;
-                let count = self.length(12, most) as u64;
+                let max = MAX_EXPIRED_PER_COMMAND as usize;
+                let count = self.length(12, max) as u64;
                 let first = last.saturating_add(1).saturating_sub(count);
-                let first = if self.errs(10) { self.place(last.min(99)) } else { first.max(1) };
+                let first = if self.errs(10) { self.position(last.min(99)) } else { first.max(1) };
                 Command::Expire { conversation, first, last }
             }
             Kind::Release => {
@@ -271,11 +274,11 @@ impl Generator {
             }
             Kind::ReleaseDue => {
                 let conversation = self.conversation();
-                Command::ReleaseDue { to: self.place(self.tail_of(&conversation)), conversation }
+                Command::ReleaseDue { to: self.position(self.tail_of(&conversation)), conversation }
             }
             Kind::TrimDue => {
                 let user = self.user();
-                Command::TrimDue { head: self.place(self.known.tail(&user) + 1), user }
+                Command::TrimDue { head: self.position(self.known.tail(&user) + 1), user }
             }
             Kind::SetEviction => Command::SetEviction {
                 enabled: self.rng.pick(&[None, Some(false), Some(true), Some(true)]),
@@ -305,9 +308,9 @@ impl Generator {
         }
     }
 
-    /// A place up to which something is deleted: mostly in the first half, so that something is left to work on.
+    /// A position to delete up to, usually in the first half, so that data remains.
     fn early(&mut self, tail: u64) -> u64 {
-        if self.rng.chance(60) { self.rng.below(tail / 2 + 1) } else { self.place(tail) }
+        if self.rng.chance(60) { self.rng.below(tail / 2 + 1) } else { self.position(tail) }
     }
 
     fn trace(&mut self) -> (UserId, Trace) {
@@ -322,12 +325,12 @@ impl Generator {
     pub(crate) fn post(&mut self) -> Command {
         let (user, wanted) = if self.rng.chance(15) {
             let (conversation, seq, user) = self.message();
-            (user, Wanted::Edit { conversation, seq, body: self.body() })
+            (user, PostRequest::Edit { conversation, seq, body: self.body() })
         } else {
             let (user, target) = self.route();
             let (body, content_type, ttl_ms) = (self.body(), self.content_type(), self.ttl_ms());
             let extras = self.extras(&user, &target);
-            (user, Wanted::Message { target, body, content_type, ttl_ms, extras })
+            (user, PostRequest::Message { target, body, content_type, ttl_ms, extras })
         };
         let asked = self.maybe(20, |this| u128::from(this.rng.number()).to_be_bytes());
         Command::Post { user, client_id: self.client_id(), attempt: self.attempt(), asked, wanted }
@@ -360,7 +363,7 @@ impl Generator {
         let terms = self.terms();
         let actor = self.actor(&conversation);
         let user = if let Actor::User(user) = &actor { user.clone() } else { self.user() };
-        let wanted = Description {
+        let wanted = ConversationUpdate {
             name: self.maybe(50, |this| this.display_name().into()),
             picture: self
                 .picture_file(&user)
@@ -369,7 +372,7 @@ impl Generator {
             data: self.maybe(40, Self::data),
             terms,
         };
-        let version = self.maybe(40, |this| this.place(known));
+        let version = self.maybe(40, |this| this.position(known));
         Command::Describe { actor, conversation, version, wanted }
     }
 
@@ -380,8 +383,8 @@ impl Generator {
             Size::Limit => padded(&self.options.url, MAX_URL_BYTES),
             Size::Past => padded(&self.options.url, MAX_URL_BYTES + 1),
         };
-        let mut texts = |most| {
-            let count = self.length(2, most);
+        let mut texts = |max| {
+            let count = self.length(2, max);
             // A long list would hardly ever be valid if each of its texts drew a size.
             let bytes = self.length(12, MAX_WEBHOOK_TEXT_BYTES);
             (0..count).map(|_| self.letters(bytes)).collect()
@@ -436,7 +439,7 @@ impl Generator {
                 Condition::Webhook { id, settings: settings.map(Box::new) }
             }
             _ => {
-                let about = self.about();
+                let about = self.metadata_key();
                 let known = self.known.notes.get(&about).cloned();
                 Condition::Note {
                     value: if holds { known } else { self.note(&about, now_ms) },

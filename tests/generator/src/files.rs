@@ -1,13 +1,14 @@
-//! The commands about files, and what is learned of them. No bytes exist for the parts that these commit.
+//! Generates file commands and tracks their results. The committed parts have no contents.
 
 use std::collections::BTreeMap;
 
-use roost_storage::command::{Actor, Command, Reply, Wanted};
+use roost_storage::command::{Actor, Command, Reply};
 use roost_storage::files::{FileCommand, LOG_HOLD, MAX_BACKUP_HOLDS, MAX_UPLOAD_METADATA_BYTES};
 use roost_storage::limits::{
     FILE_OVERHEAD_BYTES, FILES_PER_STEP, MAX_CONTENT_TYPE_BYTES, MAX_FILE_NAME_BYTES,
     MAX_FILES_PER_MESSAGE, MAX_PART_BYTES, MAX_PARTS, MAX_PARTS_PER_COMMAND,
 };
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{
     Attachment, ConversationId, FileId, FileRef, Files, Holder, PICTURE_PREFIX, Part, Upload,
     UserId,
@@ -54,7 +55,7 @@ impl KnownFiles {
                 self.0.retain(|_, file| file.owner != *user || file.sent_in.is_some());
             }
             (
-                Command::Post { wanted: Wanted::Message { extras, .. }, .. },
+                Command::Post { wanted: PostRequest::Message { extras, .. }, .. },
                 Reply::Sent { conversation, seq, .. },
             ) => {
                 let Files::Asked(files) = &extras.files else { return };
@@ -149,14 +150,14 @@ impl Generator {
             Size::Limit => MAX_PART_BYTES,
             Size::Past => MAX_PART_BYTES + 1,
         };
-        let most = u64::from(part_bytes) * u64::from(MAX_PARTS);
+        let max = u64::from(part_bytes) * u64::from(MAX_PARTS);
         // Only real uploads have parts in a running cluster.
         let has_parts = self.options.kinds.contains(&Kind::AddParts) && self.rng.chance(40);
         let size = match self.size() {
             _ if !has_parts => 0,
             Size::Empty | Size::Ordinary => self.rng.below(u64::from(part_bytes) * 12 + 1),
-            Size::Limit => most,
-            Size::Past => most + 1,
+            Size::Limit => max,
+            Size::Past => max + 1,
         };
         let file = Attachment {
             id: if self.errs(4) { self.any_file() } else { self.new_file() },
@@ -202,7 +203,7 @@ impl Generator {
         let known = self.known.files.0.get(&id);
         let (full, size, received) =
             known.map_or((4, 8, 0), |it| (it.upload.part_bytes, it.upload.file.size, it.received));
-        let offset = if self.errs(10) { self.place(received) } else { received };
+        let offset = if self.errs(10) { self.position(received) } else { received };
         let first =
             u32::try_from(offset / u64::from(full)).unwrap_or(u32::MAX) ^ u32::from(self.errs(3));
         let (mut left, mut parts) =
@@ -289,12 +290,12 @@ impl Generator {
             13..15 => FileCommand::EvictUnsent { files: self.some_files() },
             15..17 => {
                 // In a running cluster, the log's hold is for real uploads.
-                let least = LOG_HOLD + u64::from(!self.options.kinds.contains(&Kind::AddParts));
+                let min = LOG_HOLD + u64::from(!self.options.kinds.contains(&Kind::AddParts));
                 let ids = if self.errs(50) { 2 * MAX_BACKUP_HOLDS as u64 } else { 2 };
                 let entries = self.rng.pick(&[0, 0, 40, u64::MAX])
                     ..=self.rng.pick(&[0, 80, u64::MAX, u64::MAX]);
                 FileCommand::Hold {
-                    id: least + self.rng.below(ids),
+                    id: min + self.rng.below(ids),
                     entries,
                     ttl_ms: self.rng.pick(&[0, 1, 9_000, u64::MAX]),
                 }

@@ -1,4 +1,4 @@
-//! The steps of imports. Most continue one that is unfinished, so other commands come between them.
+//! Generates import steps. Most continue an unfinished import, interleaved with other commands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ impl Known {
             Reply::Created { conversation, .. },
         ) = (import, reply)
         {
-            self.meet(conversation, matches!(source, Source::Direct(_)));
+            self.add_conversation(conversation, matches!(source, Source::Direct(_)));
             self.imports.insert(conversation.clone(), (source.clone(), ImportRecord::default()));
         }
         let (Import::Continue { source, step, .. } | Import::ContinueWith { source, step, .. }) =
@@ -223,8 +223,8 @@ impl Generator {
             (it.content_type, it.ttl_ms) = (self.content_type(), self.ttl_ms());
             it.extras = self.extras(&sender, &Target::Conversation(id.clone()));
             let share = if before > 0 { 35 } else { 0 };
-            it.extras.reply_to = self.maybe(share, |this| this.place(before));
-            it.extras.thread = self.maybe(share, |this| this.place(before));
+            it.extras.reply_to = self.maybe(share, |this| this.position(before));
+            it.extras.thread = self.maybe(share, |this| this.position(before));
             if !self.errs(20) {
                 it.extras.progress = Progress::Whole;
             }
@@ -261,14 +261,14 @@ impl Generator {
         let mut it = ImportedMember::new(user, self.past_ms(0, now_ms));
         it.role =
             self.rng.pick(&[Role::Owner, Role::Admin, Role::Member, Role::Member, Role::Muted]);
-        it.read = self.maybe(50, |this| this.place(messages)).unwrap_or(0);
+        it.read = self.maybe(50, |this| this.position(messages)).unwrap_or(0);
         let read = it.read.min(messages);
-        it.joined_after = self.maybe(30, |this| this.place(read)).unwrap_or(0);
-        it.cleared_to = self.maybe(20, |this| this.place(read)).unwrap_or(0);
+        it.joined_after = self.maybe(30, |this| this.position(read)).unwrap_or(0);
+        it.cleared_to = self.maybe(20, |this| this.position(read)).unwrap_or(0);
         let unread = read + 1..=messages + u64::from(self.errs(2));
-        let mut some = |most: usize| {
-            let is_full = (messages - read) as usize >= most && self.rng.chance(50);
-            let count = if is_full { most + usize::from(self.errs(20)) } else { self.rng.index(3) };
+        let mut some = |max: usize| {
+            let is_full = (messages - read) as usize >= max && self.rng.chance(50);
+            let count = if is_full { max + usize::from(self.errs(20)) } else { self.rng.index(3) };
             unread.clone().take(count).collect()
         };
         (it.own, it.mentions) = (some(MAX_OWN_UNREAD), some(MAX_MENTIONS_KEPT));

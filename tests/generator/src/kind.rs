@@ -5,9 +5,9 @@ use roost_storage::command::Command;
 /// Who issues a command in a running cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Issuer {
-    /// A user's session; a back end may do the same.
+    /// A user's session; a backend may do the same.
     User,
-    /// A back end or an administrator.
+    /// A backend or an administrator.
     BackEnd,
     /// The nodes themselves.
     Node,
@@ -22,7 +22,7 @@ macro_rules! kinds {
         }
 
         impl Kind {
-            /// All of them.
+            /// All kinds.
             pub const ALL: &[Self] = &[$(Self::$kind,)*];
 
             /// The kind of a command.

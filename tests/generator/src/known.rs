@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use roost_storage::Fault;
-use roost_storage::command::{Command, Link, Outcome, Rejection, Reply, Restraint, Target, Wanted};
+use roost_storage::command::{Command, Link, Outcome, Rejection, Reply, Target};
 use roost_storage::feed::{FeedKept, WebhookSettings};
 use roost_storage::limits::MAX_SKIPPED_IDS;
+use roost_storage::members::MuteOrBan;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{
     ConversationId, ConversationKind, DeviceId, Progress, Role, UserId, WebhookId,
 };
-use roost_storage::note::About;
-use roost_storage::store::Store;
+use roost_storage::store::{MetadataKey, Store};
 
 use crate::bucket::KnownBucket;
 use crate::files::KnownFiles;
@@ -49,7 +50,7 @@ pub(crate) struct Hook {
 
 #[derive(Debug, Default)]
 pub(crate) struct Known {
-    /// The version of the rules in force, at most.
+    /// An upper bound of the active state machine version.
     pub(crate) rules: u32,
     pub(crate) chats: BTreeMap<ConversationId, Chat>,
     /// Their ids, oldest first.
@@ -60,14 +61,14 @@ pub(crate) struct Known {
     pub(crate) links: BTreeMap<DeviceId, Link>,
     /// The messages that have waited for a file, with their senders.
     pub(crate) awaited: Vec<(ConversationId, u64, UserId)>,
-    /// Where queues end, at least.
+    /// Lower bounds of the queue tails.
     pub(crate) tails: BTreeMap<UserId, u64>,
     pub(crate) webhooks: BTreeMap<WebhookId, Hook>,
     pub(crate) feed: Option<FeedKept>,
     pub(crate) files: KnownFiles,
     pub(crate) imports: KnownImports,
     pub(crate) bucket: KnownBucket,
-    pub(crate) notes: BTreeMap<About, Bytes>,
+    pub(crate) notes: BTreeMap<MetadataKey, Bytes>,
     pub(crate) settings_version: u64,
     pub(crate) eviction_version: u64,
     /// The number of the newest report, at most.
@@ -96,7 +97,7 @@ impl Known {
         cast: &[UserId],
         prefix: &str,
     ) -> Result<(), Fault> {
-        (self.rules, self.feed) = (store.rules(), store.feed().kept);
+        (self.rules, self.feed) = (store.active_version(), store.feed().kept);
         self.settings_version = store.settings_version().unwrap_or(0);
         self.eviction_version = store.view(|view| view.eviction())?.version;
         for user in cast.iter().chain([&UserId::feed()]) {
@@ -128,10 +129,10 @@ impl Known {
                 self.sent(sender, target, conversation, *seq);
             }
             (
-                Command::Post { user, wanted: Wanted::Message { target, extras, .. }, .. }
+                Command::Post { user, wanted: PostRequest::Message { target, extras, .. }, .. }
                 | Command::PostKeepingUnread {
                     user,
-                    wanted: Wanted::Message { target, extras, .. },
+                    wanted: PostRequest::Message { target, extras, .. },
                     ..
                 },
                 Reply::Sent { conversation, seq, .. },
@@ -191,7 +192,7 @@ impl Known {
                 | Command::Restrain {
                     user,
                     conversation,
-                    wanted: Restraint::Banned { on: true },
+                    wanted: MuteOrBan::Banned { on: true },
                     ..
                 },
                 _,
@@ -266,7 +267,7 @@ impl Known {
     ) {
         let is_direct = kind == ConversationKind::Direct;
         if is_direct || !self.chats.contains_key(id) {
-            let chat = self.meet(id, is_direct);
+            let chat = self.add_conversation(id, is_direct);
             chat.members.extend(members.iter().chain([owner]).cloned());
             chat.owner = (!is_direct).then(|| owner.clone());
         }
@@ -274,7 +275,7 @@ impl Known {
 
     fn sent(&mut self, sender: &UserId, target: &Target, id: &ConversationId, seq: u64) {
         if let Target::User(peer) = target {
-            self.meet(id, true).members.extend([sender.clone(), peer.clone()]);
+            self.add_conversation(id, true).members.extend([sender.clone(), peer.clone()]);
         }
         let Some(chat) = self.chats.get_mut(id) else { return };
         chat.tail = chat.tail.max(seq);
@@ -287,16 +288,16 @@ impl Known {
     }
 
     /// A conversation that may be new. A new one replaces the newest busy one of its sort, so that the oldest grow long.
-    pub(crate) fn meet(&mut self, id: &ConversationId, is_direct: bool) -> &mut Chat {
+    pub(crate) fn add_conversation(&mut self, id: &ConversationId, is_direct: bool) -> &mut Chat {
         if !self.chats.contains_key(id) {
             self.all.push(id.clone());
             let chats = &self.chats;
             self.busy.retain(|id| !chats[id].members.is_empty());
             let is_alike = |id: &ConversationId| chats[id].is_direct == is_direct;
-            let most = if is_direct { BUSY / 3 } else { BUSY - BUSY / 3 };
-            if self.busy.iter().filter(|id| is_alike(id)).count() >= most {
+            let max = if is_direct { BUSY / 3 } else { BUSY - BUSY / 3 };
+            if self.busy.iter().filter(|id| is_alike(id)).count() >= max {
                 let newest = self.busy.iter().rposition(is_alike);
-                newest.and_then(|place| self.busy.remove(place));
+                newest.and_then(|index| self.busy.remove(index));
             }
             self.busy.push_back(id.clone());
         }

@@ -30,14 +30,14 @@ use roost_storage::Fault;
 use roost_storage::command::{Command, Forwarded, Outcome, Pipelined};
 use roost_storage::limits::MAX_BATCH_COMMANDS;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::{NEWEST_RULES, Store};
+use roost_storage::store::{NEWEST_VERSION, Store};
 
 pub use self::burst::Burst;
 pub use self::kind::{Issuer, Kind};
 use self::known::Known;
 pub use self::rng::{Rng, seed_from_env};
 
-/// What a generator may draw.
+/// Limits on the generated commands.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The start of every name of a user, device, webhook and setting; at most 32 bytes.
@@ -48,11 +48,11 @@ pub struct Options {
     pub kinds: Vec<Kind>,
     /// Whether to draw fields past their limits, and ids that name nothing.
     pub invalid: bool,
-    /// Whether to draw what affects other users: the feed, its webhooks, and notes about the whole cluster.
+    /// Whether to generate commands that affect other users: the feed, its webhooks, and cluster-wide metadata.
     pub shared: bool,
     /// The start of the address of every webhook.
     pub url: String,
-    /// The highest version of the log's rules that is drawn.
+    /// The highest state machine version to generate.
     pub rules: u32,
     /// The share of fields that are drawn at their limit, in per cent.
     pub large: u32,
@@ -67,7 +67,7 @@ impl Default for Options {
             invalid: true,
             shared: true,
             url: "http://127.0.0.1/hook".to_owned(),
-            rules: NEWEST_RULES,
+            rules: NEWEST_VERSION,
             large: 8,
         }
     }
@@ -123,8 +123,8 @@ impl Generator {
                 self.options.kinds.iter().map(|kind| (self.weight(*kind), *kind)).collect();
             let kind = self.rng.weighted(&weights);
             let command = self.draw_kind(kind, now_ms);
-            // Under older rules, most commands should be those that they know.
-            if command.rules() <= self.known.rules || self.rng.chance(15) {
+            // Most commands should be valid in the active version.
+            if command.required_version() <= self.known.rules || self.rng.chance(15) {
                 return command;
             }
         }
@@ -194,7 +194,7 @@ impl Generator {
         run
     }
 
-    /// The same behind a predecessor that is settled, applied, partly applied or missing.
+    /// A forwarded batch whose predecessor is settled, applied, partly applied or missing.
     fn pipelined(&mut self) -> Command {
         let mut run = self.forwarded();
         if self.rng.below(4) > 0 {
@@ -205,7 +205,7 @@ impl Generator {
         Command::Pipelined(Pipelined::new(run, settled, self.rng.pick(&[0, 0, 0, 1, 2, u32::MAX])))
     }
 
-    /// How often a kind is drawn now: more often when the state calls for it.
+    /// A kind's current weight, which is higher when the state makes it relevant.
     fn weight(&self, kind: Kind) -> u32 {
         let deleted = &self.known.deleted;
         match kind {

@@ -1,4 +1,4 @@
-//! Deliveries of webhooks, and sign-outs.
+//! Generates webhook deliveries and sign-outs.
 
 use roost_storage::command::{Command, Target};
 use roost_storage::feed::{Answer, FullAnswer};
@@ -31,8 +31,8 @@ impl Generator {
         let tail = self.known.tail(&queue);
         let (taken, next) = match self.rng.below(10) {
             0 => (was_taken, was_next),
-            1 => (self.place(tail), self.place(tail)),
-            _ => (was_next, self.place(tail).max(was_next)),
+            1 => (self.position(tail), self.position(tail)),
+            _ => (was_next, self.position(tail).max(was_next)),
         };
         let count = self.maybe(70, |this| this.length(2, MAX_ANSWERS)).unwrap_or(0);
         let answer = |_| Answer {
@@ -54,8 +54,8 @@ impl Generator {
     pub(crate) fn shortening(&mut self) -> Command {
         let id = self.webhook();
         let known = self.known.webhooks.get(&id).map_or(0, |hook| hook.next);
-        let next = if self.errs(15) { self.place(known) } else { known };
-        let to = if self.rng.chance(50) { known.saturating_sub(1) } else { self.place(known) };
+        let next = if self.errs(15) { self.position(known) } else { known };
+        let to = if self.rng.chance(50) { known.saturating_sub(1) } else { self.position(known) };
         Command::ShortenCall { id, next, to }
     }
 

@@ -1,4 +1,4 @@
-//! Random numbers that stay the same for a seed in every build, and the seed of a test run.
+//! A random number generator that is stable across builds, and the test run's seed.
 
 /// SplitMix64. A library's generator may change with its version, and a recorded seed would lose its meaning.
 #[derive(Debug, Clone)]
@@ -33,7 +33,7 @@ impl Rng {
         self.below(100) < u64::from(percent)
     }
 
-    /// One of these.
+    /// A uniformly random element.
     ///
     /// # Panics
     /// If there is none.
@@ -43,11 +43,11 @@ impl Rng {
 
     /// One of these, if there is any.
     pub fn any<T>(&mut self, mut all: impl ExactSizeIterator<Item = T>) -> Option<T> {
-        let place = self.index(all.len());
-        all.nth(place)
+        let index = self.index(all.len());
+        all.nth(index)
     }
 
-    /// One of these, each as often as its weight says.
+    /// A weighted random element.
     ///
     /// # Panics
     /// If the weights add up to 0.

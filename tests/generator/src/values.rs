@@ -1,4 +1,4 @@
-//! The fields of commands: names of what exists, and values of every size.
+//! Generates command fields: IDs of existing objects, and values of every size.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -114,8 +114,8 @@ impl Generator {
         }
     }
 
-    /// A place in a sequence that ends at `tail`, often near its end.
-    pub(crate) fn place(&mut self, tail: u64) -> u64 {
+    /// A position in a sequence that ends at `tail`, often near its end.
+    pub(crate) fn position(&mut self, tail: u64) -> u64 {
         if self.errs(6) {
             return self.rng.pick(&[0, tail + 1, u64::MAX]);
         }
@@ -188,7 +188,7 @@ impl Generator {
         let tail = self.tail_of(&conversation);
         let mentions = self.maybe(50, |this| this.length(3, MAX_MENTIONS));
         Extras {
-            reply_to: self.maybe(if tail > 0 { 25 } else { 2 }, |this| this.place(tail)),
+            reply_to: self.maybe(if tail > 0 { 25 } else { 2 }, |this| this.position(tail)),
             mentions: self.mentions_of(mentions.unwrap_or(0)),
             data: self.maybe(60, Self::data).unwrap_or_default(),
             tone: self.tone(),
@@ -303,7 +303,7 @@ impl Generator {
         if self.tail_of(&conversation) == 0 {
             conversation = self.conversation();
         }
-        let seq = self.place(self.tail_of(&conversation));
+        let seq = self.position(self.tail_of(&conversation));
         let chat = self.known.chats.get(&conversation);
         let sender = chat.and_then(|chat| chat.senders.get(&seq)).cloned();
         let user = sender.filter(|_| self.rng.chance(80));

@@ -13,11 +13,11 @@ use roost_storage::eviction::EvictStep;
 use roost_storage::feed::FeedKept;
 use roost_storage::limits::*;
 use roost_storage::model::{ConversationId, DeviceKind, Extras, Retention, Role, Trace, UserId};
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
 
-/// What must be seen of a field, and what was.
+/// A field's required and observed values.
 #[derive(Debug, Default)]
 struct Field {
     due: BTreeSet<&'static str>,
@@ -165,8 +165,8 @@ impl Seen {
         self.size("data", bytes, MAX_DATA_BYTES);
     }
 
-    fn post(&mut self, wanted: &Wanted) {
-        variant!(self, "wanted", wanted,
+    fn post(&mut self, request: &Wanted) {
+        variant!(self, "wanted", request,
             Wanted::Message { target, body, content_type, ttl_ms, extras } => {
                 self.target(target);
                 self.content(CONTENT, body, content_type.as_ref(), *ttl_ms);
@@ -301,7 +301,7 @@ impl Seen {
             }
             // A version past the newest stops a node, as it must.
             Command::Rules { version } => {
-                variant!(self, "version", *version, 0, 1..NEWEST_RULES, NEWEST_RULES..);
+                variant!(self, "version", *version, 0, 1..NEWEST_VERSION, NEWEST_VERSION..);
             }
             Command::Clock { shared, ran_ms } => {
                 self.flag("shared", *shared);
@@ -337,7 +337,7 @@ impl Seen {
                 self.flag("on", *on);
             }
             Command::Note { about, value } => {
-                self.about(about);
+                self.metadata_key(about);
                 self.text("value", value.as_ref(), MAX_NOTE_BYTES);
             }
             Command::React { user, conversation, seq, reaction, on } => {
@@ -438,7 +438,7 @@ impl Seen {
                     },
                     Condition::Feed(kept) => self.flag("has a feed", kept.is_some()),
                     Condition::Note { about, value } => {
-                        self.about(about);
+                        self.metadata_key(about);
                         self.flag("has a note", value.is_some());
                     },
                     Condition::Webhook { id, settings } => {

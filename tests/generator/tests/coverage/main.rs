@@ -13,7 +13,7 @@ use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
-use roost_storage::store::{NEWEST_RULES, Payload, Store, StoreOptions};
+use roost_storage::store::{NEWEST_VERSION, Payload, Store, StoreOptions};
 
 mod fields;
 
@@ -30,7 +30,7 @@ impl Run {
         let inline = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
         let store = Store::open(disk, Path::new("store"), engine, inline).expect("it is empty");
         let mut run = Self { generator: Generator::new(seed, options), store, index: 0 };
-        run.apply(&Command::Rules { version: NEWEST_RULES }).expect("the rules are known");
+        run.apply(&Command::Rules { version: NEWEST_VERSION }).expect("the rules are known");
         run
     }
 
@@ -149,16 +149,16 @@ fn bursts_pass_the_limits_and_the_steps_of_background_jobs() {
             assert!(!matches!(outcome, Ok(Reply::Sent { duplicate: true, .. })), "{burst:?}");
             *outcomes.entry(outcome.is_ok()).or_default() += 1;
         }
-        let (counts, wanted) = (run.store.counts(), burst.past_step() as u64);
+        let (counts, requested) = (run.store.counts(), burst.past_step() as u64);
         let has_passed = match burst {
             Burst::FullMessages | Burst::LongMessages | Burst::Messages => {
-                counts.messages == wanted
+                counts.messages == requested
             }
-            Burst::Replies => counts.messages == wanted + 1,
-            Burst::Members => counts.users > wanted,
-            Burst::Conversations | Burst::LargeGroups => counts.conversations > wanted,
-            Burst::Devices => counts.devices < wanted && outcomes[&true] as u64 > wanted,
-            Burst::Relations => counts.users > 2 * wanted,
+            Burst::Replies => counts.messages == requested + 1,
+            Burst::Members => counts.users > requested,
+            Burst::Conversations | Burst::LargeGroups => counts.conversations > requested,
+            Burst::Devices => counts.devices < requested && outcomes[&true] as u64 > requested,
+            Burst::Relations => counts.users > 2 * requested,
             Burst::Reactions
             | Burst::Pins
             | Burst::Bans

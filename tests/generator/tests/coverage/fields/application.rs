@@ -1,4 +1,4 @@
-//! The fields of creations, and of the commands of the tenth rules.
+//! The fields of creations, and of the commands of version 10.
 
 use roost_storage::command::{Amendment, Attempt, Creation, Details};
 use roost_storage::limits::{
@@ -44,11 +44,11 @@ impl Seen {
             retention,
             client_id,
             attempt,
-            by_back_end,
+            by_back_end: by_backend,
             details,
         } = creation;
         self.creation((owner, members), (*kind, name.as_ref(), *retention), (client_id, *attempt));
-        self.flag("by_back_end", *by_back_end);
+        self.flag("by_back_end", *by_backend);
         let Details { key, picture, data, terms } = details;
         self.text("key", key.as_ref(), MAX_CONVERSATION_KEY_BYTES);
         self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);

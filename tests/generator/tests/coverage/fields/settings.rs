@@ -1,4 +1,4 @@
-//! The fields of a conversation's description, a webhook's settings and a note's subject.
+//! The fields of a conversation's description, a webhook's settings and a metadata key.
 
 use roost_storage::command::Description;
 use roost_storage::feed::WebhookSettings;
@@ -39,8 +39,8 @@ impl Seen {
         self.text("paused", paused.as_ref(), 256);
     }
 
-    pub(super) fn about(&mut self, about: &About) {
-        variant!(self, "about", about,
+    pub(super) fn metadata_key(&mut self, key: &About) {
+        variant!(self, "about", key,
             About::Setting(id) => self.id("setting", id.as_str()),
             About::Device(user, device) => {
                 self.user("device.user", user);
