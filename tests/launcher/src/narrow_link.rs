@@ -31,7 +31,7 @@ pub struct NarrowLink {
 }
 
 impl Default for NarrowLink {
-    /// A link that is fast until it is told otherwise.
+    /// An initially unthrottled link.
     fn default() -> Self {
         Self::delaying_requests(Duration::ZERO)
     }
@@ -84,8 +84,8 @@ impl NarrowLink {
         let send = async move {
             let mut packet = vec![0; PACKET_BYTES];
             while let Ok(len @ 1..) = from.read(&mut packet).await {
-                let Ok(place) = sent.reserve().await else { return };
-                place.send((self.arrival(direction, len), packet[..len].to_vec()));
+                let Ok(permit) = sent.reserve().await else { return };
+                permit.send((self.arrival(direction, len), packet[..len].to_vec()));
             }
         };
         let deliver = async move {

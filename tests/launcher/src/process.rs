@@ -1,4 +1,4 @@
-//! Child processes that end with their owner, and signals that are waited for.
+//! Child processes that are killed on drop, and signals that wait for their effect.
 
 use std::fs::{self, File};
 use std::ops::{Deref, DerefMut};

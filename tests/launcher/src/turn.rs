@@ -24,7 +24,7 @@ pub enum Load {
     Light,
     /// A cluster of processes.
     Heavy,
-    /// So many nodes that no others may run.
+    /// The test starts so many nodes that it must run alone.
     Exclusive,
 }
 

@@ -50,11 +50,11 @@ pub fn eventually<O: Outcome>(what: &str, check: impl FnMut() -> O) -> O::Value 
 /// Repeats `check` until it succeeds, and panics after `limit`. For work that takes long by design.
 #[track_caller]
 pub fn within<O: Outcome>(limit: Duration, what: &str, mut check: impl FnMut() -> O) -> O::Value {
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         match check().into_result() {
             Ok(value) => return value,
-            Err(last) => assert!(began.elapsed() < limit, "timed out: {what}: {last:?}"),
+            Err(last) => assert!(started.elapsed() < limit, "timed out: {what}: {last:?}"),
         }
         std::thread::sleep(POLL);
     }
@@ -77,11 +77,11 @@ pub mod nonblocking {
         what: &str,
         mut check: impl AsyncFnMut() -> O,
     ) -> O::Value {
-        let began = Instant::now();
+        let started = Instant::now();
         loop {
             match check().await.into_result() {
                 Ok(value) => return value,
-                Err(last) => assert!(began.elapsed() < limit, "timed out: {what}: {last:?}"),
+                Err(last) => assert!(started.elapsed() < limit, "timed out: {what}: {last:?}"),
             }
             sleep(POLL).await;
         }
@@ -93,12 +93,12 @@ pub(crate) fn poll<T>(
     timeout: Duration,
     mut check: impl FnMut() -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<T> {
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
         if let Some(value) = check()? {
             return Ok(value);
         }
-        ensure!(began.elapsed() < timeout, "timed out after {timeout:?}");
+        ensure!(started.elapsed() < timeout, "timed out after {timeout:?}");
         std::thread::sleep(POLL);
     }
 }
