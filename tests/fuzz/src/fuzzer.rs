@@ -1,4 +1,4 @@
-//! The loop: mutate, run, keep what is new, shrink what panics.
+//! The fuzzing loop: mutate, run, keep inputs with new outcomes, and shrink those that panic.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -13,10 +13,10 @@ use crate::Target;
 use crate::mutate::mutate;
 
 /// Maximum number of inputs in a corpus.
-const MOST_KEPT: usize = 4_096;
+const MAX_KEPT: usize = 4_096;
 /// How many runs a shrink may take.
 const SHRINK_RUNS: usize = 5_000;
-/// How long it may take.
+/// Time limit for shrinking.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
 
 /// When a target has been fuzzed enough.
@@ -35,11 +35,11 @@ pub struct Finding {
     pub target: &'static str,
     /// The shrunk input.
     pub input: Vec<u8>,
-    /// What the panic said, and where.
+    /// The panic's message and location.
     pub panic: String,
 }
 
-/// What a run did.
+/// A run's statistics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
     /// The target.
@@ -53,7 +53,7 @@ pub struct Summary {
 }
 
 thread_local! {
-    /// What the last panic of this thread said; `None` while panics are not caught here.
+    /// This thread's last panic message; `None` while panics are not being caught.
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
@@ -66,9 +66,9 @@ pub fn run_once(target: &dyn Target, input: &[u8]) -> Result<String, String> {
     HOOK.call_once(|| {
         let usual = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
-            let caught = PANIC.with(|said| match said.borrow_mut().as_mut() {
-                Some(said) => {
-                    *said = info.to_string();
+            let caught = PANIC.with(|text| match text.borrow_mut().as_mut() {
+                Some(text) => {
+                    *text = info.to_string();
                     true
                 }
                 None => false,
@@ -78,10 +78,10 @@ pub fn run_once(target: &dyn Target, input: &[u8]) -> Result<String, String> {
             }
         }));
     });
-    PANIC.with(|said| *said.borrow_mut() = Some(String::new()));
+    PANIC.with(|text| *text.borrow_mut() = Some(String::new()));
     let result = panic::catch_unwind(AssertUnwindSafe(|| target.run(input)));
-    let said = PANIC.with(|said| said.borrow_mut().take()).unwrap_or_default();
-    result.map_err(|_| said)
+    let text = PANIC.with(|text| text.borrow_mut().take()).unwrap_or_default();
+    result.map_err(|_| text)
 }
 
 /// Fuzzes a target until the budget is spent, or until it panics.
@@ -90,7 +90,7 @@ pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
     let mut corpus = Vec::new();
     let mut outcomes = HashSet::new();
     let mut summary = Summary { target: target.name(), runs: 0, outcomes: 0, finding: None };
-    let began = Instant::now();
+    let started = Instant::now();
     for input in target.corpus() {
         summary.runs += 1;
         if let Err(panic) = run_once(target, &input) {
@@ -101,7 +101,7 @@ pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
     }
     assert!(!corpus.is_empty(), "{} has no corpus", target.name());
     while match budget {
-        Budget::Time(time) => began.elapsed() < time,
+        Budget::Time(time) => started.elapsed() < time,
         Budget::Runs(runs) => summary.runs < runs,
     } {
         let mut input = pick(&mut rng, &corpus).clone();
@@ -114,7 +114,7 @@ pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
         summary.runs += 1;
         match run_once(target, &input) {
             Ok(outcome) => {
-                if outcomes.insert(without_digits(&outcome)) && corpus.len() < MOST_KEPT {
+                if outcomes.insert(without_digits(&outcome)) && corpus.len() < MAX_KEPT {
                     corpus.push(input);
                 }
             }
@@ -141,12 +141,12 @@ fn without_digits(text: &str) -> String {
 
 /// Cuts pieces out for as long as it still panics.
 fn shrink(target: &dyn Target, mut input: Vec<u8>, mut panic: String) -> Finding {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut runs = 0;
     let mut size = input.len() / 2;
     while size > 0 {
         let mut at = 0;
-        while at < input.len() && runs < SHRINK_RUNS && began.elapsed() < SHRINK_TIME {
+        while at < input.len() && runs < SHRINK_RUNS && started.elapsed() < SHRINK_TIME {
             let mut shorter = input.clone();
             shorter.drain(at..(at + size).min(input.len()));
             let mut sealed = shorter.clone();
@@ -156,8 +156,8 @@ fn shrink(target: &dyn Target, mut input: Vec<u8>, mut panic: String) -> Finding
                 .into_iter()
                 .find_map(|input| Some((run_once(target, &input).err()?, input)));
             match found {
-                Some((said, shorter)) if shorter.len() < input.len() => {
-                    (input, panic) = (shorter, said);
+                Some((text, shorter)) if shorter.len() < input.len() => {
+                    (input, panic) = (shorter, text);
                 }
                 _ => at += size,
             }

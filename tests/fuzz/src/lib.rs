@@ -1,13 +1,11 @@
-//! Feeds Roost's decoders with inputs that nobody would send, on the stable toolchain.
+//! A mutation fuzzer for Roost's decoders, on the stable toolchain.
 //!
-//! Each target has a corpus of real inputs. The [`fuzzer`] mutates them, runs the target, and
-//! keeps an input whose outcome is new, as the seed of further ones: what a decoder says of an input
-//! stands in for the branches that it took. A target may know how to [`Target::seal`] an input, so
-//! that a mutation inside a checksummed record is not refused at the door.
+//! Each target has a corpus of real inputs. The [`fuzzer`] mutates them and keeps inputs with a new outcome as further
+//! seeds: the outcome substitutes for branch coverage. [`Target::seal`] repairs checksums, so that mutations get past
+//! them.
 //!
-//! A finding is a panic: of the decoder, or of the target when a promise does not hold (a refused
-//! snapshot that changed something, a value that reads back as another one). It is shrunk, and kept
-//! as a file that a test runs for ever after.
+//! A finding is a panic, in the decoder or in the target's invariant checks (a rejected snapshot that changed the state,
+//! a value that does not round-trip). It is shrunk and saved as a regression test.
 
 pub mod fuzzer;
 
@@ -19,13 +17,13 @@ pub mod targets;
 
 pub use fuzzer::{Budget, Finding, Summary, fuzz, run_once};
 
-/// Something that takes any bytes.
+/// A fuzz target, which accepts arbitrary bytes.
 pub trait Target: Send + Sync {
     /// Its name on the command line.
     fn name(&self) -> &'static str;
     /// Real inputs.
     fn corpus(&self) -> Vec<Vec<u8>>;
-    /// Takes an input; says what became of it, the same for inputs that went the same way.
+    /// Runs an input. Returns an outcome that is equal for inputs that took the same path.
     ///
     /// # Panics
     /// If the decoder panics, or a promise does not hold.

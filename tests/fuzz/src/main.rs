@@ -90,6 +90,6 @@ fn next(waiting: &Mutex<Vec<Box<dyn Target>>>) -> Option<Box<dyn Target>> {
 }
 
 fn say(text: &str) {
-    // Nobody may be listening.
+    // Stdout may be closed.
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }

@@ -22,13 +22,13 @@ const INTERESTING: [u64; 14] = [
     u64::MAX,
 ];
 /// The longest input that mutation makes.
-const MOST_BYTES: usize = 1 << 20;
+const MAX_BYTES: usize = 1 << 20;
 
 /// Mutates an input, with pieces of another one.
 pub fn mutate(rng: &mut StdRng, input: &mut Vec<u8>, other: &[u8]) {
     for _ in 0..1 << rng.random_range(0..4) {
         step(rng, input, other);
-        input.truncate(MOST_BYTES);
+        input.truncate(MAX_BYTES);
     }
 }
 
@@ -71,8 +71,8 @@ fn step(rng: &mut StdRng, input: &mut Vec<u8>, other: &[u8]) {
 
 /// Mostly short.
 fn length(rng: &mut StdRng) -> usize {
-    let most = *[1, 2, 4, 8, 32, 256].choose(rng).unwrap_or(&1);
-    rng.random_range(1..=most)
+    let max = *[1, 2, 4, 8, 32, 256].choose(rng).unwrap_or(&1);
+    rng.random_range(1..=max)
 }
 
 /// An interesting number, in some width and order.
@@ -82,7 +82,7 @@ fn number(rng: &mut StdRng, input: &mut [u8], at: usize) {
     let bytes = if rng.random() { value.to_le_bytes() } else { value.to_be_bytes() };
     // Of the big-endian form the end is the number.
     let bytes = if bytes == value.to_le_bytes() { &bytes[..width] } else { &bytes[8 - width..] };
-    for (place, byte) in input[at..].iter_mut().zip(bytes) {
-        *place = *byte;
+    for (index, byte) in input[at..].iter_mut().zip(bytes) {
+        *index = *byte;
     }
 }

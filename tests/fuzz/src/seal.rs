@@ -1,6 +1,5 @@
-//! The checksums of the log's segments and of journals and snapshots, made right again after a
-//! mutation, by the formats' pages in `docs/storage.md`. What no longer looks like the format is
-//! left alone.
+//! Recomputes the checksums of mutated log segments, journals and snapshots, following `docs/storage.md`. Unrecognizable
+//! input is left unchanged.
 
 use xxhash_rust::xxh3::xxh3_128;
 

@@ -1,4 +1,4 @@
-//! The fuzzer finds what is planted; what it found in Roost stays found; a short run of each target.
+//! Fuzzer tests: planted bugs, regression inputs, and a short run of each target.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Envelopes of both sides in both encodings: what decodes must read back as itself.
+//! Fuzzes client and server envelopes in both encodings. Decoded values must round-trip.
 
 use bytes::BytesMut;
 use roost_protocol::current::RequestKind;
@@ -21,11 +21,11 @@ impl Target for Envelopes {
     }
 
     fn run(&self, input: &[u8]) -> String {
-        let mut said = String::new();
+        let mut text = String::new();
         for encoding in ENCODINGS {
             let request = encoding.read_request(input);
             if let Ok(request) = &request {
-                said += request.1.kind().as_str();
+                text += request.1.kind().as_str();
                 for again in ENCODINGS {
                     let mut bytes = BytesMut::new();
                     again.write_request(request.0, &request.1, false, &mut bytes);
@@ -41,16 +41,16 @@ impl Target for Envelopes {
                     assert_eq!(read.as_ref(), Ok(&whole), "a released type loses a field");
                 }
             }
-            said += &outcome(request.map_err(|error| format!("{error:?}")));
-            said += &server(encoding, input);
+            text += &outcome(request.map_err(|error| format!("{error:?}")));
+            text += &server(encoding, input);
         }
-        said
+        text
     }
 }
 
 /// Reads the input as a node's answer to each operation.
 fn server(encoding: Encoding, input: &[u8]) -> String {
-    let mut said = String::new();
+    let mut text = String::new();
     for kind in RequestKind::ALL {
         match encoding.read_frame(input, &|_| Some(*kind)) {
             Ok(Some(frame)) => {
@@ -59,11 +59,11 @@ fn server(encoding: Encoding, input: &[u8]) -> String {
                     let read = again.read_frame(&bytes, &|_| Some(*kind));
                     assert_eq!(read, Ok(Some(frame.clone())), "an answer reads back as another");
                 }
-                said += kind.as_str();
+                text += kind.as_str();
             }
-            Ok(None) => said.push('-'),
-            Err(_) => said.push('.'),
+            Ok(None) => text.push('-'),
+            Err(_) => text.push('.'),
         }
     }
-    said
+    text
 }

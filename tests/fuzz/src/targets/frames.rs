@@ -1,4 +1,4 @@
-//! Frames on a QUIC stream: the cutter, with the bytes coming in pieces.
+//! Fuzzes QUIC stream framing, with fragmented input.
 
 use bytes::BytesMut;
 use roost_protocol::Encoding;

@@ -1,4 +1,4 @@
-//! A checkpoint's journal that a crash left: recovery takes any bytes for it.
+//! Fuzzes recovery from a checkpoint's journal.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! A segment of the log: recovery takes any bytes for it.
+//! Fuzzes recovery from a log segment.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -10,7 +10,7 @@ mod snapshot;
 
 use crate::Target;
 
-/// All of them.
+/// All fuzz targets.
 pub fn all() -> Vec<Box<dyn Target>> {
     vec![
         Box::new(frames::Frames),

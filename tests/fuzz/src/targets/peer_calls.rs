@@ -38,8 +38,8 @@ impl Target for PeerCalls {
     fn run(&self, input: &[u8]) -> String {
         let call = fuzzing::call(input);
         let answer = fuzzing::answer(input);
-        let mut said = format!("{} | {}", outcome(call.as_ref()), outcome(answer.as_ref()));
-        // A number may be spelt longer than it is written here; the value is the same.
+        let mut text = format!("{} | {}", outcome(call.as_ref()), outcome(answer.as_ref()));
+        // The input may use a non-minimal integer encoding of the same value.
         if let Ok(encoded) = call {
             assert_eq!(
                 fuzzing::call(&encoded).ok(),
@@ -61,8 +61,8 @@ impl Target for PeerCalls {
             assert_eq!(wire::encode_request(request).concat(), encoded);
         }
         let reply: Result<wire::Reply, _> = codec::decode("reply", input, MAX_MESSAGE_BYTES);
-        said += &format!("{} | {}", outcome(request), outcome(reply));
-        said += &outcome(codec::decode_batch(input));
-        said
+        text += &format!("{} | {}", outcome(request), outcome(reply));
+        text += &outcome(codec::decode_batch(input));
+        text
     }
 }

@@ -1,4 +1,4 @@
-//! A snapshot that a peer sent: it is taken whole or changes nothing.
+//! Fuzzes snapshot installation, which must succeed completely or change nothing.
 
 use roost_storage::fs::sim::SimDisk;
 
