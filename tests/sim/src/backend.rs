@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
 use roost_cluster::{Cluster, Committed, SubmitError};
 use roost_storage::command::{Command, Rejection};
-use roost_storage::store::{NEWEST_RULES, Store};
+use roost_storage::store::{NEWEST_VERSION, Store};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -19,7 +19,7 @@ use crate::world::World;
 /// How long a node works on a command.
 const DEADLINE: Duration = Duration::from_secs(4);
 /// The backend's timeout: its node may be paused.
-const PATIENCE: Duration = Duration::from_secs(6);
+const TIMEOUT: Duration = Duration::from_secs(6);
 /// Retry delay.
 const RETRY: Duration = Duration::from_millis(200);
 
@@ -58,7 +58,7 @@ impl Backend {
 
     /// Waits until the cluster has formed and takes every command.
     pub(crate) async fn ready(&self) {
-        while self.store.rules() < NEWEST_RULES && !self.stopping() {
+        while self.store.active_version() < NEWEST_VERSION && !self.stopping() {
             sleep(RETRY).await;
         }
     }
@@ -96,7 +96,7 @@ impl Backend {
             self.outbox.lock().push((command, sender));
             waiting.push(receiver);
         }
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let mut outcomes = Vec::new();
         for receiver in waiting {
             let outcome = timeout(until.saturating_duration_since(Instant::now()), receiver).await;
@@ -120,7 +120,7 @@ impl Backend {
         self.tasks
             .lock()
             .push(Box::new(|cluster| Box::pin(async { drop(sender.send(work(cluster).await)) })));
-        timeout(PATIENCE, receiver).await.ok()?.ok()
+        timeout(TIMEOUT, receiver).await.ok()?.ok()
     }
 
     /// Repeats a command until the store has accepted or rejected it.
@@ -153,7 +153,7 @@ impl World {
         let id = *self.random.pick(&members);
         self.trace.line(&format!("the back end submits {} commands to node {id}", requests.len()));
         for (command, _) in &requests {
-            self.reference.causes.note_request(command);
+            self.reference.causes.record_request(command);
         }
         let Some(running) = self.running(id) else { return };
         for task in tasks {

@@ -2,8 +2,8 @@
 
 use roost_checker::history::Op;
 use roost_storage::command::Command;
-use roost_storage::note::{About, Kept};
-use roost_storage::store::{Store, TrimSearch};
+use roost_storage::note::Kept;
+use roost_storage::store::{MetadataKey, Store, TrimSearch};
 
 use crate::backend::Backend;
 
@@ -12,7 +12,7 @@ pub(crate) async fn want(backend: Backend, items: u64) {
     backend.ready().await;
     let value = Some(Kept { items: Some(items), ms: None }.note());
     let op = Op::LimitQueue { user: None, items: Some(items), ms: None };
-    backend.record(op, Command::Note { about: About::Queues, value }).await;
+    backend.record(op, Command::Note { about: MetadataKey::Queues, value }).await;
 }
 
 /// Whether every queue is within its limit.

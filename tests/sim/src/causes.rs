@@ -32,7 +32,7 @@ pub(crate) struct Needed {
     record: ConversationRecord,
     seq: u64,
     at_ms: u64,
-    /// The queue that awaits it, and its place there; none if its conversation keeps it anyway.
+    /// The queue that awaits it, and its position there; none if its conversation keeps it anyway.
     awaited: Option<(UserId, u64)>,
 }
 
@@ -57,7 +57,7 @@ impl Causes {
     }
 
     /// Notes a command of the backend.
-    pub(crate) fn note_request(&mut self, command: &Command) {
+    pub(crate) fn record_request(&mut self, command: &Command) {
         if let Command::Release { conversation, to } = command.unguarded() {
             self.requested.insert((conversation.clone(), *to));
         }
@@ -104,12 +104,12 @@ impl Causes {
                 continue;
             }
             let gone = format!("message {seq} of {conversation} was released");
-            let Some((owner, place)) = awaited else {
+            let Some((owner, index)) = awaited else {
                 return Ok(Some(format!("{gone}, whose retention is {retention:?}")));
             };
             let reads = owner.is_feed() || view.role_of(owner, conversation)?.is_some();
-            if reads && first_awaited(view, owner)?.is_some_and(|first| first <= *place) {
-                return Ok(Some(format!("{gone} before {owner:?} took item {place}")));
+            if reads && first_awaited(view, owner)?.is_some_and(|first| first <= *index) {
+                return Ok(Some(format!("{gone} before {owner:?} took item {index}")));
             }
         }
         Ok(None)
@@ -132,8 +132,8 @@ impl Causes {
         }
         let mut all = Vec::new();
         for owner in view.members(id)?.keys().chain([&UserId::feed()]) {
-            if let Some((seq, place)) = awaited(view, owner, id, &shown)? {
-                all.push(needed(seq, Some((owner.clone(), place))));
+            if let Some((seq, index)) = awaited(view, owner, id, &shown)? {
+                all.push(needed(seq, Some((owner.clone(), index))));
             }
         }
         Ok(all)
@@ -159,7 +159,7 @@ impl Causes {
     }
 }
 
-/// The first of these messages that a queue's readers have not all taken, and its place in the queue.
+/// The first of these messages that a queue's readers have not all taken, and its position in the queue.
 fn awaited(
     view: &View<'_>,
     owner: &UserId,
@@ -185,8 +185,7 @@ fn awaited(
     }
 }
 
-/// The first item of a queue that some reader has not taken; none if nobody is waited for. A user without a reader has
-/// taken nothing.
+/// The first queue item that some reader has not acknowledged, if any. A user without a reader has acknowledged nothing.
 fn first_awaited(view: &View<'_>, owner: &UserId) -> Result<Option<u64>, Fault> {
     let mut hooks = view.feed().webhooks;
     hooks.retain(|(_, hook)| hook.settings.queue() == *owner);

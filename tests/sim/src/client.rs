@@ -1,4 +1,4 @@
-//! Clients: they connect anywhere, send, read, acknowledge, hang, vanish, and come back elsewhere.
+//! Simulated clients that connect to any node, send, read, acknowledge, hang, disconnect and reconnect.
 
 mod actions;
 mod burst;
@@ -29,7 +29,7 @@ use roost_protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use self::letters::Letter;
+use self::letters::PendingSend;
 use crate::connection::{CallError, Connection};
 use crate::net::Net;
 use crate::random::Random;
@@ -40,7 +40,7 @@ type Group = (String, Vec<String>);
 
 /// A message that clients may refer to.
 #[derive(Debug, Clone)]
-pub(crate) struct Known {
+pub(crate) struct KnownMessage {
     conversation: CompactString,
     seq: u64,
     sender: String,
@@ -62,7 +62,7 @@ pub(crate) struct Clients {
     /// Users who may be in groups, and never write there.
     pub(crate) bystanders: Vec<&'static str>,
     /// Messages that were acknowledged.
-    pub(crate) messages: Arc<Mutex<Vec<Known>>>,
+    pub(crate) messages: Arc<Mutex<Vec<KnownMessage>>>,
     /// The percentage of calls other than plain chat.
     pub(crate) variety: u64,
     /// Set when they shall stop.
@@ -83,13 +83,13 @@ pub(crate) struct Client {
     /// The newest item that it has without a gap.
     seen: u64,
     /// Response timeout.
-    pub(crate) patience: Duration,
-    /// Whether it asks for what comes after the tail that it saw, and for nothing else.
+    pub(crate) timeout: Duration,
+    /// Whether it requests only items after the last tail that it saw.
     pub(crate) only_new: bool,
-    letters: u64,
+    sends: u64,
     /// Sent, with an unknown outcome.
-    unsettled: Vec<Letter>,
-    settled: Option<Letter>,
+    unsettled: Vec<PendingSend>,
+    settled: Option<PendingSend>,
 }
 
 impl Client {
@@ -111,9 +111,9 @@ impl Client {
             device: device.to_owned(),
             applied: 0,
             seen: 0,
-            patience: Duration::from_secs(6),
+            timeout: Duration::from_secs(6),
             only_new: false,
-            letters: 0,
+            sends: 0,
             unsettled: Vec::new(),
             settled: None,
         }
@@ -195,7 +195,7 @@ impl Client {
         );
         let call = self.all.record.begin(who, op);
         connection.call = call;
-        connection.patience = self.patience;
+        connection.timeout = self.timeout;
         let kind = DeviceKind::App;
         let request = Connect {
             token: self.token.clone().into(),
@@ -235,7 +235,7 @@ impl Client {
         }
     }
 
-    /// Notes why a call has no answer; whether the connection is still good.
+    /// Records a failed call. Returns whether the connection is still usable.
     fn failed(&self, who: Caller, call: u64, result: Result<OkBody, CallError>) -> bool {
         match result {
             Ok(_) => {
@@ -336,8 +336,8 @@ impl Client {
 
     /// Makes a group or a channel with some users.
     pub(crate) async fn create(&mut self, connection: &mut Connection, who: Caller) -> bool {
-        self.letters += 1;
-        let client_id = format!("{}-{}", self.process, self.letters);
+        self.sends += 1;
+        let client_id = format!("{}-{}", self.process, self.sends);
         let mut members: Vec<String> =
             self.all.users.iter().map(|(user, _)| user.clone()).collect();
         self.random.shuffle(&mut members);

@@ -1,4 +1,4 @@
-//! The latest time that any node's clock has shown: by it the checker knows which lifetimes may have ended.
+//! Records the highest wall clock of any node, from which the checker derives the messages that may have expired.
 
 use roost_checker::history::{Answer, Op};
 use roost_cluster::host;
@@ -29,13 +29,13 @@ impl World {
         });
         let latest_ms = shown.fold(self.clocks.latest_ms, u64::max);
         if latest_ms > self.clocks.recorded_ms + RECORD_EVERY_MS {
-            self.note_clocks();
+            self.record_clocks();
         }
         self.clocks.latest_ms = latest_ms;
     }
 
     /// Records the latest time so far.
-    pub(crate) fn note_clocks(&mut self) {
+    pub(crate) fn record_clocks(&mut self) {
         let latest_ms = self.clocks.latest_ms;
         self.clocks.recorded_ms = latest_ms;
         self.record.note(CALLER, Op::Clock { latest_ms }, Answer::Done { applied: 0 });

@@ -14,13 +14,13 @@ use roost_protocol::{
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use crate::net::{CLIENTS, Net, Place, What};
+use crate::net::{CLIENTS, Host, Net, Payload};
 use crate::record::{Caller, Record};
 
 /// Poll interval while waiting for a push.
-const PUSH_LOOK: Duration = Duration::from_millis(20);
+const PUSH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Why a call has no answer.
+/// A failed call.
 #[derive(Debug)]
 pub(crate) enum CallError {
     /// The node said why.
@@ -40,7 +40,7 @@ pub(crate) struct Connection {
     frames: mpsc::UnboundedReceiver<Option<Bytes>>,
     next_id: u64,
     /// Response timeout.
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
     /// The `connect` call, once it is made.
     pub(crate) call: u64,
     /// Whether the items that are pushed to it go into the checker's history.
@@ -51,7 +51,7 @@ pub(crate) struct Connection {
     pub(crate) seen: u64,
     /// The newest applied index that it said.
     pub(crate) applied: u64,
-    /// The pieces of streaming messages that were pushed, and that nobody has taken.
+    /// Pushed pieces of streaming messages that are not yet consumed.
     pub(crate) pieces: Vec<Append>,
     /// Unconsumed item pushes, unless they are recorded in the history.
     pub(crate) pushes: Vec<ItemsPush>,
@@ -59,7 +59,7 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Opens one; nothing is known yet of whether the node is there.
+    /// Opens a connection without checking that the node is up.
     pub(crate) fn open(
         net: Net,
         record: Record,
@@ -67,7 +67,7 @@ impl Connection {
         user: String,
         encoding: Encoding,
     ) -> Self {
-        let node: Place = who.node;
+        let node: Host = who.node;
         let (conn, frames) = net.open(node, encoding);
         Self {
             net,
@@ -78,7 +78,7 @@ impl Connection {
             encoding,
             frames,
             next_id: 1,
-            patience: Duration::from_secs(6),
+            timeout: Duration::from_secs(6),
             call: 0,
             is_recorded: true,
             start: 0,
@@ -151,7 +151,7 @@ impl Connection {
         &mut self,
         mut waiting: BTreeMap<u64, RequestKind>,
     ) -> BTreeMap<u64, Result<Response, CallError>> {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         let mut answers = BTreeMap::new();
         let gone = loop {
             if waiting.is_empty() {
@@ -183,7 +183,7 @@ impl Connection {
     /// Receives frames until a push arrives; returns whether one did before the deadline.
     pub(crate) async fn pushed(&mut self, until: Instant) -> bool {
         while self.seen <= self.start && !self.ended && Instant::now() < until {
-            self.listen(until.min(Instant::now() + PUSH_LOOK)).await;
+            self.listen(until.min(Instant::now() + PUSH_POLL_INTERVAL)).await;
         }
         self.seen > self.start
     }
@@ -205,12 +205,12 @@ impl Connection {
         if quietly {
             self.net.mute(self.conn);
         } else {
-            self.net.send(CLIENTS, self.who.node, What::Gone { conn: self.conn });
+            self.net.send(CLIENTS, self.who.node, Payload::Gone { conn: self.conn });
         }
     }
 
     fn send(&self, bytes: Bytes) {
-        self.net.send(CLIENTS, self.who.node, What::FromClient { conn: self.conn, bytes });
+        self.net.send(CLIENTS, self.who.node, Payload::FromClient { conn: self.conn, bytes });
     }
 
     fn take(
@@ -230,7 +230,7 @@ impl Connection {
         match self.encoding.read_frame(&bytes, &operation) {
             Ok(Some(Frame::Outcome(id, outcome))) if operation(id).is_some() => {
                 if outcome.is_ok() {
-                    self.record.coverage.note_operation(waiting[&id]);
+                    self.record.coverage.record_operation(waiting[&id]);
                 }
                 return Some((id, outcome));
             }

@@ -32,19 +32,19 @@ fn operation(kind: RequestKind) -> String {
 }
 
 impl Coverage {
-    /// Says whether a fault is active.
+    /// Sets whether a fault is active.
     pub(crate) fn count(&self, counts: bool) {
         self.0.lock().counts = counts;
     }
 
     /// The store accepted a command.
-    pub(crate) fn note_command(&self, accepted: &Command) {
+    pub(crate) fn record_command(&self, accepted: &Command) {
         self.note(|| command(Kind::of(accepted)));
         self.note(|| command(Kind::of(accepted.unguarded())));
     }
 
     /// A node carried out an operation.
-    pub(crate) fn note_operation(&self, kind: RequestKind) {
+    pub(crate) fn record_operation(&self, kind: RequestKind) {
         self.note(|| operation(kind));
     }
 
@@ -76,9 +76,9 @@ pub(crate) fn everything() -> BTreeSet<String> {
 }
 
 /// Removes the names that a run printed.
-pub(crate) fn strike_off(left_out: &mut BTreeSet<String>, said: &str) {
+pub(crate) fn strike_off(left_out: &mut BTreeSet<String>, output: &str) {
     for name in
-        said.lines().filter_map(|line| line.strip_prefix(HEADING)).flat_map(str::split_whitespace)
+        output.lines().filter_map(|line| line.strip_prefix(HEADING)).flat_map(str::split_whitespace)
     {
         left_out.remove(name);
     }
@@ -91,10 +91,10 @@ mod tests {
     #[test]
     fn only_what_was_carried_out_during_a_fault_is_struck_off() {
         let coverage = Coverage::default();
-        coverage.note_operation(RequestKind::Ping);
+        coverage.record_operation(RequestKind::Ping);
         coverage.count(true);
-        coverage.note_operation(RequestKind::Pin);
-        coverage.note_command(&Command::Life { id: 1 });
+        coverage.record_operation(RequestKind::Pin);
+        coverage.record_command(&Command::Life { id: 1 });
         let mut left_out = everything();
         strike_off(&mut left_out, &format!("seed 1: ok\n{}\n", coverage.line()));
         let struck: Vec<_> = everything().difference(&left_out).cloned().collect();

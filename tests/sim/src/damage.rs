@@ -16,10 +16,10 @@ const FIRST_FRAME: usize = 4096;
 /// The size of a frame header.
 const FRAME_HEADER_BYTES: usize = 20;
 
-/// Flips a bit of one of the node's files; says what it did. Damage to a log's newest frame cannot
-/// be told from a write that was torn (`docs/reliability.md`, known limits), so it is spared.
-pub(crate) fn flip(disk: &SimDisk, place: Flip, random: &mut Random) -> Option<String> {
-    let folder = Path::new(match place {
+/// Flips a bit of one of the node's files; returns a description. Damage to a log's newest frame cannot be distinguished
+/// from a torn write (`docs/reliability.md`, known limits), so it is spared.
+pub(crate) fn flip(disk: &SimDisk, location: Flip, random: &mut Random) -> Option<String> {
+    let folder = Path::new(match location {
         Flip::Log => LOG_FOLDER,
         Flip::State => STATE_FOLDER,
     });
@@ -31,7 +31,7 @@ pub(crate) fn flip(disk: &SimDisk, place: Flip, random: &mut Random) -> Option<S
     let name = random.pick(&names).clone();
     let path = folder.join(&name);
     let bytes = read(disk, &path)?;
-    let end = match place {
+    let end = match location {
         Flip::Log if Some(&name) == newest.as_ref() => last_frame(&bytes)?,
         Flip::Log | Flip::State => bytes.len(),
     };
@@ -51,8 +51,7 @@ fn read(disk: &SimDisk, path: &Path) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// Where the newest frame of a segment begins. Behind it may be frames of an older one, whose file it
-/// was; between them are zeros.
+/// The offset of a segment's newest frame. In a recycled file, zeros and stale frames may follow it.
 fn last_frame(segment: &[u8]) -> Option<usize> {
     let mut newest = None;
     let mut at = FIRST_FRAME;

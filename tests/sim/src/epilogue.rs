@@ -7,9 +7,9 @@ use anyhow::{Context as _, anyhow, ensure};
 use parking_lot::Mutex;
 use roost_storage::command::{Attempt, Command, Reply, Target};
 use roost_storage::model::{ClientId, UserId};
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 
-use crate::net::Place;
+use crate::net::Host;
 use crate::plan::Step;
 use crate::random::Random;
 use crate::world::World;
@@ -38,12 +38,12 @@ impl Epilogue {
         }
     }
 
-    /// Runs it. Broken rules are in the trace.
+    /// Runs the epilogue. Violations are recorded in the trace.
     pub(crate) fn run(self, world: &mut World) {
         world.trace.line(&format!("epilogue: {self:?}"));
         finale::remove_lost_nodes(world);
         // From here on, nothing excuses a missing message.
-        let prepared = world.commit(Command::Note { about: About::Queues, value: None });
+        let prepared = world.commit(Command::Note { about: MetadataKey::Queues, value: None });
         let (rule, result) = match self {
             Self::Lasting(kind) => {
                 ("lasting fault", prepared.and_then(|_| lasting::run(world, kind)))
@@ -97,7 +97,7 @@ impl World {
     /// Runs a task to its end: at a node, or among the clients.
     pub(crate) fn complete<T: Send + 'static>(
         &mut self,
-        node: Option<Place>,
+        node: Option<Host>,
         task: impl Future<Output = T> + Send + 'static,
     ) -> anyhow::Result<T> {
         let runtime = match node {
@@ -114,21 +114,21 @@ impl World {
         result.lock().take().context("the node stopped")
     }
 
-    /// Has the backend commit a command that must be accepted.
+    /// Commits a command through the backend. It must be accepted.
     pub(crate) fn commit(&mut self, command: Command) -> anyhow::Result<Reply> {
         let (backend, shown) = (self.backend.clone(), format!("{command:?}"));
         let settled = self.complete(None, async move { backend.settle(command).await })?;
         settled.map(|done| done.reply).map_err(|why| anyhow!("{shown} was rejected: {why}"))
     }
 
-    /// Has the operator take a step.
+    /// Executes one operator step.
     pub(crate) fn take_step(&mut self, step: Step) -> anyhow::Result<()> {
         self.roster.plan(&[step]);
         self.until(STEP_MS, "a membership change did not end", |world| world.roster.is_done())
     }
 
     /// The members that vote, in random order.
-    pub(crate) fn voters(&mut self) -> Vec<Place> {
+    pub(crate) fn voters(&mut self) -> Vec<Host> {
         let mut voters = self.able_nodes();
         voters.retain(|id| !self.roster.replicas.contains(id));
         self.random.shuffle(&mut voters);
@@ -136,7 +136,7 @@ impl World {
     }
 
     /// A replica. If there is none, a voter is demoted.
-    pub(crate) fn replica(&mut self) -> anyhow::Result<Place> {
+    pub(crate) fn replica(&mut self) -> anyhow::Result<Host> {
         if let Some(id) = self.able_nodes().into_iter().find(|id| self.roster.replicas.contains(id))
         {
             return Ok(id);
@@ -147,7 +147,7 @@ impl World {
     }
 
     /// The leader, if all members serve and follow it.
-    pub(crate) fn common_leader(&self) -> Option<Place> {
+    pub(crate) fn common_leader(&self) -> Option<Host> {
         let mut named = self
             .able_nodes()
             .into_iter()

@@ -13,15 +13,15 @@ use roost_storage::store::Store;
 use tokio::time::{Instant, sleep};
 
 /// The state machine version that introduced the feed.
-const RULES: u32 = 3;
+const FEED_VERSION: u32 = 3;
 /// Items that are read at a time.
 const PAGE: usize = 200;
 
-/// Asks for the feed as soon as there can be one.
-pub(crate) async fn want(cluster: Cluster, store: Arc<Store>) {
+/// Enables the feed as soon as the active version supports it.
+pub(crate) async fn enable(cluster: Cluster, store: Arc<Store>) {
     while store.feed().kept.is_none() {
         sleep(Duration::from_millis(200)).await;
-        if store.rules() >= RULES {
+        if store.active_version() >= FEED_VERSION {
             let command = Command::Feed { kept: Some(FeedKept::default()) };
             // Another node may have enabled it, or the cluster is unavailable. The next poll shows which.
             let _ = cluster.submit(command, Instant::now() + Duration::from_secs(2)).await;
@@ -58,7 +58,7 @@ pub(crate) fn check(store: &Store) -> Result<(), String> {
                     }
                     *known = message.seq;
                 }
-                // Each event about it says so now; the first of them may be the message's own.
+                // Every event of the message now shows the recall, possibly including its original one.
                 ItemContent::Recalled { conversation, message } => {
                     let known = newest.get_mut(conversation);
                     if let Some(known) = known.filter(|known| message.seq == **known + 1) {

@@ -14,11 +14,12 @@ use std::time::Duration;
 
 use roost_cluster::{Cluster, FileError, SubmitError};
 use roost_storage::Fault;
-use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target, Wanted};
+use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target};
 use roost_storage::files::FileCommand;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::limits::MAX_PAGE;
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{
     Attachment, ClientId, ConversationId, Extras, FileId, FileRecord, FileRef, Files, Holder,
     Keeping, Part, Upload, UserId,
@@ -51,8 +52,8 @@ fn content(id: FileId, offsets: std::ops::Range<u64>) -> Vec<u8> {
     offsets.map(|offset| xxh3_64_with_seed(&id.0, offset).to_le_bytes()[0]).collect()
 }
 
-/// Appends up to `most` bytes to an upload. Returns its old and new lengths; `None` if it is gone.
-async fn append(cluster: Cluster, id: FileId, most: u64) -> Result<Option<(u64, u64)>, FileError> {
+/// Appends up to `max` bytes to an upload. Returns its old and new lengths; `None` if it is gone.
+async fn append(cluster: Cluster, id: FileId, max: u64) -> Result<Option<(u64, u64)>, FileError> {
     cluster.read_barrier(Instant::now() + BARRIER).await?;
     let record = cluster.store().view(|view| view.file(id)).map_err(|_| SubmitError::Stopped)?;
     let Some(record) = record.filter(|record| record.keeping != Keeping::Over) else {
@@ -60,7 +61,7 @@ async fn append(cluster: Cluster, id: FileId, most: u64) -> Result<Option<(u64, 
     };
     let mut writer = cluster.write_file(&record).await?;
     writer
-        .write(&content(id, record.received..record.upload.file.size.min(record.received + most)))
+        .write(&content(id, record.received..record.upload.file.size.min(record.received + max)))
         .await?;
     Ok(Some((record.received, writer.finish().await?)))
 }
@@ -81,7 +82,7 @@ impl Uploader {
         Self { backend, random, trace, requests: 0, sent: Vec::new(), backups: Default::default() }
     }
 
-    /// Goes on until the faults end.
+    /// Runs until the faults end.
     pub(crate) async fn live(mut self) {
         self.backend.ready().await;
         self.begin_backups().await;
@@ -161,8 +162,8 @@ impl Uploader {
             if self.backend.stopping() || self.random.percent(5) {
                 return drop(self.backend.submit(Command::CancelFile { owner, id }).await);
             }
-            let most = self.random.within(1, 2 * size);
-            match self.backend.at_a_node(move |cluster| append(cluster, id, most)).await {
+            let max = self.random.within(1, 2 * size);
+            match self.backend.at_a_node(move |cluster| append(cluster, id, max)).await {
                 Some(Ok(Some((before, _)))) if before < acknowledged => {
                     return self.trace.violate(
                         "files",
@@ -175,7 +176,7 @@ impl Uploader {
                 Some(Err(_)) | None => sleep(Duration::from_millis(100)).await,
             }
         }
-        self.note_complete(id);
+        self.record_complete(id);
         self.send(FileRef { id, from: None }).await;
     }
 
@@ -183,7 +184,8 @@ impl Uploader {
         let ([user, other], id) = (users(), file.id);
         let extras = Extras { files: Files::Asked(vec![file]), ..Extras::default() };
         let (target, body) = (Target::User(other), "see this".into());
-        let wanted = Wanted::Message { target, body, content_type: None, ttl_ms: None, extras };
+        let wanted =
+            PostRequest::Message { target, body, content_type: None, ttl_ms: None, extras };
         let post = Command::Post {
             user,
             client_id: self.client_id(),

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
 use roost_protocol::limits::STREAMING_SILENCE_MS;
 use roost_storage::retention::erasure::Obstacle;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
@@ -16,7 +16,7 @@ use crate::bounded;
 use crate::client::{Client, any_is_streaming, wrongly_ended};
 use crate::feed;
 use crate::links::{self, Cut};
-use crate::net::Place;
+use crate::net::Host;
 use crate::plan::Step;
 use crate::random::Random;
 use crate::readback;
@@ -53,7 +53,7 @@ const PROBES: u64 = 1_000;
 const PROBES_OF_LINKS: u64 = 1_100;
 const READERS: u64 = 2_000;
 
-/// Lets faults end, and checks what must then hold. Broken rules are in the trace.
+/// Ends all faults and checks the final invariants. Violations are recorded in the trace.
 pub(crate) fn finish(world: &mut World, seed: u64) {
     world.heal();
     world.hold_leader();
@@ -126,17 +126,17 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         }
         read_everything(world, &random);
     }
-    world.note_clocks();
+    world.record_clocks();
 }
 
 /// No message may stream for ever, and each must end with its sender's text, or the start of it.
 fn settle_streaming(world: &mut World) {
-    const SOUND: &str = "the reference store meets no fault";
+    const NO_FAULT: &str = "the reference store meets no fault";
     wait(world, INTERRUPT_MS, "a streaming message was not interrupted", |world| {
-        !world.reference.store.view(any_is_streaming).expect(SOUND)
+        !world.reference.store.view(any_is_streaming).expect(NO_FAULT)
     });
     if world.trace.violation().is_none()
-        && let Some(what) = world.reference.store.view(wrongly_ended).expect(SOUND)
+        && let Some(what) = world.reference.store.view(wrongly_ended).expect(NO_FAULT)
     {
         world.trace.violate("streamed messages", what);
     }
@@ -147,14 +147,14 @@ fn catch_up_webhooks(world: &mut World) {
     wait(world, WEBHOOK_MS, "webhooks did not catch up", |world| {
         Receiver::has_caught_up(&world.reference.store)
     });
-    if let Err(what) = world.surroundings.receiver.check_replies(&world.reference.store) {
+    if let Err(what) = world.environment.receiver.check_replies(&world.reference.store) {
         world.trace.violate("webhooks", what);
     }
 }
 
 /// Nodes must fetch the parts that they lack or find corrupt, and remove those that nothing needs.
 fn settle_files(world: &mut World) {
-    const LOOK_EVERY_MS: u64 = 1_000;
+    const POLL_INTERVAL_MS: u64 = 1_000;
     let until = world.now_ms + world.plan.slowness.scale(FILES_MS);
     while let Err(what) = world.check_files()
         && world.trace.violation().is_none()
@@ -163,8 +163,8 @@ fn settle_files(world: &mut World) {
             return world.trace.violate("files", what.to_string());
         }
         world.scrub_parts();
-        let next = world.now_ms + LOOK_EVERY_MS;
-        wait(world, 2 * LOOK_EVERY_MS, "time stood still", |world| world.now_ms >= next);
+        let next = world.now_ms + POLL_INTERVAL_MS;
+        wait(world, 2 * POLL_INTERVAL_MS, "time stood still", |world| world.now_ms >= next);
     }
 }
 
@@ -187,7 +187,7 @@ pub(crate) fn remove_lost_nodes(world: &mut World) {
 
 /// The newest state machine version must become active. That waits for every voter, so for the removal of a lost one.
 fn activate_newest_version(world: &mut World) {
-    let is_active = |world: &World| world.reference.store.rules() == NEWEST_RULES;
+    let is_active = |world: &World| world.reference.store.active_version() == NEWEST_VERSION;
     if !is_active(world) {
         remove_lost_nodes(world);
         wait(world, AGREE_MS, "the state machine version was not raised", is_active);
@@ -227,10 +227,10 @@ fn live_with_cut_links(world: &mut World, random: &Random) {
 fn begin_probes(
     world: &World,
     first_process: u64,
-    nodes: &[Place],
+    nodes: &[Host],
     random: &Random,
-) -> Arc<Mutex<BTreeSet<Place>>> {
-    let served: Arc<Mutex<BTreeSet<Place>>> = Arc::default();
+) -> Arc<Mutex<BTreeSet<Host>>> {
+    let served: Arc<Mutex<BTreeSet<Host>>> = Arc::default();
     for &node in nodes {
         let who = Caller { process: first_process + node, node };
         let client = world.visitor(who.process, 0, random);
@@ -239,7 +239,7 @@ fn begin_probes(
     served
 }
 
-async fn probe(mut client: Client, who: Caller, served: Arc<Mutex<BTreeSet<Place>>>) {
+async fn probe(mut client: Client, who: Caller, served: Arc<Mutex<BTreeSet<Host>>>) {
     let node = who.node;
     client.only_new = true;
     loop {
@@ -281,7 +281,7 @@ fn read_everything(world: &mut World, random: &Random) {
     }
 }
 
-async fn read_queue(mut client: Client, node: Place, process: u64) {
+async fn read_queue(mut client: Client, node: Host, process: u64) {
     let who = Caller { process, node };
     'again: loop {
         let Some(mut connection) = client.connect(node).await else {
@@ -303,7 +303,7 @@ async fn read_queue(mut client: Client, node: Place, process: u64) {
 }
 
 /// Records a node's counters, and recounts its store.
-fn status(world: &World, id: Place) {
+fn status(world: &World, id: Host) {
     let Some(running) = world.running(id) else { return };
     let (store, counts) = (&running.store, running.store.counts());
     let (position, digest) = store.digest();

@@ -95,15 +95,15 @@ impl Generated {
                     && generator.conversations().next().is_some()
             };
             if let Some((_, burst)) = bursts.next_if(is_due) {
-                let most = match burst {
+                let max = match burst {
                     Burst::LongMessages => LONG_MESSAGES,
                     Burst::Webhooks => WEBHOOKS,
                     Burst::LargeGroups => 3,
                     _ => LARGEST_BURST,
                 };
-                generator.begin(burst, burst.past_step().min(most));
+                generator.begin(burst, burst.past_step().min(max));
                 // The nodes then erase beside the burst and the faults.
-                if backend.store.rules() >= version::ERASURE {
+                if backend.store.active_version() >= version::ERASURE {
                     let request = format!(r#"{{"requested_ms":{}}}"#, backend.store.now_ms());
                     drop(
                         backend

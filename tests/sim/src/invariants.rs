@@ -1,4 +1,4 @@
-//! What must hold at every step, seen from inside the nodes.
+//! Invariants of the nodes' internal state, checked at every step.
 //!
 //! - Promise 13: equal applied index, equal digest; and the same after a node was away.
 //! - Promise 14: at most one leader a term; logs agree on what is committed, and a leader has all of
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use roost_storage::limits::MAX_ENTRY_BYTES;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::net::Place;
+use crate::net::Host;
 use crate::node::{Node, Running};
 use crate::trace::Trace;
 
@@ -24,15 +24,15 @@ pub(crate) struct Invariants {
     /// Applied index → digest.
     digests: BTreeMap<u64, u128>,
     /// Term → leader.
-    leaders: BTreeMap<u64, Place>,
+    leaders: BTreeMap<u64, Host>,
     /// Committed index → term and content.
     committed: BTreeMap<u64, (u64, u64)>,
     /// How far each node's log and leadership were checked since its last start.
-    nodes: BTreeMap<Place, Looked>,
+    nodes: BTreeMap<Host, NodeObservation>,
 }
 
 #[derive(Default)]
-struct Looked {
+struct NodeObservation {
     compared: u64,
     led: u64,
     applied: Option<u64>,
@@ -41,17 +41,17 @@ struct Looked {
 
 impl Invariants {
     /// Records that a node has started.
-    pub(crate) fn started(&mut self, node: Place) {
+    pub(crate) fn started(&mut self, node: Host) {
         self.nodes.remove(&node);
     }
 
     /// The newest term that had a leader, and that leader.
-    pub(crate) fn newest_leader(&self) -> Option<(u64, Place)> {
+    pub(crate) fn newest_leader(&self) -> Option<(u64, Host)> {
         self.leaders.last_key_value().map(|(term, leader)| (*term, *leader))
     }
 
     /// Checks a node after its turn. `dirty_bytes` is the dirty memory limit, plus the one entry that may exceed it.
-    pub(crate) fn look(&mut self, node: &Node, dirty_bytes: usize, trace: &Trace) {
+    pub(crate) fn check_node(&mut self, node: &Node, dirty_bytes: usize, trace: &Trace) {
         let Some(running) = &node.running else { return };
         if self.fail_stop(node.id, running, trace) {
             return;
@@ -64,7 +64,7 @@ impl Invariants {
     }
 
     /// Whether the node has met a fault.
-    fn fail_stop(&mut self, id: Place, running: &Running, trace: &Trace) -> bool {
+    fn fail_stop(&mut self, id: Host, running: &Running, trace: &Trace) -> bool {
         if running.cluster.fault().is_none() {
             return false;
         }
@@ -73,9 +73,9 @@ impl Invariants {
             trace.violate("fail-stop", format!("node {id} leads after a fault"));
         }
         let vote = running.log.state().vote.map(|vote| vote.to_vec());
-        let looked = self.nodes.entry(id).or_default();
-        match &looked.vote_at_fault {
-            None => looked.vote_at_fault = Some(vote),
+        let observed = self.nodes.entry(id).or_default();
+        match &observed.vote_at_fault {
+            None => observed.vote_at_fault = Some(vote),
             Some(before) if *before != vote => {
                 trace.violate("fail-stop", format!("node {id} votes after a fault"));
             }
@@ -85,16 +85,16 @@ impl Invariants {
     }
 
     /// Whether the node has applied anything since the last check.
-    fn digest(&mut self, id: Place, running: &Running, trace: &Trace) -> bool {
+    fn digest(&mut self, id: Host, running: &Running, trace: &Trace) -> bool {
         let (Some(position), digest) = running.store.digest() else { return false };
-        let looked = self.nodes.entry(id).or_default();
-        if looked.applied == Some(position.index) {
+        let observed = self.nodes.entry(id).or_default();
+        if observed.applied == Some(position.index) {
             return false;
         }
-        if looked.applied.is_some_and(|applied| applied > position.index) {
+        if observed.applied.is_some_and(|applied| applied > position.index) {
             trace.violate("equal states", format!("node {id} went back to {}", position.index));
         }
-        looked.applied = Some(position.index);
+        observed.applied = Some(position.index);
         let known = *self.digests.entry(position.index).or_insert(digest.0);
         if known != digest.0 {
             let what =
@@ -104,7 +104,7 @@ impl Invariants {
         true
     }
 
-    fn election(&mut self, id: Place, running: &Running, trace: &Trace) {
+    fn election(&mut self, id: Host, running: &Running, trace: &Trace) {
         let status = running.cluster.status();
         if status.role == "leader" {
             let leader = *self.leaders.entry(status.term).or_insert_with(|| {
@@ -121,7 +121,7 @@ impl Invariants {
     }
 
     /// Purged ≤ checkpoint ≤ applied ≤ last in the log, where there is one.
-    fn log_order(&self, id: Place, running: &Running, trace: &Trace) {
+    fn log_order(&self, id: Host, running: &Running, trace: &Trace) {
         let state = running.log.state();
         let checkpoint = running.store.checkpoint_state().applied;
         let applied = running.store.applied_state().applied;
@@ -136,12 +136,12 @@ impl Invariants {
     }
 
     /// A new leader's log has all that was committed before its term.
-    fn leader_completeness(&mut self, id: Place, term: u64, running: &Running, trace: &Trace) {
-        let looked = self.nodes.entry(id).or_default();
-        if looked.led == term {
+    fn leader_completeness(&mut self, id: Host, term: u64, running: &Running, trace: &Trace) {
+        let observed = self.nodes.entry(id).or_default();
+        if observed.led == term {
             return;
         }
-        looked.led = term;
+        observed.led = term;
         let state = running.log.state();
         let newest = self.committed.iter().rev().find(|(_, (of, _))| *of < term);
         let Some((&index, _)) = newest else { return };
@@ -152,14 +152,14 @@ impl Invariants {
     }
 
     /// Checks that all nodes agree on committed entries.
-    fn log_matching(&mut self, id: Place, running: &Running, trace: &Trace) {
+    fn log_matching(&mut self, id: Host, running: &Running, trace: &Trace) {
         let Some(applied) = running.store.applied_state().applied else { return };
         let applied = applied.index;
-        let looked = self.nodes.entry(id).or_default();
-        if looked.compared > applied {
+        let observed = self.nodes.entry(id).or_default();
+        if observed.compared > applied {
             return;
         }
-        let Ok(entries) = running.log.read(looked.compared, applied + 1, READ_BYTES) else {
+        let Ok(entries) = running.log.read(observed.compared, applied + 1, READ_BYTES) else {
             return;
         };
         for entry in entries {
@@ -170,15 +170,15 @@ impl Invariants {
                 let what = format!("node {id} applied another entry {index} than others");
                 trace.violate("log matching", what);
             }
-            looked.compared = index + 1;
+            observed.compared = index + 1;
         }
-        if running.log.state().purged.is_some_and(|purged| purged.index >= looked.compared) {
-            looked.compared = applied + 1;
+        if running.log.state().purged.is_some_and(|purged| purged.index >= observed.compared) {
+            observed.compared = applied + 1;
         }
     }
 }
 
-fn bounds(id: Place, running: &Running, dirty_bytes: usize, trace: &Trace) {
+fn bounds(id: Host, running: &Running, dirty_bytes: usize, trace: &Trace) {
     let dirty = running.store.tier_stats().dirty_bytes;
     if dirty > dirty_bytes + MAX_ENTRY_BYTES {
         trace.violate("bounds", format!("node {id} has {dirty} dirty bytes"));

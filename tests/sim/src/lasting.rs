@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::client::IdleDevice;
 use crate::epilogue::{STEP_MS, send, user};
 use crate::finale::SERVE_MS;
-use crate::net::Place;
+use crate::net::Host;
 use crate::plan::HUNG;
 use crate::world::World;
 
@@ -122,10 +122,10 @@ pub(crate) fn run(world: &mut World, kind: Kind) -> anyhow::Result<()> {
 }
 
 /// Begins the fault; returns the nodes that it takes out of the majority.
-fn begin(world: &mut World, kind: Kind) -> anyhow::Result<Vec<Place>> {
+fn begin(world: &mut World, kind: Kind) -> anyhow::Result<Vec<Host>> {
     let leader = world.common_leader().context("there is no leader")?;
     let (all, mut voters) = (world.able_nodes(), world.voters());
-    let others = |of: &[Place]| of.iter().copied().filter(|id| *id != leader).collect::<Vec<_>>();
+    let others = |of: &[Host]| of.iter().copied().filter(|id| *id != leader).collect::<Vec<_>>();
     let faulty = match kind {
         Kind::Follower => vec![others(&voters)[0]],
         Kind::Leader => vec![leader],
@@ -167,7 +167,7 @@ fn begin(world: &mut World, kind: Kind) -> anyhow::Result<Vec<Place>> {
 }
 
 /// Sends messages through the majority, and waits for each at every device. Returns how long the slowest send took.
-fn deliver(world: &mut World, majority: &[Place], devices: &[IdleDevice]) -> anyhow::Result<u64> {
+fn deliver(world: &mut World, majority: &[Host], devices: &[IdleDevice]) -> anyhow::Result<u64> {
     let slowness = world.plan.slowness;
     let end_ms = world.now_ms + slowness.scale(SEND_FOR_MS);
     let (mut sent, mut longest_ms) = (0, 0);

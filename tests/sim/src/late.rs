@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::net::Place;
+use crate::net::Host;
 
 /// A fault for the response to a node's next request that contains a given text.
 pub(crate) struct Late {
     /// The node.
-    pub(crate) from: Place,
+    pub(crate) from: Host,
     /// The text.
     pub(crate) naming: String,
     /// How long the response is held.
@@ -36,7 +36,7 @@ impl NextLate {
     }
 
     /// Takes it if this is its request.
-    pub(crate) fn take(&self, from: Place, request: &[u8]) -> Option<Late> {
+    pub(crate) fn take(&self, from: Host, request: &[u8]) -> Option<Late> {
         let has = |text: &str| request.windows(text.len()).any(|part| part == text.as_bytes());
         self.0.lock().take_if(|late| late.from == from && has(&late.naming))
     }

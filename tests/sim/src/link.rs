@@ -11,7 +11,7 @@ use roost_cluster::{Link, LinkConnection, NodeId, PeerServer, TransportError};
 use roost_storage::codec;
 use tokio::sync::mpsc;
 
-use crate::net::{Envelope, Net, What};
+use crate::net::{Envelope, Net, Payload};
 use crate::random::Random;
 
 /// One node's end.
@@ -45,7 +45,7 @@ impl Link for SimLink {
         _address: &str,
     ) -> Result<Arc<dyn LinkConnection>, String> {
         let (net, own, conn) = (self.net.clone(), self.own, self.net.number());
-        let answer = net.call(own, target, conn, |call| What::Connect { call, conn });
+        let answer = net.call(own, target, conn, |call| Payload::Connect { call, conn });
         match answer.await {
             Ok(Some(_)) => {}
             _ => return Err("refused".to_owned()),
@@ -62,15 +62,15 @@ impl Link for SimLink {
         let connections: Arc<Mutex<BTreeMap<u64, bool>>> = Arc::default();
         while let Some(Envelope { from, what, .. }) = inbox.recv().await {
             match what {
-                What::Connect { call, conn } => {
+                Payload::Connect { call, conn } => {
                     connections.lock().insert(conn, false);
                     let bytes = Some(Bytes::new());
-                    self.net.send(self.own, from, What::Reply { call, bytes });
+                    self.net.send(self.own, from, Payload::Reply { call, bytes });
                 }
-                What::Close { conn } => {
+                Payload::Close { conn } => {
                     connections.lock().remove(&conn);
                 }
-                What::Request { call, conn, bytes } => {
+                Payload::Request { call, conn, bytes } => {
                     let (net, own, server) = (self.net.clone(), self.own, server.clone());
                     let connections = connections.clone();
                     tokio::spawn(async move {
@@ -87,7 +87,7 @@ impl Link for SimLink {
                             tokio::time::sleep(late.delay).await;
                             answer = answer.filter(|_| !late.is_lost);
                         }
-                        net.send(own, from, What::Reply { call, bytes: answer });
+                        net.send(own, from, Payload::Reply { call, bytes: answer });
                     });
                 }
                 _ => {}
@@ -137,8 +137,11 @@ impl LinkConnection for SimConnection {
             return Err(lost());
         }
         let (conn, bytes) = (self.conn, Bytes::from(request.concat()));
-        let answer =
-            self.net.call(self.own, self.target, conn, |call| What::Request { call, conn, bytes });
+        let answer = self.net.call(self.own, self.target, conn, |call| Payload::Request {
+            call,
+            conn,
+            bytes,
+        });
         match answer.await {
             Ok(Some(bytes)) => Ok(bytes),
             _ => {
@@ -155,7 +158,7 @@ impl LinkConnection for SimConnection {
     fn close(&self) {
         if !self.closed.swap(true, Ordering::Relaxed) {
             self.net.reset(self.conn);
-            self.net.send(self.own, self.target, What::Close { conn: self.conn });
+            self.net.send(self.own, self.target, Payload::Close { conn: self.conn });
         }
     }
 }

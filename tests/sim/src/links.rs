@@ -6,27 +6,27 @@
 
 use std::collections::BTreeSet;
 
-use crate::net::Place;
+use crate::net::Host;
 use crate::random::Random;
 use crate::world::World;
 
 /// The cut links and the unaffected majority.
 #[derive(Debug)]
 pub(crate) struct Cut {
-    /// A majority of the nodes, which all hear each other.
-    pub(crate) majority: Vec<Place>,
+    /// A fully connected majority.
+    pub(crate) majority: Vec<Host>,
     /// The cut links, in both directions.
-    pub(crate) directions: BTreeSet<(Place, Place)>,
+    pub(crate) directions: BTreeSet<(Host, Host)>,
 }
 
 /// Draws links to cut in a world that has enough nodes for it, and a leader.
 pub(crate) fn draw(world: &World, random: &mut Random) -> Option<Cut> {
-    let leads = |node: &Place| {
+    let leads = |node: &Host| {
         world.running(*node).is_some_and(|running| running.cluster.status().role == "leader")
     };
     let mut nodes = world.able_nodes();
     let leader = nodes.iter().copied().find(leads)?;
-    let votes = |node: &Place| !world.roster.replicas.contains(node);
+    let votes = |node: &Host| !world.roster.replicas.contains(node);
     nodes.retain(|node| *node != leader && votes(node));
     random.shuffle(&mut nodes);
     let majority = world.members().into_iter().filter(votes).count() / 2 + 1;

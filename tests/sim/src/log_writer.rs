@@ -22,9 +22,9 @@ pub(crate) async fn sync_log(
         while sync_ms.load(Ordering::Relaxed) == crate::plan::HUNG {
             sleep(Duration::from_millis(20)).await;
         }
-        let most = sync_ms.load(Ordering::Relaxed);
-        if lasting_ms + most > 0 {
-            sleep(Duration::from_millis(lasting_ms + random.within(0, most))).await;
+        let max = sync_ms.load(Ordering::Relaxed);
+        if lasting_ms + max > 0 {
+            sleep(Duration::from_millis(lasting_ms + random.within(0, max))).await;
         }
         driver.write_waiting();
     }

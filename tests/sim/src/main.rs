@@ -1,21 +1,17 @@
-//! A whole Roost cluster on one thread, from one seed.
+//! Deterministic simulation of a Roost cluster, on one thread and from one seed.
 //!
-//! Nodes run as they are: sessions, forwarding, openraft, log and store. What is simulated is below
-//! and around them: the disks ([`node`], over the storage crate's disk that knows what was synced),
-//! the clocks, the network ([`net`], [`link`], [`sessions`]) and the clients ([`client`]). Each node
-//! has a tokio runtime of its own with virtual time, and all take turns on one thread in an order
-//! that the seed decides. Random numbers, `select!` and hash maps get theirs from the seed too, since
-//! the process's source of randomness is replaced before anything else runs; so a seed needs a
-//! process of its own, and gives the same trace, byte for byte.
+//! Sessions, forwarding, openraft, the log and the store are real. Disks ([`node`]), clocks, the network ([`net`],
+//! [`link`], [`sessions`]) and clients ([`client`]) are simulated. Each node has its own tokio runtime with virtual
+//! time, scheduled in seeded order. The process's source of randomness is replaced at startup, which also seeds
+//! `select!` and hash maps. So each seed needs its own process, and always gives the same trace.
 //!
-//! A run: a [`mod@plan`] is drawn, faults come and go ([`world`]) while clients and a backend work
-//! ([`workload`]), [`invariants`] are looked at after each turn and a [`mod@reference`] store follows the
-//! log; then faults end, every node must serve and agree, everything is read ([`finale`]), and the
-//! history that clients recorded ([`record`]) goes through the checker. Some seeds go on to an [`epilogue`].
+//! A run generates a [`mod@plan`] and injects its faults ([`world`]) under a [`workload`]. [`invariants`] are checked
+//! after each turn, and a [`mod@reference`] store follows the log. After the faults, all nodes must serve and agree
+//! ([`finale`]), and the clients' history ([`record`]) is checked. Some seeds add an [`epilogue`].
 //!
-//! A seed that fails is run again in smaller forms ([`shrink`]), to show what its failure needs.
+//! [`shrink`] minimizes a failing seed.
 //!
-//! Left to others: QUIC, WebSocket, sled and the operating system, which real processes test.
+//! QUIC, WebSocket, sled and the operating system are covered by the process tests instead.
 
 mod random;
 mod trace;

@@ -1,4 +1,4 @@
-//! Many seeds, each in a process of its own.
+//! Runs many seeds, each in its own process.
 
 use std::collections::VecDeque;
 use std::io::Read as _;
@@ -30,14 +30,14 @@ pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Resu
             begun += 1;
         }
         let Some((seed, child)) = running.pop_front() else { break };
-        let (well, said) = wait(child)?;
-        simulated_s += simulated(&said);
+        let (well, output) = wait(child)?;
+        simulated_s += simulated(&output);
         if well {
             passed += 1;
-            coverage::strike_off(&mut left_out, &said);
+            coverage::strike_off(&mut left_out, &output);
         } else {
             failed.push(seed);
-            say(&said);
+            say(&output);
             say(&format!("replay it with: {}", whole.command(seed)));
         }
         if (passed + failed.len() as u64).is_multiple_of(100) {
@@ -73,16 +73,16 @@ pub(crate) fn start(arguments: &[String]) -> anyhow::Result<Child> {
 }
 
 pub(crate) fn wait(mut child: Child) -> anyhow::Result<(bool, String)> {
-    let mut said = String::new();
+    let mut output = String::new();
     if let Some(stdout) = &mut child.stdout {
-        stdout.read_to_string(&mut said)?;
+        stdout.read_to_string(&mut output)?;
     }
     let status = child.wait()?;
-    Ok((status.success(), said))
+    Ok((status.success(), output))
 }
 
 /// The simulated seconds that a run says it took.
-fn simulated(said: &str) -> f64 {
-    let before = said.split(" s simulated").next().unwrap_or_default();
+fn simulated(output: &str) -> f64 {
+    let before = output.split(" s simulated").next().unwrap_or_default();
     before.rsplit(' ').next().and_then(|number| number.parse().ok()).unwrap_or_default()
 }

@@ -15,22 +15,22 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
 use crate::late::NextLate;
-use crate::plan::Weather;
+use crate::plan::NetworkConditions;
 use crate::random::Random;
 use crate::trace::Trace;
 
 /// A node's number; 0 stands for all clients.
-pub(crate) type Place = u64;
+pub(crate) type Host = u64;
 /// Silence after which a peer connection is given up, in milliseconds (the transport's `IDLE_TIMEOUT`).
 const IDLE_MS: u64 = 5_000;
 /// Poll interval while a client's socket is full.
-const SLOW_LOOK: Duration = Duration::from_millis(50);
+const FULL_SOCKET_POLL: Duration = Duration::from_millis(50);
 /// The clients' address.
-pub(crate) const CLIENTS: Place = 0;
+pub(crate) const CLIENTS: Host = 0;
 
 /// A network message's payload.
 #[derive(Debug, Clone)]
-pub(crate) enum What {
+pub(crate) enum Payload {
     /// A node wants a connection to a peer.
     Connect { call: u64, conn: u64 },
     /// A request on a peer connection.
@@ -49,7 +49,7 @@ pub(crate) enum What {
     ToClient { conn: u64, bytes: Option<Bytes> },
 }
 
-impl What {
+impl Payload {
     /// The client connection that it belongs to, and whether it goes to the node.
     fn stream(&self) -> Option<(u64, bool)> {
         match self {
@@ -66,16 +66,16 @@ impl What {
 #[derive(Debug, Clone)]
 pub(crate) struct Envelope {
     /// The sender.
-    pub(crate) from: Place,
+    pub(crate) from: Host,
     /// The recipient.
-    pub(crate) to: Place,
+    pub(crate) to: Host,
     /// The payload.
-    pub(crate) what: What,
+    pub(crate) what: Payload,
 }
 
 struct Call {
-    caller: Place,
-    target: Place,
+    caller: Host,
+    target: Host,
     conn: u64,
     reply: oneshot::Sender<Option<Bytes>>,
 }
@@ -84,18 +84,18 @@ struct State {
     now_ms: u64,
     next: u64,
     random: Random,
-    weather: Weather,
-    calm: bool,
+    conditions: NetworkConditions,
+    is_fault_free: bool,
     /// Added to every round trip between nodes, in milliseconds.
     round_trip_ms: u64,
-    under_way: BTreeMap<(u64, u64), Envelope>,
+    in_flight: BTreeMap<(u64, u64), Envelope>,
     held: Vec<Envelope>,
-    cut: BTreeSet<(Place, Place)>,
+    cut: BTreeSet<(Host, Host)>,
     /// Directions in which no peer's call arrives, as behind a firewall. Responses do.
-    blocked: BTreeSet<(Place, Place)>,
-    inboxes: BTreeMap<Place, mpsc::UnboundedSender<Envelope>>,
+    blocked: BTreeSet<(Host, Host)>,
+    inboxes: BTreeMap<Host, mpsc::UnboundedSender<Envelope>>,
     calls: BTreeMap<u64, Call>,
-    peer_connections: BTreeMap<u64, (Place, Arc<AtomicBool>)>,
+    peer_connections: BTreeMap<u64, (Host, Arc<AtomicBool>)>,
     clients: BTreeMap<u64, mpsc::UnboundedSender<Option<Bytes>>>,
     /// When a client connection's newest frame arrives, by direction.
     fifo: BTreeMap<(u64, bool), u64>,
@@ -105,7 +105,7 @@ struct State {
     torn: BTreeSet<(u64, bool)>,
     /// Client connections that nobody reads from.
     slow: BTreeSet<u64>,
-    doors: BTreeMap<Place, mpsc::UnboundedSender<Envelope>>,
+    listeners: BTreeMap<Host, mpsc::UnboundedSender<Envelope>>,
     delivered: u64,
 }
 
@@ -120,15 +120,15 @@ pub(crate) struct Net {
 
 impl Net {
     /// Creates a network with the given conditions.
-    pub(crate) fn new(random: Random, weather: Weather, trace: Trace) -> Self {
+    pub(crate) fn new(random: Random, conditions: NetworkConditions, trace: Trace) -> Self {
         let state = State {
             now_ms: 0,
             next: 1,
             random,
-            weather,
-            calm: true,
+            conditions,
+            is_fault_free: true,
             round_trip_ms: 0,
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             held: Vec::new(),
             cut: BTreeSet::new(),
             blocked: BTreeSet::new(),
@@ -140,15 +140,15 @@ impl Net {
             mute: BTreeSet::new(),
             torn: BTreeSet::new(),
             slow: BTreeSet::new(),
-            doors: BTreeMap::new(),
+            listeners: BTreeMap::new(),
             delivered: 0,
         };
         Self { state: Arc::new(Mutex::new(state)), trace, late: NextLate::default() }
     }
 
     /// Disables or enables random network faults.
-    pub(crate) fn set_calm(&self, calm: bool) {
-        self.state.lock().calm = calm;
+    pub(crate) fn set_fault_free(&self, calm: bool) {
+        self.state.lock().is_fault_free = calm;
     }
 
     /// Adds `round_trip_ms` to every round trip between nodes.
@@ -159,8 +159,8 @@ impl Net {
     /// Whether messages may be lost or far later than usual just now.
     pub(crate) fn is_unreliable(&self) -> bool {
         let state = self.state.lock();
-        let has_weather = state.weather.late_permille + state.weather.lost_permille > 0;
-        !state.cut.is_empty() || !state.calm && has_weather || self.late.is_set()
+        let has_weather = state.conditions.late_permille + state.conditions.lost_permille > 0;
+        !state.cut.is_empty() || !state.is_fault_free && has_weather || self.late.is_set()
     }
 
     /// Messages delivered so far.
@@ -176,7 +176,7 @@ impl Net {
     }
 
     /// Cuts these directions and heals all others.
-    pub(crate) fn cut(&self, directions: BTreeSet<(Place, Place)>) {
+    pub(crate) fn cut(&self, directions: BTreeSet<(Host, Host)>) {
         let mut state = self.state.lock();
         state.cut = directions;
         for envelope in std::mem::take(&mut state.held) {
@@ -189,25 +189,25 @@ impl Net {
     }
 
     /// Blocks calls in these directions, and in no others.
-    pub(crate) fn block_calls(&self, directions: BTreeSet<(Place, Place)>) {
+    pub(crate) fn block_calls(&self, directions: BTreeSet<(Host, Host)>) {
         self.state.lock().blocked = directions;
     }
 
-    /// Where a node's messages go from now on.
-    pub(crate) fn listen(&self, place: Place) -> mpsc::UnboundedReceiver<Envelope> {
+    /// Replaces a node's inbox.
+    pub(crate) fn listen(&self, host: Host) -> mpsc::UnboundedReceiver<Envelope> {
         let (inbox, messages) = mpsc::unbounded_channel();
-        self.state.lock().inboxes.insert(place, inbox);
+        self.state.lock().inboxes.insert(host, inbox);
         messages
     }
 
-    /// Where its clients' messages go.
-    pub(crate) fn listen_clients(&self, place: Place) -> mpsc::UnboundedReceiver<Envelope> {
+    /// A node's inbox for client messages.
+    pub(crate) fn listen_clients(&self, host: Host) -> mpsc::UnboundedReceiver<Envelope> {
         let (inbox, messages) = mpsc::unbounded_channel();
-        self.state.lock().doors.insert(place, inbox);
+        self.state.lock().listeners.insert(host, inbox);
         messages
     }
 
-    /// From now on a client reads nothing of its connection, until it is told otherwise.
+    /// Pauses or resumes a client's reading.
     pub(crate) fn set_slow(&self, conn: u64, slow: bool) {
         let mut state = self.state.lock();
         if slow {
@@ -224,46 +224,46 @@ impl Net {
             if !slow {
                 return;
             }
-            sleep(SLOW_LOOK).await;
+            sleep(FULL_SOCKET_POLL).await;
         }
     }
 
     /// Removes a crashed node and its pending calls. Its callers find out by timeout.
-    pub(crate) fn forget(&self, place: Place) {
+    pub(crate) fn forget(&self, host: Host) {
         let mut state = self.state.lock();
-        for (call, caller) in state.calls_to(place) {
+        for (call, caller) in state.calls_to(host) {
             let noticed = state.now_ms + IDLE_MS + state.random.within(0, 500);
-            let what = What::Reply { call, bytes: None };
+            let what = Payload::Reply { call, bytes: None };
             state.put(noticed, Envelope { from: caller, to: caller, what });
         }
-        state.inboxes.remove(&place);
-        state.doors.remove(&place);
-        state.calls.retain(|_, call| call.caller != place);
-        state.peer_connections.retain(|_, (caller, _)| *caller != place);
+        state.inboxes.remove(&host);
+        state.listeners.remove(&host);
+        state.calls.retain(|_, call| call.caller != host);
+        state.peer_connections.retain(|_, (caller, _)| *caller != host);
     }
 
     /// Closes a node's peer connections, which fails the pending calls to it.
-    pub(crate) fn leave(&self, place: Place) {
+    pub(crate) fn leave(&self, host: Host) {
         let mut state = self.state.lock();
-        state.inboxes.remove(&place);
-        for (call, caller) in state.calls_to(place) {
-            let what = What::Reply { call, bytes: None };
-            state.send(Envelope { from: place, to: caller, what });
+        state.inboxes.remove(&host);
+        for (call, caller) in state.calls_to(host) {
+            let what = Payload::Reply { call, bytes: None };
+            state.send(Envelope { from: host, to: caller, what });
         }
     }
 
     /// Sends.
-    pub(crate) fn send(&self, from: Place, to: Place, what: What) {
+    pub(crate) fn send(&self, from: Host, to: Host, what: Payload) {
         self.state.lock().send(Envelope { from, to, what });
     }
 
-    /// Sends something that is answered.
+    /// Sends a request that expects a response.
     pub(crate) fn call(
         &self,
-        from: Place,
-        to: Place,
+        from: Host,
+        to: Host,
         conn: u64,
-        what: impl FnOnce(u64) -> What,
+        what: impl FnOnce(u64) -> Payload,
     ) -> oneshot::Receiver<Option<Bytes>> {
         let (reply, answer) = oneshot::channel();
         let mut state = self.state.lock();
@@ -275,11 +275,11 @@ impl Net {
     }
 
     /// Registers a peer connection, so that the other side can close it.
-    pub(crate) fn watch(&self, conn: u64, caller: Place, closed: Arc<AtomicBool>) {
+    pub(crate) fn watch(&self, conn: u64, caller: Host, closed: Arc<AtomicBool>) {
         self.state.lock().peer_connections.insert(conn, (caller, closed));
     }
 
-    /// A node ends a peer connection: what waits on it gets no answer any more.
+    /// Resets a peer connection. Its pending calls get no response.
     pub(crate) fn reset(&self, conn: u64) {
         let mut state = self.state.lock();
         let waiting = state.calls.iter().filter(|(_, call)| call.conn == conn);
@@ -291,16 +291,16 @@ impl Net {
         }
     }
 
-    /// A client's way to a node: what comes back, `None` at the end.
+    /// Opens a client connection. Its receiver yields `None` on close.
     pub(crate) fn open(
         &self,
-        node: Place,
+        node: Host,
         encoding: Encoding,
     ) -> (u64, mpsc::UnboundedReceiver<Option<Bytes>>) {
         let conn = self.number();
         let (to_client, frames) = mpsc::unbounded_channel();
         self.state.lock().clients.insert(conn, to_client);
-        self.send(CLIENTS, node, What::Open { conn, encoding });
+        self.send(CLIENTS, node, Payload::Open { conn, encoding });
         (conn, frames)
     }
 
@@ -313,13 +313,14 @@ impl Net {
     pub(crate) fn deliver(&self, now_ms: u64) {
         let mut state = self.state.lock();
         state.now_ms = now_ms;
-        while let Some(entry) = state.under_way.first_entry() {
+        while let Some(entry) = state.in_flight.first_entry() {
             if entry.key().0 > now_ms {
                 break;
             }
             let envelope = entry.remove();
             let direction = (envelope.from, envelope.to);
-            let is_call = matches!(envelope.what, What::Connect { .. } | What::Request { .. });
+            let is_call =
+                matches!(envelope.what, Payload::Connect { .. } | Payload::Request { .. });
             if state.cut.contains(&direction) || is_call && state.blocked.contains(&direction) {
                 state.lose(&envelope);
                 continue;
@@ -335,14 +336,14 @@ impl Net {
 
     fn note(&self, envelope: &Envelope) {
         let (kind, number, bytes): (u8, u64, &[u8]) = match &envelope.what {
-            What::Connect { conn, .. } => (1, *conn, &[]),
-            What::Request { call, bytes, .. } => (2, *call, bytes),
-            What::Reply { call, bytes } => (3, *call, bytes.as_deref().unwrap_or_default()),
-            What::Close { conn } => (4, *conn, &[]),
-            What::Open { conn, .. } => (5, *conn, &[]),
-            What::FromClient { conn, bytes } => (6, *conn, bytes),
-            What::Gone { conn } => (7, *conn, &[]),
-            What::ToClient { conn, bytes } => (8, *conn, bytes.as_deref().unwrap_or_default()),
+            Payload::Connect { conn, .. } => (1, *conn, &[]),
+            Payload::Request { call, bytes, .. } => (2, *call, bytes),
+            Payload::Reply { call, bytes } => (3, *call, bytes.as_deref().unwrap_or_default()),
+            Payload::Close { conn } => (4, *conn, &[]),
+            Payload::Open { conn, .. } => (5, *conn, &[]),
+            Payload::FromClient { conn, bytes } => (6, *conn, bytes),
+            Payload::Gone { conn } => (7, *conn, &[]),
+            Payload::ToClient { conn, bytes } => (8, *conn, bytes.as_deref().unwrap_or_default()),
         };
         self.trace.mix(&[kind, envelope.from as u8, envelope.to as u8]);
         self.trace.mix(&number.to_be_bytes());
@@ -352,8 +353,8 @@ impl Net {
 
 impl State {
     /// A node's unanswered calls, with their callers.
-    fn calls_to(&self, place: Place) -> Vec<(u64, Place)> {
-        let calls = self.calls.iter().filter(|(_, call)| call.target == place);
+    fn calls_to(&self, host: Host) -> Vec<(u64, Host)> {
+        let calls = self.calls.iter().filter(|(_, call)| call.target == host);
         calls.map(|(number, call)| (*number, call.caller)).collect()
     }
 
@@ -373,14 +374,16 @@ impl State {
                 at = at.max(*newest);
                 *newest = at;
             }
-            None if !self.calm && self.random.next() % 1_000 < self.weather.lost_permille => {
+            None if !self.is_fault_free
+                && self.random.next() % 1_000 < self.conditions.lost_permille =>
+            {
                 return self.lose(&envelope);
             }
             None => at += self.round_trip_ms / 2,
         }
-        let doubled = matches!(envelope.what, What::Request { .. })
-            && !self.calm
-            && self.random.next() % 1_000 < self.weather.doubled_permille;
+        let doubled = matches!(envelope.what, Payload::Request { .. })
+            && !self.is_fault_free
+            && self.random.next() % 1_000 < self.conditions.doubled_permille;
         if doubled {
             let late = self.now_ms + self.delay() + self.random.within(0, 400);
             self.put(late, envelope.clone());
@@ -398,59 +401,59 @@ impl State {
             self.held.push(envelope.clone());
         }
         match envelope.what {
-            What::Open { conn, .. }
-            | What::FromClient { conn, .. }
-            | What::Gone { conn }
-            | What::ToClient { conn, .. } => {
+            Payload::Open { conn, .. }
+            | Payload::FromClient { conn, .. }
+            | Payload::Gone { conn }
+            | Payload::ToClient { conn, .. } => {
                 self.torn.extend(stream);
                 if self.mute.insert(conn) && self.random.percent(50) {
-                    let what = What::ToClient { conn, bytes: None };
+                    let what = Payload::ToClient { conn, bytes: None };
                     self.put(noticed, Envelope { from: CLIENTS, to: CLIENTS, what });
                 }
             }
-            What::Request { call, .. } => {
-                let what = What::Reply { call, bytes: None };
+            Payload::Request { call, .. } => {
+                let what = Payload::Reply { call, bytes: None };
                 self.put(noticed, Envelope { from: envelope.from, to: envelope.from, what });
             }
-            What::Reply { call, .. } => {
-                let what = What::Reply { call, bytes: None };
+            Payload::Reply { call, .. } => {
+                let what = Payload::Reply { call, bytes: None };
                 self.put(noticed, Envelope { from: envelope.to, to: envelope.to, what });
             }
-            What::Connect { .. } | What::Close { .. } => {}
+            Payload::Connect { .. } | Payload::Close { .. } => {}
         }
     }
 
     fn put(&mut self, at: u64, envelope: Envelope) {
         self.next += 1;
         let key = (at, self.next);
-        self.under_way.insert(key, envelope);
+        self.in_flight.insert(key, envelope);
     }
 
     fn delay(&mut self) -> u64 {
-        let (low, high) = self.weather.delay_ms;
-        if self.calm {
+        let (low, high) = self.conditions.delay_ms;
+        if self.is_fault_free {
             return low.min(1);
         }
-        let late = self.random.next() % 1_000 < self.weather.late_permille;
+        let late = self.random.next() % 1_000 < self.conditions.late_permille;
         self.random.within(low, high) + if late { self.random.within(20, 900) } else { 0 }
     }
 
     fn hand_over(&mut self, envelope: Envelope) {
         match envelope.what {
-            What::Reply { call, bytes } => {
+            Payload::Reply { call, bytes } => {
                 if let Some(call) =
                     self.calls.remove(&call).filter(|call| call.caller == envelope.to)
                 {
                     let _ = call.reply.send(bytes);
                 }
             }
-            What::Close { conn } => {
+            Payload::Close { conn } => {
                 if let Some((_, closed)) = self.peer_connections.remove(&conn) {
                     closed.store(true, Ordering::Relaxed);
                 }
                 self.bring(envelope);
             }
-            What::ToClient { conn, bytes } => {
+            Payload::ToClient { conn, bytes } => {
                 let ended = bytes.is_none();
                 let taken =
                     self.clients.get(&conn).is_some_and(|client| client.send(bytes).is_ok());
@@ -458,8 +461,8 @@ impl State {
                     self.clients.remove(&conn);
                 }
             }
-            What::Open { .. } | What::FromClient { .. } | What::Gone { .. } => {
-                if let Some(door) = self.doors.get(&envelope.to) {
+            Payload::Open { .. } | Payload::FromClient { .. } | Payload::Gone { .. } => {
+                if let Some(door) = self.listeners.get(&envelope.to) {
                     let _ = door.send(envelope);
                 }
             }
@@ -468,7 +471,7 @@ impl State {
     }
 
     fn bring(&mut self, envelope: Envelope) {
-        // A node that is down hears nothing.
+        // A node that is down receives nothing.
         match self.inboxes.get(&envelope.to) {
             Some(inbox) => {
                 let _ = inbox.send(envelope);

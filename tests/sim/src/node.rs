@@ -1,7 +1,7 @@
-//! One node: a runtime of its own, a disk that outlives it, and a clock that may be wrong.
+//! A simulated node, with its own runtime, a persistent disk and a skewed clock.
 //!
-//! A node's runtime has its own virtual time and is given turns. To pause the node is to give it
-//! none; to kill it is to drop the runtime, with every task where it stands.
+//! The runtime has virtual time and runs in turns. A paused node gets no turns. Killing a node drops its runtime with
+//! all tasks.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -29,7 +29,7 @@ use crate::bucket::SimBucket;
 use crate::feed;
 use crate::link::SimLink;
 use crate::log_writer::sync_log;
-use crate::net::{Net, Place};
+use crate::net::{Host, Net};
 use crate::plan::{Plan, Since};
 use crate::random::Random;
 use crate::roster::{DiskCopy, Outcome};
@@ -44,11 +44,11 @@ pub(crate) const LOG_FOLDER: &str = "log";
 /// The cold tier's.
 pub(crate) const STATE_FOLDER: &str = "state";
 
-/// How often nodes look for expired messages: a run lasts no ten minutes.
-const EXPIRE_EVERY: Duration = Duration::from_secs(3);
+/// The expiry scan interval, shortened because runs last less than ten minutes.
+const EXPIRE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The environment shared by all nodes.
-pub(crate) struct Surroundings {
+pub(crate) struct Environment {
     /// The key that tokens are signed with.
     pub(crate) keys: TokenKeys,
     /// The webhook receiver.
@@ -60,7 +60,6 @@ pub(crate) struct Surroundings {
 
 /// A node that runs.
 pub(crate) struct Running {
-    /// Where its tasks run.
     pub(crate) runtime: Runtime,
     /// Its part of the cluster.
     pub(crate) cluster: Cluster,
@@ -73,13 +72,13 @@ pub(crate) struct Running {
     stopping: Option<Stopping>,
 }
 
-/// A node that was told to stop.
+/// A graceful shutdown in progress.
 struct Stopping {
     /// Whether it has.
     done: Arc<AtomicBool>,
     /// Time in which it could, so without pauses, in milliseconds.
     took_ms: u64,
-    /// Whether it led when it was told.
+    /// Whether it was the leader when the shutdown began.
     led: bool,
 }
 
@@ -122,7 +121,7 @@ pub(crate) enum Part {
 /// A node, whether it runs or not.
 pub(crate) struct Node {
     /// Its number.
-    pub(crate) id: Place,
+    pub(crate) id: Host,
     /// Its membership state.
     pub(crate) part: Part,
     /// While it runs.
@@ -160,7 +159,7 @@ pub(crate) struct Node {
 
 impl Node {
     /// A node on an empty disk.
-    pub(crate) fn new(id: Place, plan: &Plan, random: &Random) -> Self {
+    pub(crate) fn new(id: Host, plan: &Plan, random: &Random) -> Self {
         let is_first = id <= plan.nodes;
         Self {
             id,
@@ -195,13 +194,13 @@ impl Node {
         !self.lost && self.part != Part::Waits
     }
 
-    /// Whether it was told that it was removed, and that is so, or will be.
+    /// Whether it received a removal notice that is, or will become, true.
     pub(crate) fn is_removed(&self) -> bool {
-        let told = self.running.as_ref().is_some_and(|it| it.cluster.removed().is_some());
-        told && matches!(self.part, Part::Leaves | Part::Left)
+        let reported = self.running.as_ref().is_some_and(|it| it.cluster.removed().is_some());
+        reported && matches!(self.part, Part::Leaves | Part::Left)
     }
 
-    /// How long its syncs take at most from now on.
+    /// Sets the maximum sync latency.
     pub(crate) fn set_sync_ms(&self, sync_ms: u64) {
         self.sync_ms.store(sync_ms, Ordering::Relaxed);
     }
@@ -223,7 +222,7 @@ impl Node {
         &mut self,
         plan: &Plan,
         net: &Net,
-        around: &Surroundings,
+        around: &Environment,
         now_ms: u64,
     ) -> Result<(), String> {
         self.start_at = None;
@@ -256,7 +255,7 @@ impl Node {
         &mut self,
         plan: &Plan,
         net: &Net,
-        around: &Surroundings,
+        around: &Environment,
     ) -> Result<(Cluster, Arc<Store>, Arc<Log>, LocalEdge), String> {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let fault = |fault: roost_storage::Fault| fault.to_string();
@@ -295,7 +294,7 @@ impl Node {
         .map_err(|error| error.to_string())?;
         cluster.use_object_store(Arc::new(around.bucket.clone()));
         if plan.has_feed {
-            tokio::spawn(feed::want(cluster.clone(), store.clone()));
+            tokio::spawn(feed::enable(cluster.clone(), store.clone()));
         }
         let auth = Auth::load(&around.keys, &[] as &[&Path], &[] as &[&Path])
             .map_err(|error| error.to_string())?;
@@ -332,7 +331,7 @@ impl Node {
                 avoid_leading: plan.slowness.avoids_leading == Some(self.id),
                 ..ReplicaOptions::new(self.id)
             },
-            expire_every: EXPIRE_EVERY,
+            expire_every: EXPIRE_INTERVAL,
             authority: None,
             measure_room: Some(disks.measure(self.id, self.disk.clone())),
         }
@@ -362,14 +361,14 @@ impl Node {
     }
 
     /// Requests a membership change through this node, if it is running.
-    pub(crate) fn change_nodes(&self, wish: NodeChange, patience_ms: u64) -> Option<Outcome> {
+    pub(crate) fn change_nodes(&self, request: NodeChange, timeout_ms: u64) -> Option<Outcome> {
         let running = self.running.as_ref()?;
         let (cluster, outcome) = (running.cluster.clone(), Outcome::default());
-        let told = outcome.clone();
+        let reported = outcome.clone();
         running.runtime.spawn(async move {
-            let deadline = Instant::now() + Duration::from_millis(patience_ms);
-            let changed = cluster.change_nodes(wish, deadline).await;
-            *told.lock() = Some(changed);
+            let deadline = Instant::now() + Duration::from_millis(timeout_ms);
+            let changed = cluster.change_nodes(request, deadline).await;
+            *reported.lock() = Some(changed);
         });
         Some(outcome)
     }
@@ -382,7 +381,7 @@ impl Node {
     }
 
     /// Requests a graceful shutdown.
-    pub(crate) fn tell_to_stop(&mut self) {
+    pub(crate) fn request_stop(&mut self) {
         let Some(running) = self.running.as_mut().filter(|running| running.stopping.is_none())
         else {
             return;
@@ -410,7 +409,7 @@ impl Node {
         stopping.is_some_and(|stopping| stopping.took_ms > plan.slowness.scale(STOP_MS))
     }
 
-    /// How it stopped, if it was told to and has.
+    /// The outcome of a completed graceful shutdown.
     pub(crate) fn has_stopped(&self) -> Option<&'static str> {
         let running = self.running.as_ref()?;
         let stopping = running.stopping.as_ref().filter(|it| it.done.load(Ordering::Relaxed))?;
@@ -428,22 +427,22 @@ impl Node {
     }
 
     /// Injects a disk fault after `after` more operations, counted from now or from a snapshot's arrival.
-    pub(crate) fn trouble(&mut self, trouble: Trouble, since: Since, after: u64) {
+    pub(crate) fn inject_disk_fault(&mut self, fault: Trouble, since: Since, after: u64) {
         self.excused = true;
         match since {
-            Since::Start => self.disk.trouble_at(self.disk.operations() + after, trouble),
-            Since::Snapshot => self.disk.trouble_with(INCOMING_PREFIX, after, trouble),
+            Since::Start => self.disk.trouble_at(self.disk.operations() + after, fault),
+            Since::Snapshot => self.disk.trouble_with(INCOMING_PREFIX, after, fault),
         }
     }
 
     /// Makes its engine fail after `after` more operations.
-    pub(crate) fn engine_trouble(&mut self, after: u64) {
+    pub(crate) fn inject_engine_fault(&mut self, after: u64) {
         self.excused = true;
         self.engine.fail_after(after);
     }
 
     /// Clears injected disk faults, including a full disk.
-    pub(crate) fn mend_disk(&mut self) {
+    pub(crate) fn clear_disk_faults(&mut self) {
         self.disk.mend();
         self.engine.mend();
     }

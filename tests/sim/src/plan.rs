@@ -11,7 +11,7 @@ use roost_storage::fs::sim::Trouble;
 use roost_storage::store::Thresholds;
 
 use crate::epilogue::Epilogue;
-use crate::net::{CLIENTS, Place};
+use crate::net::{CLIENTS, Host};
 use crate::random::Random;
 use crate::replicas::{REPLICAS, VOTERS};
 use crate::slowness::Slowness;
@@ -20,15 +20,15 @@ use crate::workload::Workload;
 /// The largest clock jump.
 const LONGEST_JUMP_MS: u64 = 2 * 3_600_000;
 /// Calm time at the beginning, in which the cluster forms.
-pub(crate) const CALM_MS: u64 = 2_500;
+pub(crate) const WARMUP_MS: u64 = 2_500;
 
 /// The sync time of a disk that completes nothing until its fault ends.
 pub(crate) const HUNG: u64 = u64::MAX;
 
 /// Network conditions.
 #[derive(Debug, Clone)]
-pub(crate) struct Weather {
-    /// How long a message takes, in milliseconds, at least and mostly at most.
+pub(crate) struct NetworkConditions {
+    /// The minimum and the usual maximum message delay, in milliseconds.
     pub(crate) delay_ms: (u64, u64),
     /// Messages of a thousand that are far later.
     pub(crate) late_permille: u64,
@@ -60,53 +60,52 @@ pub(crate) enum Since {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     /// A new node joins; it may die in the middle, and is started again.
-    Join { node: Place, dies_after_ms: Option<u64> },
+    Join { node: Host, dies_after_ms: Option<u64> },
     /// A new node joins as a replica.
-    JoinReplica { node: Place },
+    JoinReplica { node: Host },
     /// A replica becomes a voter.
-    Promote { node: Place },
+    Promote { node: Host },
     /// A voter becomes a replica.
-    Demote { node: Place },
+    Demote { node: Host },
     /// A node leaves, which may be dead.
-    Leave { node: Place, dead: bool },
+    Leave { node: Host, dead: bool },
     /// A node loses its disk, and is started on an empty one as if nothing had been.
-    Wipe { node: Place },
+    Wipe { node: Host },
     /// A node is killed, its disk is copied, and it runs on until all others have seen that.
-    Copy { node: Place },
+    Copy { node: Host },
     /// A node is started on that copy, until another one notices.
-    Rewind { node: Place },
+    Rewind { node: Host },
 }
 
 /// A fault.
 #[derive(Debug, Clone)]
 pub(crate) enum Kind {
     /// Nodes die; what their disks had not synced is lost, kept or torn.
-    Crash { nodes: Vec<Place>, power: bool },
+    Crash { nodes: Vec<Host>, power: bool },
     /// A node's disk has trouble at one of its next operations.
-    Disk { node: Place, after: u64, trouble: Trouble },
+    Disk { node: Host, after: u64, trouble: Trouble },
     /// A node's engine fails partway through an upcoming operation, and at all later ones, as on a full disk.
-    Engine { node: Place, after: u64 },
+    Engine { node: Host, after: u64 },
     /// A node dies, a bit of its files is flipped, and it is started again.
-    Flip { node: Place, place: Flip },
+    Flip { node: Host, place: Flip },
     /// A node is away until the log was purged behind it; then its disk has trouble while it catches
     /// up.
-    Away { node: Place, since: Since, after: u64, trouble: Trouble },
-    /// A node is told to stop: it sends its clients elsewhere, hands over if it leads, and is started
-    /// again.
-    Restart { node: Place },
+    Away { node: Host, since: Since, after: u64, trouble: Trouble },
+    /// A graceful restart: the node redirects its clients, and transfers leadership if it leads.
+    Restart { node: Host },
     /// Nodes are paused.
-    Pause { nodes: Vec<Place> },
+    Pause { nodes: Vec<Host> },
     /// Directions are cut; with `flap_ms`, on and off.
-    Cut { directions: BTreeSet<(Place, Place)>, flap_ms: Option<u64> },
+    Cut { directions: BTreeSet<(Host, Host)>, flap_ms: Option<u64> },
     /// A day passes on all clocks, and a little more: the dedup window ends, and lifetimes do.
     Day { by_ms: i64 },
     /// A node's clock jumps.
-    Jump { node: Place, by_ms: i64 },
+    Jump { node: Host, by_ms: i64 },
     /// A node's clock runs fast or slow.
-    Drift { node: Place, ppm: i64 },
+    Drift { node: Host, ppm: i64 },
     /// A node's syncs take long, or [hang](HUNG).
-    SlowDisk { node: Place, sync_ms: u64 },
-    /// Nodes come and go for good, one step after the other.
+    SlowDisk { node: Host, sync_ms: u64 },
+    /// A sequence of membership changes.
     Members { steps: Vec<Step> },
 }
 
@@ -147,10 +146,10 @@ pub(crate) struct Plan {
     /// A client's pause between two calls, at most.
     pub(crate) pause_ms: u64,
     /// Network conditions.
-    pub(crate) weather: Weather,
+    pub(crate) conditions: NetworkConditions,
     /// How long a sync takes at most.
     pub(crate) sync_ms: u64,
-    /// What is slow for the whole run.
+    /// Latencies that apply to the whole run.
     pub(crate) slowness: Slowness,
     /// Entries after which a checkpoint is due.
     pub(crate) checkpoint_entries: u64,
@@ -164,7 +163,7 @@ pub(crate) struct Plan {
     pub(crate) thresholds: Thresholds,
     /// Whether the engine takes a checkpoint as a whole.
     pub(crate) whole_checkpoints: bool,
-    /// How long a node takes to install a snapshot; meanwhile it answers nothing that is Raft's.
+    /// Snapshot installation time, during which a node answers no Raft calls.
     pub(crate) install_ms: u64,
     /// Maximum commands in flight per node.
     pub(crate) max_commands: usize,
@@ -172,7 +171,7 @@ pub(crate) struct Plan {
     pub(crate) write_timeout_ms: u64,
     /// Whether the event feed is enabled.
     pub(crate) has_feed: bool,
-    /// How many items are kept of each queue; all without it.
+    /// The item limit of each queue; `None` is unlimited.
     pub(crate) kept_items: Option<u64>,
     /// Workloads other than plain chat.
     pub(crate) work: Workload,
@@ -193,9 +192,9 @@ impl Plan {
             true => 5,
             false => 3,
         };
-        let faults_end_ms = CALM_MS + random.within(8_000, 25_000);
+        let faults_end_ms = WARMUP_MS + random.within(8_000, 25_000);
         let quiet = random.percent(25);
-        let weather = Weather {
+        let conditions = NetworkConditions {
             delay_ms: (1, random.within(1, 15)),
             late_permille: if quiet { 0 } else { random.within(0, 15) },
             lost_permille: if quiet { 0 } else { random.within(0, 15) },
@@ -210,7 +209,7 @@ impl Plan {
             users: random.within(3, 7),
             clients: random.within(3, 9),
             pause_ms: *random.pick(&[20, 60, 150, 400]),
-            weather,
+            conditions,
             sync_ms: random.within(0, 8),
             slowness: Slowness::draw(seed, nodes),
             checkpoint_entries: *random.pick(&[5, 20, 80, 400]),
@@ -269,8 +268,8 @@ impl Plan {
             ("slow", 3),
             ("day", 1),
         ];
-        for (name, most) in kinds {
-            let count = if random.percent(45) { 0 } else { random.within(1, most) };
+        for (name, max) in kinds {
+            let count = if random.percent(45) { 0 } else { random.within(1, max) };
             let mut flipped = BTreeSet::new();
             for _ in 0..count {
                 let kind = self.draw(random, name);
@@ -280,7 +279,7 @@ impl Plan {
                     continue;
                 }
                 let long = matches!(kind, Kind::Away { .. });
-                let at_ms = random.within(CALM_MS, self.faults_end_ms);
+                let at_ms = random.within(WARMUP_MS, self.faults_end_ms);
                 let for_ms =
                     if long { random.within(3_000, 9_000) } else { random.within(40, 4_000) };
                 faults.push(Fault { at_ms, for_ms, kind });
@@ -292,7 +291,7 @@ impl Plan {
     fn draw_engine_faults(&mut self, random: &mut Random) {
         let count = if random.percent(60) { 0 } else { random.within(1, 3) };
         for _ in 0..count {
-            let at_ms = random.within(CALM_MS, self.faults_end_ms);
+            let at_ms = random.within(WARMUP_MS, self.faults_end_ms);
             let for_ms = random.within(1_000, 6_000);
             let node = random.within(1, self.nodes);
             let kind = Kind::Engine { node, after: random.within(0, 12) };
@@ -303,7 +302,7 @@ impl Plan {
     /// Of one node, or of all as on shared storage.
     fn draw_hung_disks(&mut self, random: &mut Random) {
         if random.percent(25) {
-            let at_ms = random.within(CALM_MS, self.faults_end_ms);
+            let at_ms = random.within(WARMUP_MS, self.faults_end_ms);
             let (for_ms, one) = (random.within(1_000, 12_000), random.within(1, self.nodes));
             let nodes = if random.percent(25) { 1..=self.nodes } else { one..=one };
             let kinds = nodes.map(|node| Kind::SlowDisk { node, sync_ms: HUNG });
@@ -317,7 +316,7 @@ impl Plan {
         for _ in 0..count {
             self.checkpoint_entries = *random.pick(&[5, 20]);
             self.log_keep_entries = *random.pick(&[0, 5]);
-            let at_ms = random.within(CALM_MS, CALM_MS + (self.faults_end_ms - CALM_MS) / 2);
+            let at_ms = random.within(WARMUP_MS, WARMUP_MS + (self.faults_end_ms - WARMUP_MS) / 2);
             let for_ms = random.within(1_500, 6_000);
             let node = random.within(1, self.nodes);
             let trouble =
@@ -338,7 +337,7 @@ impl Plan {
             self.faults.push(Fault { at_ms, for_ms, kind: Kind::Restart { node } });
         };
         if random.percent(50) {
-            let mut at_ms = random.within(CALM_MS, self.faults_end_ms);
+            let mut at_ms = random.within(WARMUP_MS, self.faults_end_ms);
             let pause_ms = random.within(200, 5_000);
             for node in 1..=self.nodes {
                 restart(at_ms, node, random);
@@ -346,7 +345,7 @@ impl Plan {
             }
         } else {
             for _ in 0..random.within(1, 4) {
-                let at_ms = random.within(CALM_MS, self.faults_end_ms);
+                let at_ms = random.within(WARMUP_MS, self.faults_end_ms);
                 restart(at_ms, random.within(1, self.nodes), random);
             }
         }
@@ -357,8 +356,8 @@ impl Plan {
         let times = if random.percent(65) { 0 } else { random.within(1, 3) };
         // A damaged disk already uses up the fault tolerance.
         let damage = self.faults.iter().any(|fault| matches!(fault.kind, Kind::Flip { .. }));
-        let mut members: Vec<Place> = (1..=self.nodes).collect();
-        let mut at_ms = random.within(CALM_MS, CALM_MS + (self.faults_end_ms - CALM_MS) / 2);
+        let mut members: Vec<Host> = (1..=self.nodes).collect();
+        let mut at_ms = random.within(WARMUP_MS, WARMUP_MS + (self.faults_end_ms - WARMUP_MS) / 2);
         for _ in 0..times {
             self.newcomers += 1;
             let node = self.nodes + self.newcomers;
@@ -432,8 +431,8 @@ impl Plan {
     }
 
     /// One node, several, or all.
-    fn some(&self, random: &mut Random) -> Vec<Place> {
-        let mut nodes: Vec<Place> = (1..=self.nodes).collect();
+    fn some(&self, random: &mut Random) -> Vec<Host> {
+        let mut nodes: Vec<Host> = (1..=self.nodes).collect();
         random.shuffle(&mut nodes);
         let count = match random.within(0, 9) {
             0 => self.nodes,
@@ -445,13 +444,13 @@ impl Plan {
     }
 
     /// Which directions a partition cuts: one node off, a split, a ring, one way, or any.
-    fn directions(&self, random: &mut Random) -> BTreeSet<(Place, Place)> {
-        let mut nodes: Vec<Place> = (1..=self.nodes).collect();
+    fn directions(&self, random: &mut Random) -> BTreeSet<(Host, Host)> {
+        let mut nodes: Vec<Host> = (1..=self.nodes).collect();
         random.shuffle(&mut nodes);
         let with_clients = random.percent(40);
         let sides = |at: usize| nodes.split_at(at);
         let mut cut = BTreeSet::new();
-        let mut both = |a: Place, b: Place| cut.extend([(a, b), (b, a)]);
+        let mut both = |a: Host, b: Host| cut.extend([(a, b), (b, a)]);
         match random.within(0, 4) {
             0 => nodes[1..].iter().for_each(|&other| both(nodes[0], other)),
             1 => {
@@ -459,7 +458,7 @@ impl Plan {
                 few.iter().for_each(|&a| many.iter().for_each(|&b| both(a, b)));
             }
             2 => {
-                // Each node hears its neighbours in the ring only.
+                // Each node reaches only the adjacent nodes in a ring.
                 for (i, &a) in nodes.iter().enumerate() {
                     for (j, &b) in nodes.iter().enumerate().skip(i + 1) {
                         if j - i != 1 && !(i == 0 && j == nodes.len() - 1 && nodes.len() > 3) {

@@ -29,7 +29,7 @@ fn plant(bug: Bug) -> anyhow::Result<()> {
     bail!("{} is not in this build: it lacks the feature `planted`", bug.name())
 }
 
-/// Looks for every bug in the same seeds, and says which rule caught it after how many.
+/// Runs the same seeds with each planted bug, and reports which check caught it, after how many.
 pub(crate) fn run_all(first: u64, seeds: u64, jobs: usize) -> anyhow::Result<bool> {
     if !cfg!(feature = "planted") {
         bail!("this build lacks the feature `planted`");
@@ -64,9 +64,9 @@ fn catch(bug: Bug, first: u64, seeds: u64, jobs: usize) -> anyhow::Result<Option
             .collect::<anyhow::Result<_>>()?;
         let mut caught = None;
         for (n, child) in (begun..).zip(children) {
-            let (well, said) = wait(child)?;
+            let (well, output) = wait(child)?;
             if !well && caught.is_none() {
-                caught = Some((n + 1, rule(&said)));
+                caught = Some((n + 1, rule(&output)));
             }
         }
         if caught.is_some() {
@@ -78,8 +78,8 @@ fn catch(bug: Bug, first: u64, seeds: u64, jobs: usize) -> anyhow::Result<Option
 }
 
 /// The rule that a run says was broken; for a client's promise, the anomaly.
-pub(crate) fn rule(said: &str) -> String {
-    let Some((_, violation)) = said.split_once("VIOLATION of ") else {
+pub(crate) fn rule(output: &str) -> String {
+    let Some((_, violation)) = output.split_once("VIOLATION of ") else {
         return "no verdict".to_owned();
     };
     let (rule, what) = violation.split_once(" at ").unwrap_or((violation, ""));

@@ -1,5 +1,4 @@
-//! The seed's numbers: SplitMix64 (Steele, Lea, Flood), so that each part of the simulation can have
-//! a stream of its own that the others do not disturb.
+//! Seeded random numbers: SplitMix64 (Steele, Lea, Flood), with an independent stream for each part of the simulation.
 
 /// A stream of numbers.
 #[derive(Debug, Clone)]

@@ -6,8 +6,7 @@ use std::fmt::Debug;
 use roost_storage::Fault;
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::note::About;
-use roost_storage::store::{HistoryRange, Prefix, Store, View};
+use roost_storage::store::{HistoryRange, MetadataKey, Prefix, Store, View};
 
 use crate::world::World;
 
@@ -73,7 +72,8 @@ impl Stores<'_> {
     /// Reads all of a user, and adds the user's conversations to the list.
     fn user(&self, user: &UserId, listed: &mut BTreeSet<ConversationId>) -> Result<(), String> {
         self.same(&("the records of", user), |view| {
-            let notes = (view.note(&About::User(user.clone()))?, view.notes_of_devices(user)?);
+            let notes =
+                (view.metadata(&MetadataKey::User(user.clone()))?, view.device_metadata(user)?);
             let relations = (view.relations(user, None, MAX_PAGE)?, view.barred_by(user)?);
             Ok((view.devices(user)?, view.deletion(user)?, view.kept(user)?, notes, relations))
         })?;

@@ -1,8 +1,8 @@
-//! A reference store, to which the simulation applies every committed entry itself.
+//! A reference store, to which the simulation applies every committed entry.
 //!
-//! It meets no fault and rarely checkpoints, so it says what every node must hold
-//! ([`readback`](crate::readback)). And it shows the state right before and after each entry, whatever clients were told:
-//! what is judged there ([`causes`](crate::causes), [`webhooks`](crate::webhooks)) needs no guess at unknown outcomes.
+//! It has no faults and rarely checkpoints, so it defines every node's expected state ([`readback`](crate::readback)).
+//! It also exposes the state before and after each entry, so [`causes`](crate::causes) and [`webhooks`](crate::webhooks)
+//! need not guess unknown outcomes.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -153,7 +153,7 @@ impl Reference {
         }
         for (command, outcome) in batch.commands.iter().zip(applied.outcomes) {
             let Ok(reply) = outcome else { continue };
-            self.coverage.note_command(command);
+            self.coverage.record_command(command);
             if let Reply::Sent { conversation, .. } | Reply::Created { conversation, .. } = reply {
                 self.conversations.insert(conversation);
             }

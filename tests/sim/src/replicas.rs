@@ -1,7 +1,7 @@
 //! Runs with three voters and two replicas. All five meet every fault; besides, roles are swapped and nodes replaced.
 
-use crate::net::Place;
-use crate::plan::{CALM_MS, Fault, Kind, Plan, Step};
+use crate::net::Host;
+use crate::plan::{Fault, Kind, Plan, Step, WARMUP_MS};
 use crate::random::Random;
 use crate::world::World;
 
@@ -13,14 +13,14 @@ pub(crate) const REPLICAS: u64 = 2;
 impl Plan {
     /// Plans role changes: two of the first five nodes become replicas early, and later changes preserve the counts.
     pub(crate) fn draw_roles(&mut self, random: &mut Random) {
-        let mut voters: Vec<Place> = (1..=self.nodes).collect();
+        let mut voters: Vec<Host> = (1..=self.nodes).collect();
         random.shuffle(&mut voters);
         let mut replicas = voters.split_off(VOTERS as usize);
         let steps = replicas.iter().map(|node| Step::Demote { node: *node }).collect();
-        self.faults.push(Fault { at_ms: CALM_MS / 2, for_ms: 0, kind: Kind::Members { steps } });
+        self.faults.push(Fault { at_ms: WARMUP_MS / 2, for_ms: 0, kind: Kind::Members { steps } });
         // A node whose disk is damaged may never come back, to be promoted or to make a majority.
         let damage = self.faults.iter().any(|fault| matches!(fault.kind, Kind::Flip { .. }));
-        let mut at_ms = CALM_MS;
+        let mut at_ms = WARMUP_MS;
         for _ in 0..random.within(0, 3) {
             random.shuffle(&mut voters);
             random.shuffle(&mut replicas);
@@ -57,8 +57,8 @@ impl World {
         for id in self.able_nodes() {
             let Some(running) = self.running(id) else { continue };
             for (member, info) in running.cluster.status().nodes {
-                let wanted = self.roster.replicas.contains(&member);
-                if (info.replica, info.voter) != (wanted, !wanted) {
+                let requested = self.roster.replicas.contains(&member);
+                if (info.replica, info.voter) != (requested, !requested) {
                     let what = format!("node {id} has node {member} as {info:?}");
                     return self.trace.violate("roles", what);
                 }

@@ -38,7 +38,7 @@ const DELETED: &str = "departed";
 const PAUSED_MS: u64 = 8_000;
 
 /// External state at one moment.
-struct Moment {
+struct ExternalState {
     customer: Customer,
     device: IdleDevice,
     mirror: Mirror,
@@ -68,10 +68,10 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     let mut timeline = Timeline::default();
     timeline.mirror.read(world, &conversation())?;
     let earlier = world.random.percent(50).then(|| Backup::take(world, source)).transpose()?;
-    let mut moments = vec![Moment { is_saved: true, ..timeline.advance(world)? }];
+    let mut moments = vec![ExternalState { is_saved: true, ..timeline.advance(world)? }];
 
     import::begin(world)?;
-    world.surroundings.receiver.set_down(true);
+    world.environment.receiver.set_down(true);
     let archived = send_for_the_webhook(world)?;
     world.until(STEP_MS, "nodes did not agree", World::nodes_agree)?;
     let backup = match earlier {
@@ -79,7 +79,7 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
         None => Backup::take(world, source)?,
     };
     let saved = timeline.clone();
-    world.surroundings.receiver.set_down(false);
+    world.environment.receiver.set_down(false);
     import::finish(world)?;
 
     for _ in 0..world.random.within(1, 2) {
@@ -136,7 +136,7 @@ fn catch_up_webhooks(world: &mut World) -> anyhow::Result<()> {
 
 /// A token that was revoked before the backup stays so.
 fn check_deleted_user(world: &mut World) -> anyhow::Result<()> {
-    let (_, old) = tokens(&world.surroundings.keys, [DELETED.to_owned()])?.remove(0);
+    let (_, old) = tokens(&world.environment.keys, [DELETED.to_owned()])?.remove(0);
     let checked = request(world, |edge, token| {
         let old = old.clone();
         async move { edge.backend(&token).await?.0.authenticate(&old, Rights::User).await.map(drop) }
@@ -148,7 +148,7 @@ fn check_deleted_user(world: &mut World) -> anyhow::Result<()> {
 
 impl Timeline {
     /// Lets things happen that no other history has, and the outside world see them.
-    fn advance(&mut self, world: &mut World) -> anyhow::Result<Moment> {
+    fn advance(&mut self, world: &mut World) -> anyhow::Result<ExternalState> {
         for _ in 0..world.random.within(1, 4) {
             let body = format!("sent-at-{}", world.now_ms);
             let sent = world.commit(send(WRITER, Target::User(user(READER)), &body))?;
@@ -162,7 +162,7 @@ impl Timeline {
             self.mirror.read(world, &conversation())?,
             "a feed cursor of this history was refused"
         );
-        Ok(Moment { customer, device, mirror: self.mirror.clone(), is_saved: false })
+        Ok(ExternalState { customer, device, mirror: self.mirror.clone(), is_saved: false })
     }
 
     /// Brings a device online until it shows exactly this history's messages.
@@ -178,18 +178,21 @@ impl Timeline {
         })
     }
 
-    /// Lets the outside world come back with what it knew before the restore.
-    fn check(&self, world: &mut World, moment: &Moment) -> anyhow::Result<()> {
-        let Moment { customer, device, mirror, is_saved } = moment;
+    /// Reconnects external clients with their state from before the restore.
+    fn check(&self, world: &mut World, moment: &ExternalState) -> anyhow::Result<()> {
+        let ExternalState { customer, device, mirror, is_saved } = moment;
         customer.check(&world.reference.store, *is_saved)?;
         let is_ahead = !is_saved || device.memory.lock().messages != mirror.messages;
         self.sync(world, device)?;
         let was_reset = std::mem::take(&mut device.memory.lock().was_reset);
         ensure!(was_reset == is_ahead, "{} got `restored`: {was_reset}", device.name);
         let mut mirror = mirror.clone();
-        let goes_on = mirror.read(world, &conversation())?;
-        ensure!(goes_on == *is_saved, "the feed cursor of {customer:?} was accepted: {goes_on}");
-        ensure!(!goes_on || mirror.messages == self.messages, "the feed gave {mirror:?}");
+        let continues = mirror.read(world, &conversation())?;
+        ensure!(
+            continues == *is_saved,
+            "the feed cursor of {customer:?} was accepted: {continues}"
+        );
+        ensure!(!continues || mirror.messages == self.messages, "the feed gave {mirror:?}");
         Ok(())
     }
 
@@ -210,7 +213,7 @@ impl Timeline {
         let later = self.messages.keys().filter(|key| !saved.messages.contains_key(key));
         for message in later.chain([awaited]) {
             ensure!(
-                world.surroundings.receiver.has_taken(message),
+                world.environment.receiver.has_taken(message),
                 "the webhook did not get {message:?}"
             );
         }

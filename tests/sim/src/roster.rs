@@ -11,13 +11,13 @@ use roost_cluster::{NodeChange, NodeChangeError, NodeChanged};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 
-use crate::net::Place;
+use crate::net::Host;
 use crate::node::{Part, Running};
 use crate::plan::Step;
 use crate::world::World;
 
-/// How long an answer may take, in milliseconds.
-const PATIENCE_MS: u64 = 4_000;
+/// Response timeout in milliseconds.
+const TIMEOUT_MS: u64 = 4_000;
 /// The delay before retrying a membership change, in milliseconds.
 const PAUSE_MS: u64 = 300;
 
@@ -42,7 +42,7 @@ pub(crate) struct Roster {
     asked: Option<(Outcome, u64)>,
     again_ms: u64,
     /// The nodes that were made replicas.
-    pub(crate) replicas: BTreeSet<Place>,
+    pub(crate) replicas: BTreeSet<Host>,
 }
 
 impl Roster {
@@ -59,14 +59,14 @@ impl Roster {
 
 impl World {
     /// Advances the pending steps.
-    pub(crate) fn see_to_roster(&mut self) {
+    pub(crate) fn advance_roster(&mut self) {
         let Some(step) = self.roster.steps.front().copied() else { return };
         if self.roster.began_ms.is_none() {
             self.trace.line(&format!("the operator begins: {step:?}"));
             self.roster.began_ms = Some(self.now_ms);
             self.begin_step(step);
         }
-        let wish = match step {
+        let request = match step {
             Step::Copy { node } if !self.have_seen_later_run(node) => return,
             Step::Rewind { node } if !self.is_refused(node) => return,
             Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {
@@ -91,7 +91,7 @@ impl World {
             match outcome {
                 None if !late => return,
                 Some(Ok(NodeChanged::Done)) => return self.finish_step(),
-                // It was done, and the answer got lost.
+                // An earlier attempt succeeded, but its response was lost.
                 Some(Err(NodeChangeError::NotFound(_))) => return self.finish_step(),
                 Some(Err(NodeChangeError::Upgrading(_))) if self.remove_lost_first() => {}
                 Some(other) => self.trace.line(&format!("{step:?}: {other:?}")),
@@ -101,7 +101,7 @@ impl World {
             self.roster.again_ms = self.now_ms + PAUSE_MS;
         }
         if self.now_ms >= self.roster.again_ms {
-            self.ask_for(wish);
+            self.ask_for(request);
         }
     }
 
@@ -116,7 +116,7 @@ impl World {
     }
 
     /// Whether all other members know a run of this node that is not on the copy of its disk.
-    fn have_seen_later_run(&mut self, id: Place) -> bool {
+    fn have_seen_later_run(&mut self, id: Host) -> bool {
         let node = self.node(id);
         let run = node.incarnation;
         let has_seen = |other: &Running| other.cluster.has_recorded(id, run);
@@ -125,7 +125,7 @@ impl World {
         is_later && others.all(|other| self.running(other).is_some_and(has_seen))
     }
 
-    fn is_refused(&self, id: Place) -> bool {
+    fn is_refused(&self, id: Host) -> bool {
         let mut members = self.members().into_iter().filter_map(|other| self.running(other));
         members.any(|member| member.cluster.status().outdated.contains(&id))
     }
@@ -195,32 +195,32 @@ impl World {
     }
 
     /// Asks any member that runs.
-    fn ask_for(&mut self, wish: NodeChange) {
+    fn ask_for(&mut self, request: NodeChange) {
         let mut members = self.members();
         members.retain(|id| self.running(*id).is_some());
         if members.is_empty() {
             return;
         }
         let asked = *self.random.pick(&members);
-        if let Some(outcome) = self.node(asked).change_nodes(wish, PATIENCE_MS) {
-            self.roster.asked = Some((outcome, self.now_ms + PATIENCE_MS));
+        if let Some(outcome) = self.node(asked).change_nodes(request, TIMEOUT_MS) {
+            self.roster.asked = Some((outcome, self.now_ms + TIMEOUT_MS));
         }
     }
 
     /// The members that are to stay.
-    pub(crate) fn members(&self) -> Vec<Place> {
+    pub(crate) fn members(&self) -> Vec<Host> {
         let members = self.nodes.iter().filter(|node| node.part == Part::Member);
         members.map(|node| node.id).collect()
     }
 
-    /// Whether every node that was removed and runs knows that, and serves no more. One that knows the address of no
-    /// member that is left has nobody to hear it from.
+    /// Whether every running removed node has learned of its removal and stopped serving. Exempts nodes that know no
+    /// remaining member's address.
     pub(crate) fn removed_nodes_know(&self) -> bool {
         let mut removed = self.nodes.iter().filter(|node| node.part == Part::Left);
         removed.all(|node| {
             let running = node.running.as_ref();
             running.is_none_or(|running| {
-                let mut known: Vec<Place> = running.cluster.status().nodes.into_keys().collect();
+                let mut known: Vec<Host> = running.cluster.status().nodes.into_keys().collect();
                 if !known.contains(&node.id) {
                     known.extend(1..=self.plan.nodes);
                 }

@@ -19,13 +19,13 @@ use crate::plan::Plan;
 use crate::trace::{Trace, Violation};
 use crate::world::World;
 
-/// Processor time that one turn may take. A task that never waits keeps simulated time from passing, and
-/// nothing in the simulation could tell; a whole run takes less than a second.
-const TURN: Duration = Duration::from_secs(60);
+/// The CPU time limit of one turn. A task that never yields stops simulated time, which the simulation cannot detect
+/// itself. A whole run takes less than a second.
+const TURN_CPU_LIMIT: Duration = Duration::from_secs(60);
 /// The watchdog's poll interval.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Violations of the checker that are shown.
-const SHOWN: usize = 3;
+const MAX_SHOWN: usize = 3;
 
 /// A run's settings.
 #[derive(Debug, Clone, Default)]
@@ -61,7 +61,7 @@ pub(crate) struct Outcome {
     pub(crate) calls: usize,
     /// Messages delivered.
     pub(crate) delivered: u64,
-    /// What was carried out while a fault was active.
+    /// The operations executed while a fault was active.
     pub(crate) coverage: Coverage,
     /// The evidence, for people.
     pub(crate) evidence: String,
@@ -114,7 +114,7 @@ pub(crate) fn run(settings: &Settings) -> anyhow::Result<Outcome> {
         .name("simulation".to_owned())
         .stack_size(64 * 1024 * 1024)
         .spawn(move || simulate(&settings, taken))?;
-    if let Some(turn) = endless_turn(&simulation, &turns, TURN) {
+    if let Some(turn) = endless_turn(&simulation, &turns, TURN_CPU_LIMIT) {
         anyhow::bail!("VIOLATION of liveness at turn {turn}: a task never waits");
     }
     let outcome = simulation.join();
@@ -129,7 +129,7 @@ fn endless_turn<T>(
 ) -> Option<u64> {
     let (mut last, mut since) = (0, processor_time());
     while !simulation.is_finished() {
-        thread::sleep(LOOK_EVERY);
+        thread::sleep(POLL_INTERVAL);
         let (newest, now) = (turns.load(Ordering::Relaxed), processor_time());
         if newest != last {
             (last, since) = (newest, now);
@@ -163,7 +163,7 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
             .violations
             .retain(|found| found.anomaly != "time went back" || !world.reference.was_set_back);
         calls = report.calls.values().map(|(ok, _, _)| ok).sum();
-        for found in report.violations.iter().take(SHOWN) {
+        for found in report.violations.iter().take(MAX_SHOWN) {
             evidence += &format!("promise {}: {}: {}\n", found.promise, found.anomaly, found.what);
             for &event in &found.events {
                 evidence += &format!("    {}\n", describe(&history.events[event]));
@@ -210,7 +210,7 @@ fn processor_time() -> Duration {
 /// A task that panics must not pass for one that ended.
 fn panics_are_violations(trace: Trace) {
     std::panic::set_hook(Box::new(move |panic| {
-        // For whoever looks at the process; the verdict has it too.
+        // For anyone watching stderr; the verdict includes it too.
         let _ = writeln!(std::io::stderr(), "{panic}");
         trace.violate("panic", panic.to_string());
     }));
@@ -222,14 +222,14 @@ mod tests {
 
     use super::*;
 
-    /// Of a simulation whose turn 7 goes on until it is told to end, or that ends by itself.
-    fn endless(goes_on: bool) -> Option<u64> {
+    /// Runs a simulation that either hangs in turn 7 until released, or ends normally.
+    fn endless(continues: bool) -> Option<u64> {
         let turns = Arc::new(AtomicU64::new(0));
-        let end = Arc::new(AtomicBool::new(!goes_on));
-        let (taken, told) = (turns.clone(), end.clone());
+        let end = Arc::new(AtomicBool::new(!continues));
+        let (taken, reported) = (turns.clone(), end.clone());
         let simulation = thread::spawn(move || {
             taken.store(7, Ordering::Relaxed);
-            while !told.load(Ordering::Relaxed) {
+            while !reported.load(Ordering::Relaxed) {
                 std::hint::spin_loop();
             }
         });

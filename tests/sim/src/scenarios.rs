@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use roost_storage::command::Command;
-use roost_storage::store::FIRST_RULES;
+use roost_storage::store::FIRST_VERSION;
 
 use crate::epilogue::Epilogue;
-use crate::net::{Net, What};
-use crate::plan::{Fault, Kind, Plan, Step, Weather};
+use crate::net::{Net, Payload};
+use crate::plan::{Fault, Kind, NetworkConditions, Plan, Step};
 use crate::random::Random;
 use crate::slowness::Slowness;
 use crate::trace::Trace;
@@ -16,15 +16,15 @@ use crate::workload::Workload;
 use crate::world::World;
 use crate::{finale, lasting};
 
-pub(crate) const FAIR: Weather =
-    Weather { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
+pub(crate) const FAIR: NetworkConditions =
+    NetworkConditions { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
 
 /// The call that installs a snapshot has a timeout of minutes, and relies on its connection to break.
 #[test]
 fn every_call_to_a_node_that_is_down_fails_as_it_would_over_tcp() {
     let net = Net::new(Random::new(0), FAIR, Trace::new(false));
     let _inbox = net.listen(1);
-    let request = |call| What::Request { call, conn: 1, bytes: Bytes::new() };
+    let request = |call| Payload::Request { call, conn: 1, bytes: Bytes::new() };
     let calls: Vec<_> = (0..100).map(|_| net.call(1, 2, 1, request)).collect();
     (0..=10).for_each(|second| net.deliver(second * 1_000));
     for mut call in calls {
@@ -44,7 +44,7 @@ fn a_removed_node_whose_last_checkpoint_fails_is_restarted_like_any_other() {
         newcomers: 0,
         clients: 0,
         tick_ms: 10,
-        weather: FAIR,
+        conditions: FAIR,
         slowness: Slowness::default(),
         checkpoint_entries: u64::MAX,
         faults: faults.map(|(at_ms, kind)| Fault { at_ms, for_ms: 100, kind }).into(),
@@ -64,7 +64,7 @@ fn quiet(nodes: u64) -> World {
         newcomers: 0,
         clients: 0,
         tick_ms: 10,
-        weather: FAIR,
+        conditions: FAIR,
         slowness: Slowness::default(),
         kept_items: None,
         work: Workload::default(),
@@ -84,9 +84,9 @@ fn a_voter_that_is_lost_before_the_version_is_raised_does_not_keep_the_run_from_
     world.node(3).lost = true;
     let backend = world.backend.clone();
     let needs_newer = async move { drop(backend.settle(Command::ExpireReports).await) };
-    world.lives.push(world.client_runtime.spawn(needs_newer));
+    world.tasks.push(world.client_runtime.spawn(needs_newer));
     world.pass(3_000);
-    assert_eq!(world.reference.store.rules(), FIRST_RULES);
+    assert_eq!(world.reference.store.active_version(), FIRST_VERSION);
     finale::finish(&mut world, 1);
     assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
 }

@@ -1,11 +1,10 @@
-//! Smaller runs that fail in the same way: fewer faults, fewer clients, less time.
+//! Shrinks a failing run: fewer faults, fewer clients, less time.
 //!
-//! A plan is drawn whole and then cut, so a smaller form is the same seed with parts left out. What
-//! is left out changes all that comes after it; a smaller form is only kept if it breaks the same
-//! rule, whatever the way to it.
+//! A smaller run is the same seed's plan with parts omitted. An omission changes everything after it, so a candidate is
+//! kept only if it violates the same invariant.
 
 use crate::many::{start, wait};
-use crate::plan::CALM_MS;
+use crate::plan::WARMUP_MS;
 use crate::planted::rule;
 use crate::run::{Settings, plan};
 use crate::say;
@@ -13,7 +12,7 @@ use crate::say;
 /// Runs that shrinking may take.
 const SHRINK_RUNS: usize = 60;
 /// Faults never end sooner than this, in milliseconds.
-const LEAST_MS: u64 = CALM_MS + 500;
+const MIN_MS: u64 = WARMUP_MS + 500;
 
 /// A way to run a seed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -62,13 +61,13 @@ impl Form {
     }
 }
 
-/// Looks for the smallest run of a seed that breaks the same rule, and says how to run it.
+/// Finds a seed's smallest run with the same violation, and prints its command line.
 pub(crate) fn shrink(seed: u64, whole: Form) -> anyhow::Result<()> {
     let broken = |form: &Form| -> anyhow::Result<Option<String>> {
-        let (well, said) = wait(start(&form.arguments(seed))?)?;
-        Ok((!well).then(|| rule(&said)))
+        let (well, output) = wait(start(&form.arguments(seed))?)?;
+        Ok((!well).then(|| rule(&output)))
     };
-    let Some(wanted) = broken(&whole)? else {
+    let Some(requested) = broken(&whole)? else {
         say(&format!("seed {seed} does not fail again: something that no seed decides is in it"));
         return Ok(());
     };
@@ -78,9 +77,9 @@ pub(crate) fn shrink(seed: u64, whole: Form) -> anyhow::Result<()> {
     let mut runs = 0;
     let smallest = smallest(&size, whole, |form| {
         runs += 1;
-        Ok(runs <= SHRINK_RUNS && broken(form)?.as_ref() == Some(&wanted))
+        Ok(runs <= SHRINK_RUNS && broken(form)?.as_ref() == Some(&requested))
     })?;
-    say(&format!("the smallest run found that breaks {wanted}: {}", smallest.command(seed)));
+    say(&format!("the smallest run found that breaks {requested}: {}", smallest.command(seed)));
     Ok(())
 }
 
@@ -107,8 +106,8 @@ fn smallest(
         }
     }
     let mut until_ms = size.until_ms;
-    while until_ms > LEAST_MS {
-        until_ms = (until_ms * 3 / 4).max(LEAST_MS);
+    while until_ms > MIN_MS {
+        until_ms = (until_ms * 3 / 4).max(MIN_MS);
         let form = Form { until_ms: Some(until_ms), ..best.clone() };
         if !fails(&form)? {
             break;
@@ -172,7 +171,7 @@ mod tests {
     fn a_failure_that_needs_no_fault_keeps_none() {
         let form = found(|_| true);
         assert_eq!((form.keep, form.clients), (Some(vec![]), Some(1)));
-        assert_eq!(form.until_ms, Some(LEAST_MS));
+        assert_eq!(form.until_ms, Some(MIN_MS));
     }
 
     #[test]

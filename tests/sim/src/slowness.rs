@@ -6,7 +6,7 @@ use roost_cluster::{Timing, Unfit};
 use roost_storage::limits::CLOCK_SKEW_MS;
 
 use crate::finale::SERVE_MS;
-use crate::net::Place;
+use crate::net::Host;
 use crate::node::{Node, Part};
 use crate::random::Random;
 use crate::world::World;
@@ -26,7 +26,7 @@ pub(crate) struct Slowness {
     /// The nodes' timers.
     pub(crate) timing: Timing,
     /// The node that avoids leading.
-    pub(crate) avoids_leading: Option<Place>,
+    pub(crate) avoids_leading: Option<Host>,
 }
 
 impl Slowness {
@@ -73,15 +73,15 @@ pub(crate) struct Elections {
 }
 
 impl Elections {
-    /// Notes that there is a cause for one now.
-    pub(crate) fn note_cause(&mut self, now_ms: u64) {
+    /// Records a legitimate cause for an election.
+    pub(crate) fn record_cause(&mut self, now_ms: u64) {
         self.cause_ms = now_ms;
     }
 }
 
 impl World {
     /// Checks after a turn that a new leader had a cause. `has_faults` says whether a fault of the plan is active.
-    pub(crate) fn watch_elections(&mut self, has_faults: bool, newest: Option<(u64, Place)>) {
+    pub(crate) fn watch_elections(&mut self, has_faults: bool, newest: Option<(u64, Host)>) {
         let Some((term, leader)) = newest else {
             // The first election needs none.
             self.elections.cause_ms = self.now_ms;

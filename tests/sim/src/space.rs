@@ -12,7 +12,7 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::store::Store;
 
 use crate::backend::{Backend, CALLER};
-use crate::net::Place;
+use crate::net::Host;
 use crate::random::Random;
 use crate::record::Record;
 use crate::workload::span;
@@ -38,7 +38,7 @@ enum Cause {
     Own { limit: u64 },
     /// For a while, other files reduce a node's free space to `percent_left` of its store's size. They are another
     /// program's, or temporary files in its data folder.
-    Files { node: Place, during_ms: Range<u64>, percent_left: u64, are_foreign: bool },
+    Files { node: Host, during_ms: Range<u64>, percent_left: u64, are_foreign: bool },
 }
 
 impl Shortage {
@@ -94,7 +94,7 @@ struct Shared {
 }
 
 impl Disks {
-    /// Those of a run with this shortage.
+    /// The disks of a run with this shortage.
     pub(crate) fn new(shortage: Option<Shortage>, record: Record) -> Self {
         let (has_ended, were_filled) = Default::default();
         Self(Arc::new(Shared { shortage, has_ended, were_filled, record }))
@@ -113,7 +113,7 @@ impl Disks {
     }
 
     /// A node's disk usage probe.
-    pub(crate) fn measure(&self, node: Place, disk: SimDisk) -> MeasureDisk {
+    pub(crate) fn measure(&self, node: Host, disk: SimDisk) -> MeasureDisk {
         let shared = self.0.clone();
         Arc::new(move |store: &Store| {
             // A node adds the parts of files itself, and takes them off other programs' files.
@@ -125,7 +125,7 @@ impl Disks {
 }
 
 impl Shared {
-    fn usage(&self, id: Place, store: u64) -> DiskUsage {
+    fn usage(&self, id: Host, store: u64) -> DiskUsage {
         let usage = DiskUsage { store, capacity: AMPLE, limit: u64::MAX, ..DiskUsage::default() };
         let shortage = self.shortage.as_ref().filter(|_| !self.has_ended.load(Ordering::Relaxed));
         let Some(Shortage { cause, evicts, .. }) = shortage else { return usage };

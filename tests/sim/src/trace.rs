@@ -1,8 +1,7 @@
-//! What happened, line by line, and the first violation.
+//! A run's event trace and its first violation.
 //!
-//! Every message, fault and answer goes into a running hash; the lines themselves are kept in full
-//! if they are to be written to a file, and else the newest ones only. Two runs of one seed must give
-//! the same lines, byte for byte.
+//! Every message, fault and answer goes into a running hash; the lines themselves are kept in full if they are to be
+//! written to a file, and else the newest ones only. Two runs of one seed must give the same lines, byte for byte.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -19,7 +18,7 @@ const RECENT: usize = 60;
 pub(crate) struct Violation {
     /// Which rule.
     pub(crate) rule: &'static str,
-    /// How it was broken.
+    /// The violation's details.
     pub(crate) what: String,
     /// When, in simulated milliseconds.
     pub(crate) at_ms: u64,

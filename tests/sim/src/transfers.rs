@@ -6,7 +6,7 @@ use roost_cluster::snapshot::Progress;
 use roost_storage::store::Thresholds;
 
 use crate::finale;
-use crate::net::Place;
+use crate::net::Host;
 use crate::plan::Plan;
 use crate::scenarios::FAIR;
 use crate::slowness::Slowness;
@@ -14,19 +14,19 @@ use crate::trace::Trace;
 use crate::workload::Workload;
 use crate::world::World;
 
-fn progress(world: &World, leader: Place) -> Option<Progress> {
+fn progress(world: &World, leader: Host) -> Option<Progress> {
     world.running(leader)?.cluster.outgoing().progress().first().copied()
 }
 
 /// A cluster in the middle of a transfer, with its leader and the follower.
-fn transferring(seed: u64) -> (World, Place, Place) {
+fn transferring(seed: u64) -> (World, Host, Host) {
     let plan = Plan {
         nodes: 3,
         newcomers: 0,
         clients: 3,
         pause_ms: 60,
         tick_ms: 5,
-        weather: FAIR,
+        conditions: FAIR,
         slowness: Slowness::default(),
         checkpoint_entries: 5,
         log_keep_entries: 0,
@@ -68,7 +68,7 @@ fn a_transfer_resumes_after_a_partition_or_a_restart_and_the_log_follows_it() {
             _ => world.net.cut([(leader, follower), (follower, leader)].into()),
         }
         world.pass(12_000);
-        let wanted = world.running(leader).unwrap().cluster.applied();
+        let requested = world.running(leader).unwrap().cluster.applied();
         world.node(follower).start_at = (seed % 2 == 0).then_some(0);
         world.net.cut([].into());
         let has_caught_up = |world: &World| {
@@ -76,7 +76,7 @@ fn a_transfer_resumes_after_a_partition_or_a_restart_and_the_log_follows_it() {
                 progress(world, leader).is_none_or(|it| it.began == began),
                 "seed {seed}: it began again"
             );
-            world.running(follower).is_some_and(|it| it.cluster.applied() >= wanted)
+            world.running(follower).is_some_and(|it| it.cluster.applied() >= requested)
         };
         world.until(15_000, "it did not catch up", has_caught_up).unwrap();
         finish(world, seed);
@@ -87,10 +87,10 @@ fn a_transfer_resumes_after_a_partition_or_a_restart_and_the_log_follows_it() {
 fn the_next_leader_replaces_an_interrupted_transfer() {
     for seed in 4..7 {
         let (mut world, leader, follower) = transferring(seed);
-        let wanted = world.running(leader).unwrap().cluster.applied();
+        let requested = world.running(leader).unwrap().cluster.applied();
         world.kill(leader, true, u64::MAX);
         let has_caught_up =
-            |world: &World| world.running(follower).unwrap().cluster.applied() > wanted;
+            |world: &World| world.running(follower).unwrap().cluster.applied() > requested;
         world.until(15_000, "it did not catch up", has_caught_up).unwrap();
         world.node(leader).start_at = Some(0);
         finish(world, seed);

@@ -109,7 +109,7 @@ pub(crate) fn setting(name: &str, reads: Option<&str>) -> Command {
 }
 
 impl Receiver {
-    /// One that has taken nothing.
+    /// A receiver without events.
     pub(crate) fn new(random: Random, record: Record, trace: Trace) -> Self {
         let hooks = [FEED, BOT].map(|id| (id, Taken::default())).into();
         let state = State {
@@ -206,8 +206,8 @@ impl Receiver {
             }
             taken.events.entry(seq).or_default().extend(message);
         }
-        let heard = Answer::Heard { messages, last: false };
-        self.record.note(CALLER, Op::Webhook { name: name.to_owned() }, heard);
+        let received = Answer::Heard { messages, last: false };
+        self.record.note(CALLER, Op::Webhook { name: name.to_owned() }, received);
         if name != BOT {
             return Vec::new();
         }
@@ -264,11 +264,11 @@ impl Receiver {
         let record = store.conversation(&id).map_err(|fault| fault.to_string())?;
         let sent = record.map_or(0, |record| record.tail);
         let state = self.state.lock();
-        let least = state.replied.values().filter(|is_certain| **is_certain).count() as u64;
-        let most = state.replied.len() as u64;
-        match (least..=most).contains(&sent) {
+        let min = state.replied.values().filter(|is_certain| **is_certain).count() as u64;
+        let max = state.replied.len() as u64;
+        match (min..=max).contains(&sent) {
             true => Ok(()),
-            false => Err(format!("the bot sent {sent} messages for {least} to {most} replies")),
+            false => Err(format!("the bot sent {sent} messages for {min} to {max} replies")),
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::client::{
 };
 use crate::files::{Uploader, moves};
 use crate::generated::Generated;
-use crate::plan::CALM_MS;
+use crate::plan::WARMUP_MS;
 use crate::random::Random;
 use crate::space::{self, Shortage};
 use crate::tokens::tokens;
@@ -69,7 +69,7 @@ impl Workload {
             has_files: Random::new(seed).fork("files").percent(35),
             generated: random.percent(40).then(|| Generated::new(random, end_ms)),
             webhooks: random.percent(25).then(|| Webhooks {
-                at_ms: random.within(0, 2 * CALM_MS),
+                at_ms: random.within(0, 2 * WARMUP_MS),
                 down_ms: span(random, end_ms, 7_000),
             }),
             leaving: random.percent(30).then(|| Leaving {
@@ -87,11 +87,12 @@ impl Workload {
 }
 
 impl World {
-    /// Starts all of it. Nobody reads these users' queues at the end, so the checker can't compare what nodes count then.
+    /// Starts the workload. Nobody reads these users' queues at the end, so the checker can't compare what nodes count
+    /// then.
     pub(crate) fn start_workload(&mut self, random: &Random) -> anyhow::Result<()> {
         let Workload { shortage, has_editor, has_delivery, generated, webhooks, leaving, .. } =
             self.plan.work.clone();
-        let (backend, keys) = (self.backend.clone(), self.surroundings.keys.clone());
+        let (backend, keys) = (self.backend.clone(), self.environment.keys.clone());
         let users = Arc::new(tokens(
             &keys,
             ["editor", GUEST, HOST, STREAMER, LISTENER].map(str::to_owned),
@@ -132,11 +133,7 @@ impl World {
             self.start(space::set_eviction(backend.clone(), shortage));
         }
         if let Some(webhooks) = webhooks {
-            self.start(webhooks::set(
-                backend.clone(),
-                self.surroundings.receiver.clone(),
-                webhooks,
-            ));
+            self.start(webhooks::set(backend.clone(), self.environment.receiver.clone(), webhooks));
         }
         if has_delivery {
             self.start(delivery::run(backend.clone(), random.fork("delivery")));
@@ -145,7 +142,7 @@ impl World {
             self.start(
                 Uploader::new(backend.clone(), random.fork("files"), self.trace.clone()).live(),
             );
-            let (bucket, mut moves) = (self.surroundings.bucket.clone(), random.fork("bucket"));
+            let (bucket, mut moves) = (self.environment.bucket.clone(), random.fork("bucket"));
             if moves.percent(60) {
                 self.start(moves::operate(backend.clone(), bucket, moves, self.trace.clone()));
             }
@@ -158,6 +155,6 @@ impl World {
     }
 
     pub(crate) fn start(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.lives.push(self.client_runtime.spawn(Box::pin(task)));
+        self.tasks.push(self.client_runtime.spawn(Box::pin(task)));
     }
 }

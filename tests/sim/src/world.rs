@@ -18,9 +18,9 @@ use crate::client::{Client, Clients};
 use crate::clocks::Clocks;
 use crate::damage;
 use crate::invariants::Invariants;
-use crate::net::{Net, Place};
-use crate::node::{Node, Part, Running, Surroundings};
-use crate::plan::{CALM_MS, Fault, Kind, Plan, Since};
+use crate::net::{Host, Net};
+use crate::node::{Environment, Node, Part, Running};
+use crate::plan::{Fault, Kind, Plan, Since, WARMUP_MS};
 use crate::random::Random;
 use crate::record::Record;
 use crate::reference::Reference;
@@ -55,13 +55,13 @@ pub(crate) struct World {
     /// The clients' runtime.
     pub(crate) client_runtime: Runtime,
     /// Their tasks, and the backend's.
-    pub(crate) lives: Vec<JoinHandle<()>>,
+    pub(crate) tasks: Vec<JoinHandle<()>>,
     /// The backend.
     pub(crate) backend: Backend,
     /// The reference store.
     pub(crate) reference: Reference,
     /// The environment shared by all nodes.
-    pub(crate) surroundings: Surroundings,
+    pub(crate) environment: Environment,
     /// The latest time that a clock has shown.
     pub(crate) clocks: Clocks,
     /// Simulated milliseconds since the beginning.
@@ -72,7 +72,7 @@ pub(crate) struct World {
     pub(crate) roster: Roster,
     pub(crate) random: Random,
     pub(crate) elections: Elections,
-    /// In a run with files: what decides where bits flip, and the parts in which one has.
+    /// In a run with files: the random source for bit flips, and the corrupted parts.
     pub(crate) part_flips: Option<(Random, BTreeSet<PartName>)>,
     invariants: Invariants,
     /// Faults that have begun, with their end.
@@ -80,7 +80,7 @@ pub(crate) struct World {
     next_fault: usize,
     /// Nodes whose disks have trouble after their next start: since when, and after how many
     /// operations.
-    again: Vec<(Place, Trouble, Since, u64)>,
+    again: Vec<(Host, Trouble, Since, u64)>,
 }
 
 impl World {
@@ -94,7 +94,7 @@ impl World {
         let random = Random::new(seed);
         let keys = token_keys(random.fork("token"))?;
         let record = Record::new(trace.clone());
-        let net = Net::new(random.fork("net"), plan.weather.clone(), trace.clone());
+        let net = Net::new(random.fork("net"), plan.conditions.clone(), trace.clone());
         net.set_round_trip(plan.slowness.round_trip_ms);
         let clients = Clients {
             net: net.clone(),
@@ -135,10 +135,10 @@ impl World {
             nodes,
             clients,
             client_runtime,
-            lives: Vec::new(),
+            tasks: Vec::new(),
             backend,
             reference,
-            surroundings: Surroundings { keys, receiver, disks, bucket: Default::default() },
+            environment: Environment { keys, receiver, disks, bucket: Default::default() },
             clocks: Clocks::default(),
         };
         for process in 1..=world.plan.clients {
@@ -153,13 +153,13 @@ impl World {
         let device = format!("device-{}", (process - 1) / self.plan.users);
         let random = random.fork(&format!("client {process}"));
         let client = Client::new(self.clients.clone(), process, user, &device, random);
-        self.lives.push(self.client_runtime.spawn(client.live()));
+        self.tasks.push(self.client_runtime.spawn(client.live()));
     }
 
     /// Runs until the faults end, or until a violation.
     pub(crate) fn run(&mut self) {
         while self.now_ms < self.plan.faults_end_ms && self.trace.violation().is_none() {
-            self.net.set_calm(self.now_ms < CALM_MS);
+            self.net.set_fault_free(self.now_ms < WARMUP_MS);
             self.end_faults();
             self.begin_faults();
             self.test_files();
@@ -171,10 +171,10 @@ impl World {
     /// Ends all faults and lets every node start that can.
     pub(crate) fn heal(&mut self) {
         self.trace.line("all faults end");
-        self.net.set_calm(true);
+        self.net.set_fault_free(true);
         self.record.coverage.count(false);
-        self.surroundings.receiver.heal();
-        self.surroundings.disks.heal();
+        self.environment.receiver.heal();
+        self.environment.disks.heal();
         self.active.clear();
         self.again.clear();
         self.next_fault = self.plan.faults.len();
@@ -183,7 +183,7 @@ impl World {
             node.paused_until = None;
             node.set_sync_ms(self.plan.sync_ms);
             node.clock.ppm = 0;
-            node.mend_disk();
+            node.clear_disk_faults();
             if node.running.is_none() && node.start_at != Some(u64::MAX) && node.is_there() {
                 node.start_at = Some(self.now_ms);
             }
@@ -200,22 +200,22 @@ impl World {
         let random = random.fork(&format!("visitor {process}"));
         let device = format!("visitor-{process}");
         let mut client = Client::new(self.clients.clone(), process, user, &device, random);
-        client.patience = Duration::from_secs(2);
+        client.timeout = Duration::from_secs(2);
         client
     }
 
     /// Whether all clients have gone.
     pub(crate) fn clients_stopped(&self) -> bool {
-        self.lives.iter().all(JoinHandle::is_finished)
+        self.tasks.iter().all(JoinHandle::is_finished)
     }
 
     /// The members with intact disks.
-    pub(crate) fn able_nodes(&self) -> Vec<Place> {
+    pub(crate) fn able_nodes(&self) -> Vec<Host> {
         self.nodes.iter().filter(|node| node.is_able()).map(|node| node.id).collect()
     }
 
     /// A node's inside, while it runs.
-    pub(crate) fn running(&self, id: Place) -> Option<&Running> {
+    pub(crate) fn running(&self, id: Host) -> Option<&Running> {
         self.nodes.iter().find(|node| node.id == id)?.running.as_ref()
     }
 
@@ -271,11 +271,11 @@ impl World {
             node.turn(self.now_ms, self.plan.tick_ms);
             self.reference.follow(node);
             let dirty_bytes = self.plan.dirty_bytes + self.reference.largest_growth;
-            self.invariants.look(node, dirty_bytes, &self.trace);
+            self.invariants.check_node(node, dirty_bytes, &self.trace);
             self.operate(at);
         }
         self.deliver_commands();
-        self.see_to_roster();
+        self.advance_roster();
         self.watch_elections(!self.active.is_empty(), self.invariants.newest_leader());
         let tick = Duration::from_millis(self.plan.tick_ms);
         self.client_runtime.block_on(async { sleep(tick).await });
@@ -290,14 +290,14 @@ impl World {
         }
         let id = node.id;
         node.excused = false;
-        match node.start(&self.plan, &self.net, &self.surroundings, now_ms) {
+        match node.start(&self.plan, &self.net, &self.environment, now_ms) {
             Ok(()) => {
                 self.trace.line(&format!("node {id} starts"));
                 self.invariants.started(id);
                 let again = self.again.iter().position(|(node, ..)| *node == id);
-                if let Some((_, trouble, since, after)) = again.map(|at| self.again.remove(at)) {
-                    node.trouble(trouble, since, after);
-                    self.until_room(id, trouble);
+                if let Some((_, fault, since, after)) = again.map(|at| self.again.remove(at)) {
+                    node.inject_disk_fault(fault, since, after);
+                    self.schedule_free_space(id, fault);
                 }
             }
             Err(reason) if node.damaged => {
@@ -312,7 +312,7 @@ impl World {
     }
 
     /// Schedules the end of a full-disk fault.
-    fn until_room(&mut self, node: Place, trouble: Trouble) {
+    fn schedule_free_space(&mut self, node: Host, trouble: Trouble) {
         if trouble == Trouble::Full {
             let kind = Kind::Disk { node, after: 0, trouble };
             let fault = Fault { at_ms: self.now_ms, for_ms: FULL_MS, kind };
@@ -335,12 +335,12 @@ impl World {
             self.trace.violate("fail-stop", what);
         }
         if node.is_stopping() && (node.failed_ms.is_none() || node.is_removed()) {
-            return self.see_to_stop(at);
+            return self.advance_stop(at);
         }
         let fault = node.running.as_ref().and_then(|running| running.cluster.fault());
         let Some(reason) = fault.map(str::to_owned) else { return };
         let id = node.id;
-        // It stays up to say so.
+        // It stays up to report its removal.
         if node.is_removed() {
             return;
         }
@@ -358,8 +358,8 @@ impl World {
         node.start_at = (!node.lost).then_some(self.now_ms + OPERATOR_MS);
     }
 
-    /// A node that was told to stop does, and then its power may go.
-    fn see_to_stop(&mut self, at: usize) {
+    /// Completes a graceful shutdown, possibly followed by power loss.
+    fn advance_stop(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         let id = node.id;
         if node.is_slow_to_stop(&self.plan) {
@@ -402,12 +402,12 @@ impl World {
                 self.kill(*node, true, end_ms);
                 self.again.push((*node, *trouble, *since, *after));
             }
-            Kind::Flip { node, place } => {
+            Kind::Flip { node, place: location } => {
                 if !self.node(*node).lost {
                     self.kill(*node, true, now_ms + 50);
                     let mut random = self.random.fork(&format!("flip {now_ms}"));
                     let node = self.node(*node);
-                    if let Some(what) = damage::flip(&node.disk, *place, &mut random) {
+                    if let Some(what) = damage::flip(&node.disk, *location, &mut random) {
                         node.damaged = true;
                         self.trace.line(&what);
                     }
@@ -416,16 +416,16 @@ impl World {
             Kind::Disk { node, after, trouble } => {
                 let node = self.node(*node);
                 if node.running.is_some() {
-                    node.trouble(*trouble, Since::Start, *after);
+                    node.inject_disk_fault(*trouble, Since::Start, *after);
                 }
             }
             Kind::Engine { node, after } => {
                 let node = self.node(*node);
                 if node.running.is_some() {
-                    node.engine_trouble(*after);
+                    node.inject_engine_fault(*after);
                 }
             }
-            Kind::Restart { node } => self.node(*node).tell_to_stop(),
+            Kind::Restart { node } => self.node(*node).request_stop(),
             Kind::Pause { nodes } => {
                 for &id in nodes {
                     self.node(id).paused_until = Some(end_ms);
@@ -484,11 +484,11 @@ impl World {
         self.net.cut(cut);
     }
 
-    pub(crate) fn node(&mut self, id: Place) -> &mut Node {
+    pub(crate) fn node(&mut self, id: Host) -> &mut Node {
         &mut self.nodes[usize::try_from(id - 1).expect("a node's number")]
     }
 
-    pub(crate) fn kill(&mut self, id: Place, power: bool, start_at: u64) {
+    pub(crate) fn kill(&mut self, id: Host, power: bool, start_at: u64) {
         let net = self.net.clone();
         let node = self.node(id);
         if node.lost {

@@ -1,5 +1,4 @@
-//! The simulation's lane: the commit's seeds, the seeds that once found something, that no command is
-//! left out, and that a seed gives the same run again.
+//! The simulation's CI tests: routine seeds, regression seeds, command coverage and determinism.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -21,7 +20,7 @@ fn assert_well(output: &Output) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
-/// The kept seeds, one a line, each with what it found.
+/// The regression seeds, one per line, each with its finding.
 fn kept() -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("seeds.txt");
     let text = std::fs::read_to_string(path).expect("seeds.txt reads");
@@ -34,10 +33,10 @@ fn the_commits_seeds_break_no_promise() {
     let seed = seed_from_env(1_000);
     let first = seed.wrapping_mul(SEEDS).to_string();
     let output = sim(&[&first, "--seeds", &SEEDS.to_string(), "--jobs", JOBS]);
-    let said = String::from_utf8_lossy(&output.stdout);
+    let text = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success(),
-        "{said}\nreplay all with: ROOST_TEST_SEED={seed} cargo test -p roost-sim --test lane"
+        "{text}\nreplay all with: ROOST_TEST_SEED={seed} cargo test -p roost-sim --test lane"
     );
 }
 
@@ -57,9 +56,9 @@ fn every_command_and_operation_is_carried_out_under_faults() {
 #[test]
 fn what_was_left_out_fails_the_run_and_is_named() {
     let output = sim(&["1", "--seeds", "1", "--until-covered"]);
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("1 seeds passed") && !output.status.success(), "{said}");
-    assert!(said.contains("never carried out under faults: "), "{said}");
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains("1 seeds passed") && !output.status.success(), "{text}");
+    assert!(text.contains("never carried out under faults: "), "{text}");
 }
 
 #[test]

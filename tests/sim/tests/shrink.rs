@@ -5,7 +5,7 @@ use std::process::Command;
 /// A bug that single seeds show.
 const BUG: &str = "cursor-by-push";
 
-/// Whether all was well, and what was said.
+/// Runs the simulator. Returns whether it passed, and its output.
 fn sim(arguments: &[&str]) -> (bool, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_roost-sim"));
     let output = command.args(arguments).output().expect("it runs");
@@ -14,10 +14,10 @@ fn sim(arguments: &[&str]) -> (bool, String) {
 
 #[test]
 fn a_failing_seed_shrinks_to_a_smaller_run_that_fails_in_the_same_way() {
-    let (well, said) = sim(&["1", "--seeds", "40", "--planted", BUG]);
+    let (well, output) = sim(&["1", "--seeds", "40", "--planted", BUG]);
     assert!(!well, "no seed showed {BUG}");
-    let line = said.lines().find(|line| line.starts_with("the smallest run found"));
-    let line = line.unwrap_or_else(|| panic!("nothing was shrunk:\n{said}"));
+    let line = output.lines().find(|line| line.starts_with("the smallest run found"));
+    let line = line.unwrap_or_else(|| panic!("nothing was shrunk:\n{output}"));
     let (about, command) = line.split_once(": cargo run ").expect("a command");
     let rule = about.trim_start_matches("the smallest run found that breaks ");
     let rule = rule.trim_start_matches("client: ");

@@ -13,7 +13,7 @@ use roost_protocol::request::{
 };
 use roost_protocol::{CompactString, Operation, Past, Retention, Role, Terms, Who};
 
-use super::{Client, Known};
+use super::{Client, KnownMessage};
 use crate::connection::Connection;
 use crate::record::Caller;
 
@@ -44,12 +44,13 @@ impl Client {
     }
 
     /// One of the newest messages that its user sent, or that are in its groups.
-    fn message(&mut self) -> Option<Known> {
+    fn message(&mut self) -> Option<KnownMessage> {
         let groups = if self.random.percent(50) { self.own_groups() } else { Vec::new() };
         let all = self.all.messages.lock();
-        let is_near =
-            |known: &&Known| known.sender == self.user || groups.contains(&known.conversation);
-        let near: Vec<&Known> = all.iter().rev().filter(is_near).take(RECENT).collect();
+        let is_near = |known: &&KnownMessage| {
+            known.sender == self.user || groups.contains(&known.conversation)
+        };
+        let near: Vec<&KnownMessage> = all.iter().rev().filter(is_near).take(RECENT).collect();
         (!near.is_empty()).then(|| (*self.random.pick(&near)).clone())
     }
 
@@ -64,7 +65,7 @@ impl Client {
     /// An operation of this kind; none if there is nothing to refer to yet, or sessions issue it otherwise.
     fn operation(&mut self, kind: OperationKind) -> Option<Operation> {
         use {Operation as O, OperationKind as K};
-        let Known { conversation, seq, .. } = self.message()?;
+        let KnownMessage { conversation, seq, .. } = self.message()?;
         let groups = self.own_groups();
         let group =
             if groups.is_empty() { &conversation } else { self.random.pick(&groups) }.clone();

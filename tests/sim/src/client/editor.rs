@@ -16,9 +16,9 @@ use super::Client;
 use super::patient::{Settled, Until};
 
 /// Messages that it sends, all of which fit into one page.
-const MOST: usize = 60;
+const MAX_MESSAGES: usize = 60;
 
-/// The client, and what its conversation must show.
+/// The client and its conversation's expected contents.
 pub(crate) struct Editor {
     client: Client,
     conversation: CompactString,
@@ -44,7 +44,7 @@ impl Editor {
         while !self.client.stopping() {
             let known: Vec<u64> = self.shown().collect();
             match self.client.random.within(0, 12) {
-                0..4 if self.messages.len() < MOST => self.send().await,
+                0..4 if self.messages.len() < MAX_MESSAGES => self.send().await,
                 4..7 if !known.is_empty() => self.edit(known).await,
                 7 if !known.is_empty() => self.recall(known).await,
                 8 | 9 if !known.is_empty() => self.react(known).await,
@@ -195,8 +195,8 @@ impl Editor {
                 }
             }
         }
-        let wanted = Relations { applied: Some(self.client.applied), ..Relations::default() };
-        if let Ok(OkBody::Relations(page)) = connection.call(Operation::Relations(wanted)).await {
+        let request = Relations { applied: Some(self.client.applied), ..Relations::default() };
+        if let Ok(OkBody::Relations(page)) = connection.call(Operation::Relations(request)).await {
             let found = page.relations.first().and_then(|relation| relation.remark.clone());
             if self.remark.is_some() && found != self.remark {
                 self.violate(format!("relations show {found:?}, not {:?}", self.remark));

@@ -13,13 +13,13 @@ use tokio::time::{Instant, sleep};
 
 use super::Clients;
 use crate::connection::{CallError, Connection};
-use crate::net::Place;
+use crate::net::Host;
 use crate::record::Caller;
 use crate::tokens::tokens;
 use crate::world::World;
 
-/// Between two pings, as in the Rust client.
-const PING_EVERY: Duration = Duration::from_secs(10);
+/// The ping interval, as in the Rust client.
+const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// How long it waits for a response, on a local network.
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// The reconnect delay, and the poll interval for pushes.
@@ -34,7 +34,7 @@ pub(crate) struct Memory {
     /// The messages that it shows.
     pub(crate) messages: Messages,
     /// The nodes that admitted it, in order.
-    pub(crate) nodes: Vec<Place>,
+    pub(crate) nodes: Vec<Host>,
     /// Whether it was told of a restore.
     pub(crate) was_reset: bool,
     after: u64,
@@ -55,25 +55,25 @@ pub(crate) struct IdleDevice {
 }
 
 impl IdleDevice {
-    /// One that has never connected.
+    /// A device that has never connected.
     pub(crate) fn new(world: &World, user: &str, name: String) -> anyhow::Result<Self> {
-        let (user, token) = tokens(&world.surroundings.keys, [user.to_owned()])?.remove(0);
+        let (user, token) = tokens(&world.environment.keys, [user.to_owned()])?.remove(0);
         Ok(Self { user, token, name, passes_mark: true, memory: Arc::default() })
     }
 
     /// Keeps it online until the task is aborted. It tries these nodes in turn.
-    pub(crate) fn go_online(&self, world: &World, nodes: Vec<Place>) -> JoinHandle<()> {
+    pub(crate) fn go_online(&self, world: &World, nodes: Vec<Host>) -> JoinHandle<()> {
         let timeout = world.plan.slowness.timing.scale(TIMEOUT);
         world.client_runtime.spawn(self.clone().live(world.clients.clone(), nodes, timeout))
     }
 
-    async fn live(self, all: Clients, nodes: Vec<Place>, timeout: Duration) {
+    async fn live(self, all: Clients, nodes: Vec<Host>, timeout: Duration) {
         for node in nodes.into_iter().cycle() {
             let (net, record, who) =
                 (all.net.clone(), all.record.clone(), Caller { process: 0, node });
             let mut connection =
                 Connection::open(net, record, who, self.user.clone(), Encoding::Json);
-            (connection.is_recorded, connection.patience) = (false, timeout);
+            (connection.is_recorded, connection.timeout) = (false, timeout);
             if let Err(what) = self.session(&mut connection).await {
                 return all
                     .record
@@ -100,7 +100,7 @@ impl IdleDevice {
         }
         let mut pinged = Instant::now();
         while !connection.has_ended() {
-            if pinged.elapsed() >= PING_EVERY {
+            if pinged.elapsed() >= PING_INTERVAL {
                 if connection.call(Operation::Ping(Ping {})).await.is_err() {
                     break;
                 }

@@ -27,18 +27,18 @@ pub(crate) const GUEST: &str = "guest";
 /// Its partner.
 pub(crate) const HOST: &str = "host";
 /// Poll interval for the deletion's progress.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The deletion's seeded parameters.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leaving {
-    /// When it is asked for.
+    /// The time of the request.
     pub(crate) at_ms: u64,
     /// Whether the guest's messages stay.
     pub(crate) keeps_messages: bool,
 }
 
-/// The guest, the host, and what they were told.
+/// The guest and host clients, and their acknowledged operations.
 pub(crate) struct Leaver {
     guest: Client,
     host: Client,
@@ -52,7 +52,7 @@ fn guest() -> UserId {
     UserId::new(GUEST).expect("a short name")
 }
 
-fn letter(target: Target, client_id: &str, body: &str) -> Operation {
+fn send_request(target: Target, client_id: &str, body: &str) -> Operation {
     Operation::Send(SendMessage {
         target,
         client_id: client_id.into(),
@@ -86,7 +86,7 @@ impl Leaver {
         let store = &backend.store;
         let deletion = || store.view(|view| view.deletion(&guest())).ok().flatten();
         while deletion().is_none_or(|(_, step)| step.is_some()) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         let left = store.view(|view| {
             let (conversations, _) = view.conversations(&guest(), None, 1, 0)?;
@@ -101,7 +101,7 @@ impl Leaver {
         let checked = async {
             self.check_deleted(&backend, keeps_messages).await?;
             while backend.settle(Command::RestoreUser { user: guest() }).await.is_err() {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
             self.check_deleted(&backend, keeps_messages).await?;
             let issued_ms = deleted_ms.max(store.now_ms()) + 2_000;
@@ -143,7 +143,7 @@ impl Leaver {
                 false => Target::Conversation(group.clone()),
             };
             let body = format!("{}-{n}", client.user);
-            match client.settle(letter(target, &body, &body), Until::Answered).await {
+            match client.settle(send_request(target, &body, &body), Until::Answered).await {
                 Some((Ok(OkBody::Sent(sent)), _)) => {
                     self.sent.insert((sent.conversation, sent.seq), body);
                 }
@@ -187,7 +187,7 @@ impl Leaver {
     /// A new user of that name reaches the host, and sees nothing of what was written before.
     async fn check_newcomer(&mut self) -> Result<(), String> {
         // The old guest may have used this client id.
-        let first = letter(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
+        let first = send_request(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
         let sent = match self.guest.settle(first, Until::Answered).await {
             Some((Ok(OkBody::Sent(sent)), _)) => sent,
             other => return Err(format!("the new guest's message got {other:?}")),

@@ -9,29 +9,29 @@ use roost_protocol::limits::{
 use roost_protocol::request::SendMessage;
 use roost_protocol::{CompactString, Extras, OkBody, Operation, Post, Target};
 
-use super::{Client, Known};
+use super::{Client, KnownMessage};
 use crate::connection::{CallError, Connection};
 use crate::record::Caller;
 
 /// A send that may have to be repeated.
-pub(super) type Letter = Operation;
+pub(super) type PendingSend = Operation;
 
 impl Client {
-    fn letter(&mut self) -> Letter {
+    fn letter(&mut self) -> PendingSend {
         if self.random.percent(70)
-            && let Some(letter) = self.unsettled.pop()
+            && let Some(send) = self.unsettled.pop()
         {
-            return letter;
+            return send;
         }
         if self.random.percent(5)
-            && let Some(letter) = self.settled.clone()
+            && let Some(send) = self.settled.clone()
         {
-            return letter;
+            return send;
         }
-        self.new_letter()
+        self.new_send()
     }
 
-    pub(super) fn new_letter(&mut self) -> Letter {
+    pub(super) fn new_send(&mut self) -> PendingSend {
         let groups = self.own_groups();
         let target = if self.only_new {
             // Nobody can mute, ban or block it there.
@@ -101,8 +101,8 @@ impl Client {
 
     /// A new client ID.
     pub(super) fn client_id(&mut self) -> CompactString {
-        self.letters += 1;
-        format!("{}-{}", self.process, self.letters).into()
+        self.sends += 1;
+        format!("{}-{}", self.process, self.sends).into()
     }
 
     /// One of the users who have clients.
@@ -119,10 +119,10 @@ impl Client {
 
     /// Sends something new, or something old again.
     pub(crate) async fn send(&mut self, connection: &mut Connection, who: Caller) -> bool {
-        let letter = self.letter();
-        let call = self.begin(who, &letter);
-        let result = connection.call(letter.clone()).await;
-        self.sent(who, call, letter, result)
+        let send = self.letter();
+        let call = self.begin(who, &send);
+        let result = connection.call(send.clone()).await;
+        self.sent(who, call, send, result)
     }
 
     /// Records that a call begins; its number.
@@ -135,20 +135,20 @@ impl Client {
         &mut self,
         who: Caller,
         call: u64,
-        letter: Letter,
+        send: PendingSend,
         result: Result<OkBody, CallError>,
     ) -> bool {
         match result {
             Ok(ref ok @ OkBody::Sent(ref sent)) => {
                 self.applied = self.applied.max(sent.applied);
-                self.settled = Some(letter);
+                self.settled = Some(send);
                 let (conversation, sender) = (sent.conversation.clone(), self.user.clone());
-                self.all.messages.lock().push(Known { conversation, seq: sent.seq, sender });
+                self.all.messages.lock().push(KnownMessage { conversation, seq: sent.seq, sender });
                 self.all.record.ok(who, call, Answer::of(ok));
                 true
             }
             result => {
-                self.unsettled.push(letter);
+                self.unsettled.push(send);
                 self.failed(who, call, result)
             }
         }

@@ -1,4 +1,4 @@
-//! Members that come and go: a client adds users to a group, removes some, or leaves.
+//! Membership changes: a client adds users to a group, removes some, or leaves.
 
 use roost_checker::history::{Answer, Op};
 use roost_protocol::request::{ChangeMembers, Leave};
@@ -51,7 +51,7 @@ impl Client {
         match connection.call(operation).await {
             Ok(OkBody::Members(members)) => {
                 self.applied = self.applied.max(members.applied);
-                self.note_members(&conversation, &users, joins);
+                self.record_members(&conversation, &users, joins);
                 self.all.record.ok(who, call, Answer::Members { count: members.members });
                 true
             }
@@ -60,7 +60,7 @@ impl Client {
     }
 
     /// Updates the clients' view of a group, which a concurrent change may make stale.
-    fn note_members(&self, conversation: &str, users: &[String], joins: bool) {
+    fn record_members(&self, conversation: &str, users: &[String], joins: bool) {
         let mut groups = self.all.groups.lock();
         let Some((_, members)) = groups.iter_mut().find(|(id, _)| id == conversation) else {
             return;

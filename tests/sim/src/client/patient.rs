@@ -10,7 +10,7 @@ use super::Client;
 use crate::connection::{CallError, Connection};
 use crate::record::Caller;
 
-/// How long a connection may take once the faults have ended: a node that is silent then is gone for good.
+/// Connect timeout after faults have ended. A node that is still silent is permanently down.
 const CONNECT_AFTER_FAULTS: Duration = Duration::from_secs(1);
 
 /// An operation's result, and whether an earlier attempt had an unknown outcome.
@@ -19,7 +19,7 @@ pub(super) type Settled = (Result<OkBody, ErrorCode>, bool);
 /// How long an operation is repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Until {
-    /// Until it is answered, or clients shall stop.
+    /// Until a response or the end of the workload.
     Stopped,
     /// Until it is answered.
     Answered,
@@ -77,12 +77,12 @@ impl Client {
             applied: Some(*applied),
             mark: None,
         };
-        let patience = connection.patience;
+        let timeout = connection.timeout;
         if self.stopping() {
-            connection.patience = CONNECT_AFTER_FAULTS;
+            connection.timeout = CONNECT_AFTER_FAULTS;
         }
         let connected = connection.call(Operation::Connect(request)).await;
-        connection.patience = patience;
+        connection.timeout = timeout;
         match connected {
             Ok(_) => Ok(connection),
             Err(error) => {

@@ -1,7 +1,7 @@
 //! A client that streams messages into an open group, at any node, and a listener who joins that group and follows them.
 //!
-//! Each message's whole text follows from its sequence. Whatever the listener is shown of it, pushed or asked for, must be
-//! part of that text, in its place. In the end a message has all of it, or is marked as interrupted and has its start.
+//! Each message's whole text follows from its sequence. Every piece that the listener receives must match that text at
+//! its offset. In the end a message has all of it, or is marked as interrupted and has its start.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,7 +29,7 @@ pub(crate) const STREAMER: &str = "streamer";
 pub(crate) const LISTENER: &str = "listener";
 /// The body that each message is sent with.
 const START: &str = "So: ";
-/// Between two attempts to connect.
+/// Reconnect delay.
 const RETRY: Duration = Duration::from_millis(100);
 
 /// A message's whole text. No two of its words are alike, and they have characters of several bytes.
@@ -102,13 +102,14 @@ impl Streamer {
         }
     }
 
-    /// A character boundary up to about `most` bytes after `from`.
-    fn boundary(&mut self, text: &str, from: usize, most: u64) -> usize {
-        let end = from + usize::try_from(self.client.random.within(0, most)).expect("a short text");
+    /// A character boundary up to about `max` bytes after `from`.
+    fn boundary(&mut self, text: &str, from: usize, max: u64) -> usize {
+        let end = from + usize::try_from(self.client.random.within(0, max)).expect("a short text");
         (end..text.len()).find(|end| text.is_char_boundary(*end)).unwrap_or(text.len())
     }
 
-    /// Appends until a node has this text, or the message was interrupted. It goes on from where each node says.
+    /// Appends until a node has this text, or the message was interrupted. It resumes at the offset that each node
+    /// reports.
     async fn append(&mut self, seq: u64, text: &str) {
         let (mut offset, mut sent_to) = (START.len(), START.len());
         while offset < text.len()
@@ -182,7 +183,7 @@ impl Streamer {
         }
     }
 
-    /// Takes pieces for a while, and then asks or says something.
+    /// Receives pieces for a while, then issues a request.
     async fn follow(&mut self, connection: &mut Connection) {
         connection
             .listen(Instant::now() + Duration::from_millis(self.client.random.within(1, 300)))

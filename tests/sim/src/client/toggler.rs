@@ -14,12 +14,12 @@ use crate::connection::Connection;
 use crate::late::Late;
 use crate::record::Caller;
 
-/// Between two rounds, and between the two requests of one.
+/// The pause between rounds, and between a round's two requests.
 const PAUSE: Duration = Duration::from_millis(250);
 /// How long a response is held: within the timeout of a forward if it is lost, and otherwise beyond it.
 const DELAYS: [(u64, bool); 3] = [(600, true), (1_500, true), (3_500, false)];
 
-/// Goes on with two devices of one user until clients shall stop.
+/// Runs two devices of one user until the workload stops.
 pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend: Backend) {
     backend.ready().await;
     let (net, member) = (first.all.net.clone(), CompactString::new(&first.all.users[1].0));

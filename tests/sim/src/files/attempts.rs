@@ -44,7 +44,7 @@ impl Uploader {
             attempt(cluster, upload, size).await?.finish().await.ok()
         });
         retry.await??;
-        self.note_complete(id);
+        self.record_complete(id);
         // Its node may be gone.
         let _ = ends.send(());
         sleep(Duration::from_millis(500)).await;

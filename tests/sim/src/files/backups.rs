@@ -46,7 +46,7 @@ impl Uploader {
     }
 
     /// The next backup must have this file, whatever becomes of it.
-    pub(super) fn note_complete(&mut self, id: FileId) {
+    pub(super) fn record_complete(&mut self, id: FileId) {
         let found = self
             .backend
             .store

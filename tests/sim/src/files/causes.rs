@@ -1,4 +1,4 @@
-//! A complete file of the uploader goes only for a cause that its entry shows.
+//! Checks that a completed upload is deleted only for a cause that its log entry shows.
 
 use std::collections::BTreeSet;
 

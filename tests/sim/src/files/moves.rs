@@ -19,18 +19,18 @@ use crate::random::Random;
 use crate::trace::Trace;
 use crate::world::World;
 
-const SOUND: &str = "the reference store meets no fault";
+const NO_FAULT: &str = "the reference store meets no fault";
 
 fn folder(number: u64) -> Destination {
     Destination::new("s3://files".to_owned(), number, None)
 }
 
-/// Goes on until the faults end.
+/// Runs until the faults end.
 pub(crate) async fn operate(backend: Backend, bucket: SimBucket, mut random: Random, trace: Trace) {
     backend.ready().await;
     bucket.0.lock().random = Some(random.fork("faults"));
     while !backend.stopping() {
-        let state = backend.store.view(|view| view.bucket()).expect(SOUND);
+        let state = backend.store.view(|view| view.bucket()).expect(NO_FAULT);
         if state.version == 0 || random.percent(if state.in_bucket().files > 0 { 20 } else { 10 }) {
             let to = (!state.is_on).then(|| state.destination.unwrap_or(folder(1)).into());
             let set =
@@ -79,7 +79,7 @@ async fn find_loss(cluster: Cluster) -> anyhow::Result<Option<String>> {
 impl World {
     /// Checks that every sent file has its copies.
     pub(super) fn check_copies(&self) -> anyhow::Result<()> {
-        let (store, contents) = (&self.reference.store, self.surroundings.bucket.0.lock());
+        let (store, contents) = (&self.reference.store, self.environment.bucket.0.lock());
         let (current, relocation) =
             store.view(|view| Ok((view.bucket()?.destination, view.relocation()?)))?;
         let mut voters = self.members();
@@ -124,7 +124,7 @@ impl World {
     /// The first way in which the bucket is not as it must be in the end.
     pub(super) fn check_bucket(&self) -> anyhow::Result<()> {
         self.check_copies()?;
-        let (store, contents) = (&self.reference.store, self.surroundings.bucket.0.lock());
+        let (store, contents) = (&self.reference.store, self.environment.bucket.0.lock());
         let state = store.view(|view| view.bucket())?;
         let busy = state.waiting().files
             + state.total(&[Stage::Copying, Stage::Returning]).files

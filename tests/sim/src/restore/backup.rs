@@ -16,7 +16,7 @@ use roost_storage::parts::{Found, PartName, Parts};
 use roost_storage::store::{Counts, Store};
 
 use crate::files::stored;
-use crate::net::Place;
+use crate::net::Host;
 use crate::node::LOG_FOLDER;
 use crate::plan::Plan;
 use crate::workload::Workload;
@@ -24,7 +24,7 @@ use crate::world::World;
 
 /// A backup's contents.
 pub(super) struct Backup {
-    node: Place,
+    node: Host,
     state: Vec<u8>,
     /// The last entry of that state.
     last: LogPosition,
@@ -57,7 +57,7 @@ fn import(store: &Store, disk: &SimDisk, state: &[u8]) -> anyhow::Result<()> {
 
 impl Backup {
     /// A full backup of a node.
-    pub(super) fn take(world: &mut World, node: Place) -> anyhow::Result<Self> {
+    pub(super) fn take(world: &mut World, node: Host) -> anyhow::Result<Self> {
         // A copy, since opening removes drafts.
         let disk = Parts::open(Arc::new(world.node(node).disk.crash(CrashPolicy::KeepAll)))?;
         let running = world.running(node).context("the node is down")?;
@@ -68,7 +68,7 @@ impl Backup {
             let moved = running.store.view(|view| view.bucket_copy(name.file))?;
             let moved = moved.and_then(|(_, of)| {
                 world
-                    .surroundings
+                    .environment
                     .bucket
                     .0
                     .lock()
@@ -113,9 +113,9 @@ impl Backup {
         let mut new =
             World::new(world.random.next(), plan, world.trace.clone(), world.turns.clone())?;
         new.now_ms = world.now_ms;
-        new.elections.note_cause(world.now_ms);
-        new.surroundings.keys = world.surroundings.keys.clone();
-        new.surroundings.receiver.succeed(&world.surroundings.receiver);
+        new.elections.record_cause(world.now_ms);
+        new.environment.keys = world.environment.keys.clone();
+        new.environment.receiver.succeed(&world.environment.receiver);
         for node in &mut new.nodes {
             // A real process draws it.
             (node.clock, node.incarnation) = (clock, world.random.next() / 2);

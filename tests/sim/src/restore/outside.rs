@@ -25,7 +25,7 @@ pub(super) fn request<
     ask: impl Fn(LocalEdge, String) -> F,
 ) -> anyhow::Result<Result<T, ErrorBody>> {
     const PAUSE_MS: u64 = 200;
-    let (token, end_ms) = (backend_token(&world.surroundings.keys)?, world.now_ms + STEP_MS);
+    let (token, end_ms) = (backend_token(&world.environment.keys)?, world.now_ms + STEP_MS);
     loop {
         world.until(STEP_MS, "nodes did not agree", World::nodes_agree)?;
         let nodes = world.able_nodes();
@@ -72,10 +72,10 @@ impl Customer {
         let owner = user(name);
         let group = create_group(world, &owner, Retention::Forever)?;
         let file = request(world, |edge, token| {
-            let wanted = from_value(json!({ "user": name, "size": 1 })).expect("a valid upload");
+            let params = from_value(json!({ "user": name, "size": 1 })).expect("a valid upload");
             async move {
                 let (service, by) = edge.backend(&token).await?;
-                Ok(service.create_upload(&by, wanted, "").await?.file.id)
+                Ok(service.create_upload(&by, params, "").await?.file.id)
             }
         })?;
         let file = file.map_err(|why| anyhow!("an upload was refused: {why:?}"))?;

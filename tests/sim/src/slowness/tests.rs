@@ -9,26 +9,26 @@ use roost_storage::command::Command;
 use tokio::time::Instant;
 
 use super::*;
-use crate::plan::{HUNG, Plan, Weather};
+use crate::plan::{HUNG, NetworkConditions, Plan};
 use crate::trace::Trace;
 use crate::workload::Workload;
 
-const CALM: Weather =
-    Weather { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
+const FAULT_FREE: NetworkConditions =
+    NetworkConditions { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
 
 /// Three nodes without faults, after 15 s.
 fn world(slowness: Slowness, clients: u64) -> World {
-    world_in(CALM, slowness, clients)
+    world_in(FAULT_FREE, slowness, clients)
 }
 
-fn world_in(weather: Weather, slowness: Slowness, clients: u64) -> World {
+fn world_in(conditions: NetworkConditions, slowness: Slowness, clients: u64) -> World {
     let plan = Plan {
         nodes: 3,
         newcomers: 0,
         clients,
         tick_ms: 5,
         sync_ms: 0,
-        weather,
+        conditions,
         slowness,
         work: Workload::default(),
         faults: Vec::new(),
@@ -39,19 +39,19 @@ fn world_in(weather: Weather, slowness: Slowness, clients: u64) -> World {
     world
 }
 
-fn cluster(world: &World, node: Place) -> &Cluster {
+fn cluster(world: &World, node: Host) -> &Cluster {
     &world.running(node).unwrap().cluster
 }
 
 /// The leader that all running nodes name.
-fn leader(world: &World) -> Option<Place> {
+fn leader(world: &World) -> Option<Host> {
     let mut named = (1..=3).filter_map(|id| world.running(id)).map(|it| it.cluster.status().leader);
     let first = named.next()??;
     (named.all(|other| other == Some(first)) && world.running(first).is_some()).then_some(first)
 }
 
 /// Cuts a node's power, and returns the milliseconds until each of the others has carried out a write.
-fn kill(world: &mut World, node: Place) -> u64 {
+fn kill(world: &mut World, node: Host) -> u64 {
     world.kill(node, true, u64::MAX);
     let began = world.now_ms;
     let write = |cluster: Cluster| async move {
@@ -66,7 +66,7 @@ fn kill(world: &mut World, node: Place) -> u64 {
     world.now_ms - began
 }
 
-fn restart(world: &mut World, node: Place) {
+fn restart(world: &mut World, node: Host) {
     world.node(node).start_at = Some(0);
     world.pass(8_000);
 }
@@ -149,7 +149,7 @@ fn a_node_that_avoids_leading_leads_when_only_it_has_the_log_and_hands_back() {
     let mut leaders = Vec::new();
     for _ in 0..3_000 {
         world.turn();
-        let leads = |id: &Place| cluster(&world, *id).status().role == "leader";
+        let leads = |id: &Host| cluster(&world, *id).status().role == "leader";
         leaders.extend([2, 3].into_iter().filter(leads));
     }
     leaders.dedup();

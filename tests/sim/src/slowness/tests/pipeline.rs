@@ -12,7 +12,7 @@ use super::*;
 const PLANTED: &str = "ROOST_TEST_PLANTED";
 
 /// Submits a message to a node's own conversation. The task gives its sequence, and the time that it took.
-fn send(world: &World, node: Place, number: u64) -> JoinHandle<(u64, Duration)> {
+fn send(world: &World, node: Host, number: u64) -> JoinHandle<(u64, Duration)> {
     let command = Command::Send {
         sender: format!("sender{node}").parse().unwrap(),
         target: Target::User("reader".parse().unwrap()),
@@ -23,11 +23,11 @@ fn send(world: &World, node: Place, number: u64) -> JoinHandle<(u64, Duration)> 
         ttl_ms: None,
     };
     let _runtime = world.running(node).unwrap().runtime.enter();
-    let began = Instant::now();
-    let pending = cluster(world, node).submit(command, began + Duration::from_secs(120));
+    let started = Instant::now();
+    let pending = cluster(world, node).submit(command, started + Duration::from_secs(120));
     tokio::spawn(async move {
         let Reply::Sent { seq, .. } = pending.await.unwrap().reply else { panic!("not sent") };
-        (seq, began.elapsed())
+        (seq, started.elapsed())
     })
 }
 
@@ -66,10 +66,14 @@ fn batches_keep_their_order_when_they_are_lost_repeated_and_reordered_across_ele
     if std::env::var_os(PLANTED).is_some() {
         planted::choose(Bug::BatchOvertakes);
     }
-    let weather =
-        Weather { delay_ms: (1, 30), late_permille: 10, lost_permille: 10, doubled_permille: 100 };
-    let mut world = world_in(weather, Slowness::matched(100, 5), 0);
-    world.net.set_calm(false);
+    let conditions = NetworkConditions {
+        delay_ms: (1, 30),
+        late_permille: 10,
+        lost_permille: 10,
+        doubled_permille: 100,
+    };
+    let mut world = world_in(conditions, Slowness::matched(100, 5), 0);
+    world.net.set_fault_free(false);
     let mut sends = Vec::new();
     for number in 1..=1_500 {
         sends.extend((1..=3).map(|node| send(&world, node, number)));
@@ -97,6 +101,6 @@ fn a_planted_bug_in_the_order_of_batches_is_found() {
     let mut child = std::process::Command::new(std::env::current_exe().unwrap());
     let output =
         child.args(["batches_keep_their_order", "--nocapture"]).env(PLANTED, "1").output().unwrap();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && said.contains("out of order"), "{said}");
+    let text = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && text.contains("out of order"), "{text}");
 }
