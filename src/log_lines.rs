@@ -1,9 +1,9 @@
-//! How log lines are written: as `tracing-subscriber` does, but complaints that repeat are counted.
+//! Log formatting: that of `tracing-subscriber`, with rate limits for warnings and errors.
 //!
-//! Something that goes wrong with every request would fill the disk with its lines and hide the others. So each place
-//! in the code writes some warnings or errors at a time, and the rest are told as a number. Nothing else is held back.
+//! An error on every request would fill the disk and hide other lines. So each call site writes a limited number per
+//! period, and then reports how many were suppressed. Other levels are not limited.
 //!
-//! Whatever text an event carries, it is one line without control characters.
+//! Every event is one line without control characters.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,28 +21,28 @@ use tracing_subscriber::fmt::format::{DefaultFields, Format, Full, Json, Writer}
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// Lines that one place writes within [`PERIOD`].
-const MOST: u64 = 10;
+/// Maximum lines per call site within [`PERIOD`].
+const MAX_LINES: u64 = 10;
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// The format of the node's log.
 #[derive(Debug)]
-pub(crate) struct Counted<F = Format> {
+pub(crate) struct RateLimited<F = Format> {
     format: F,
     period: Duration,
-    places: Mutex<HashMap<Identifier, Place>>,
+    call_sites: Mutex<HashMap<Identifier, CallSite>>,
 }
 
-/// What one place in the code has to say at the moment.
+/// The rate limit state of one call site.
 #[derive(Debug)]
-struct Place {
+struct CallSite {
     /// Its module.
     target: &'static str,
     since: Instant,
     lines: u64,
 }
 
-impl Default for Counted {
+impl Default for RateLimited {
     fn default() -> Self {
         Self::around(Format::default())
     }
@@ -129,7 +129,7 @@ where
     }
 }
 
-/// Says how many lines were left out, in the way of the others.
+/// Reports the number of suppressed lines, in the log's format.
 pub(crate) trait LeftOut {
     /// `lines` more of this module.
     fn left_out(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result;
@@ -154,42 +154,42 @@ impl LeftOut for Objects {
     }
 }
 
-impl<F: LeftOut> Counted<F> {
+impl<F: LeftOut> RateLimited<F> {
     /// This format, with complaints counted.
     pub(crate) fn around(format: F) -> Self {
-        Self { format, period: PERIOD, places: Mutex::default() }
+        Self { format, period: PERIOD, call_sites: Mutex::default() }
     }
 
     /// Counts a line; whether it is to be written.
     fn admits(&self, event: &Event<'_>) -> bool {
-        let about = event.metadata();
+        let metadata = event.metadata();
         // Errors are less than warnings here.
-        if *about.level() > Level::WARN {
+        if *metadata.level() > Level::WARN {
             return true;
         }
-        let mut places = self.places.lock();
-        let fresh = || Place { target: about.target(), since: Instant::now(), lines: 0 };
-        let place = places.entry(about.callsite()).or_insert_with(fresh);
-        place.lines += 1;
-        place.lines <= MOST
+        let mut call_sites = self.call_sites.lock();
+        let fresh = || CallSite { target: metadata.target(), since: Instant::now(), lines: 0 };
+        let call_site = call_sites.entry(metadata.callsite()).or_insert_with(fresh);
+        call_site.lines += 1;
+        call_site.lines <= MAX_LINES
     }
 
-    /// Says how many lines were left out in periods that are over.
+    /// Reports the suppressed lines of expired periods.
     fn settle(&self, writer: &mut Writer<'_>) -> fmt::Result {
-        let mut told = Ok(());
-        self.places.lock().retain(|_, place| {
-            let over = place.since.elapsed() >= self.period;
-            if over && place.lines > MOST {
-                let (target, left_out) = (place.target, place.lines - MOST);
-                told = told.and(self.format.left_out(writer, target, left_out));
+        let mut result = Ok(());
+        self.call_sites.lock().retain(|_, call_site| {
+            let has_elapsed = call_site.since.elapsed() >= self.period;
+            if has_elapsed && call_site.lines > MAX_LINES {
+                let (target, left_out) = (call_site.target, call_site.lines - MAX_LINES);
+                result = result.and(self.format.left_out(writer, target, left_out));
             }
-            !over
+            !has_elapsed
         });
-        told
+        result
     }
 }
 
-impl<S, N, F> FormatEvent<S, N> for Counted<F>
+impl<S, N, F> FormatEvent<S, N> for RateLimited<F>
 where
     F: FormatEvent<S, N> + LeftOut,
     S: Subscriber + for<'a> LookupSpan<'a>,
@@ -233,7 +233,10 @@ mod tests {
         let writer = lines.clone();
         let log = tracing_subscriber::fmt()
             .fmt_fields(JsonFields::new())
-            .event_format(Counted { period, ..Counted::around(Objects::of(Arc::new(7.into()))) })
+            .event_format(RateLimited {
+                period,
+                ..RateLimited::around(Objects::of(Arc::new(7.into())))
+            })
             .with_writer(move || writer.clone())
             .finish();
         tracing::subscriber::with_default(log, || {
@@ -257,7 +260,7 @@ mod tests {
         let (lines, period) = (Lines::default(), Duration::from_millis(200));
         let writer = lines.clone();
         let log = tracing_subscriber::fmt()
-            .event_format(Counted { period, ..Counted::default() })
+            .event_format(RateLimited { period, ..RateLimited::default() })
             .with_writer(move || writer.clone())
             .finish();
         tracing::subscriber::with_default(log, || {

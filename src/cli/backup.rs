@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use roost_api::backups::{BACKUPS_PATH, Backups};
-use roost_backups::{Place, name_files};
+use roost_backups::{Location, name_files};
 use roost_config::{Settings, path_parser};
 use roost_node::Restored;
 use roost_outbound::Network;
@@ -99,13 +99,13 @@ impl Verify {
         if !self.all {
             return self.check(&self.file, &Chosen::find(&self.file, cluster, None).await?).await;
         }
-        let place = Place::parse(&self.file)?;
-        let catalog = place.catalog().await?;
+        let location = Location::parse(&self.file)?;
+        let catalog = location.catalog().await?;
         let (mut all, mut failed) = (0, 0);
         for full in catalog.fulls().filter(|it| cluster.is_none_or(|id| it.cluster() == id)) {
             all += 1;
-            let chosen = Chosen::of(&place, &catalog.section(full));
-            if let Err(why) = self.check(&place.address(&full.text), &chosen).await {
+            let chosen = Chosen::of(&location, &catalog.section(full));
+            if let Err(why) = self.check(&location.address(&full.text), &chosen).await {
                 failed += 1;
                 note!("{why:#}");
             }

@@ -40,7 +40,7 @@ pub(crate) struct Check {
     target: Target,
 }
 
-/// What a node found. Bytes are those before its engine compresses them.
+/// A node's check result. Sizes are before compression.
 #[derive(Debug, Serialize)]
 struct Report {
     node: u64,
@@ -65,7 +65,7 @@ impl Check {
     /// Waits for the node's report, and prints it.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let report = if self.stopped {
-            look(&self.target.folders.data()?).await?
+            inspect_directory(&self.target.folders.data()?).await?
         } else {
             let api = self.target.api()?;
             loop {
@@ -93,7 +93,7 @@ impl Check {
 }
 
 /// Inspects a stopped node's data directory.
-async fn look(data: &Path) -> anyhow::Result<Report> {
+async fn inspect_directory(data: &Path) -> anyhow::Result<Report> {
     let node = StoppedNode::open(data).await?;
     let Inspection { applied, wrong, kinds, conversations, users, .. } = node.inspect()?;
     Ok(Report {

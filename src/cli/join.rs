@@ -135,13 +135,13 @@ async fn prepare(
     let newcomer = Newcomer::open_or_create(keys)?;
     let public_key = newcomer.public_pem();
     let secret = invitation.secret.clone();
-    let wish =
+    let request =
         JoinRequest { secret, public_key: public_key.clone(), peer_addr, runs: false, replica };
-    let wish = Bytes::from(serde_json::to_vec(&wish)?);
+    let request = Bytes::from(serde_json::to_vec(&request)?);
     let api = api(invitation, authority.to_vec())?;
     let deadline = Instant::now() + TIMEOUT;
     let certified: NodeCertificate =
-        api.ask(0, Method::POST, JOIN_PATH, Some(wish), deadline).await?;
+        api.ask(0, Method::POST, JOIN_PATH, Some(request), deadline).await?;
     // Older nodes ignore the request, and would add a voter.
     if replica && !certified.replica {
         bail!("{} is too old for replicas: upgrade all nodes first", invitation.address);
@@ -149,7 +149,7 @@ async fn prepare(
     let replica = certified.replica;
     let pending = Pending { invitation: invitation.to_string(), public_key, replica };
     let joined = Joined::new(certified.node, (listen, peer_listen), &certified.peers, pending);
-    // The keys last: what comes before may be repeated.
+    // Write the keys last, since the earlier steps are repeatable.
     joined.write(data)?;
     let pem = certified.authorities.unwrap_or_else(|| to_pem(&authority));
     newcomer.finish(certified.node, &pem, &certified.certificate)?;
@@ -212,27 +212,27 @@ pub(super) async fn finish(
     let Ok(api) = api(&invitation, authorities) else { return };
     // The answer comes when this node has caught up, or the request's time is over.
     let api = api.waiting(timing.scale(MEMBERSHIP_TIMEOUT));
-    let wish = JoinRequest {
+    let request = JoinRequest {
         secret: invitation.secret,
         public_key: public_key.clone(),
         peer_addr: peer_addr.to_owned(),
         runs: true,
         replica: *replica,
     };
-    let Ok(wish) = serde_json::to_vec(&wish).map(Bytes::from) else { return };
-    let mut told = None;
+    let Ok(request) = serde_json::to_vec(&request).map(Bytes::from) else { return };
+    let mut reported = None;
     loop {
         let deadline = Instant::now() + timing.scale(TIMEOUT);
-        match api.ask(0, Method::POST, JOIN_PATH, Some(wish.clone()), deadline).await {
+        match api.ask(0, Method::POST, JOIN_PATH, Some(request.clone()), deadline).await {
             Ok(added) if NodeAdded::is_done(added) => break,
             Ok(_) => {}
             // The join succeeded, but this node crashed before the response.
             Err(ApiError::Refused { .. }) if is_placed() => break,
             Err(why) => {
                 let why = why.to_string();
-                if told.as_ref() != Some(&why) {
+                if reported.as_ref() != Some(&why) {
                     tracing::warn!("this node is not a member of its cluster yet: {why}");
-                    told = Some(why);
+                    reported = Some(why);
                 }
             }
         }

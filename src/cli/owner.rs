@@ -50,7 +50,7 @@ fn owned_folder(command: &str, matches: &ArgMatches) -> Option<(PathBuf, fs::Met
         Settings { data, keys, .. } = settings.merged(path("config").as_deref()).ok()?;
     }
     let may_create = has_settings || ["dev", "keys"].contains(&command);
-    // A folder that is yet to be made gets the owner of the one above it, if it was named.
+    // An explicitly named new folder inherits its parent's owner.
     let above = out.or_else(|| data.clone()).filter(|new| may_create && !new.exists());
     let above =
         above.and_then(|new| new.ancestors().find(|folder| folder.exists()).map(Path::to_owned));

@@ -1,4 +1,4 @@
-//! `roost recover`: the one node that is left becomes a cluster of its own.
+//! `roost recover`: turns the last surviving node into a single-node cluster.
 
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use roost_tools::target::Folders;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// What must be typed to go on.
+/// The confirmation that the operator must type.
 const CONSENT: &str = "yes";
 /// Timeout for probing a supposedly lost node.
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -59,7 +59,7 @@ impl Recover {
         if self.yes && !alive.is_empty() {
             bail!("nothing was changed: first stop what is running at {}", alive.join(" and "));
         }
-        if !self.yes && !is_wanted()? {
+        if !self.yes && !confirm()? {
             bail!("nothing was changed");
         }
         node.stand_alone(&survey)?;
@@ -73,7 +73,7 @@ impl Recover {
     }
 }
 
-/// Says what may be missing, and what will happen.
+/// Explains the possible data loss and the next steps.
 fn explain(id: u64, survey: &Survey) {
     let newest = match survey.message_ms {
         Some(at_ms) => format!("its newest message is from {}", time(at_ms)),
@@ -104,7 +104,7 @@ fn explain(id: u64, survey: &Survey) {
     }
 }
 
-/// Those of the lost nodes at whose address something answers.
+/// The lost nodes whose address still responds.
 async fn alive(survey: &Survey) -> Vec<String> {
     let tried = survey.others.values().map(async |node| {
         let connected = timeout(TIMEOUT, TcpStream::connect(&node.peer_addr)).await;
@@ -113,11 +113,11 @@ async fn alive(survey: &Survey) -> Vec<String> {
     join_all(tried).await.into_iter().flatten().collect()
 }
 
-/// How much of the answer on the terminal is read.
+/// Maximum length of the confirmation input.
 const MAX_ANSWER_BYTES: u64 = 4_096;
 
 /// Asks for confirmation, which requires a terminal.
-fn is_wanted() -> anyhow::Result<bool> {
+fn confirm() -> anyhow::Result<bool> {
     if !io::stdin().is_terminal() {
         bail!(
             "nothing was changed: there is no terminal for the confirmation; use --yes to skip \

@@ -1,4 +1,4 @@
-//! `roost restore`: a new cluster out of a backup, and of the log that was saved after it.
+//! `roost restore`: creates a cluster from a backup and the log saved after it.
 
 pub(super) mod chosen;
 
@@ -9,7 +9,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
-use roost_backups::{FileSource, KEY_FILE, Place, bucket_url, name_of_keys, open_keys, write_keys};
+use roost_backups::{
+    FileSource, KEY_FILE, Location, bucket_url, name_of_keys, open_keys, write_keys,
+};
 use roost_config::{NodeConfig, path_parser};
 use roost_node::{IDENTITY_FILE, Restored, check_empty, fetch_restored_files, restore_messages};
 use roost_storage::model::FileId;
@@ -97,7 +99,7 @@ impl Restore {
         }
         let mut old_keys = None;
         if self.with_keys {
-            let catalog = chosen.place.catalog().await?;
+            let catalog = chosen.location.catalog().await?;
             let name = catalog.keys(&chosen.backup).with_context(|| {
                 format!(
                     "there is no {} beside it: its keys were not saved",
@@ -106,7 +108,7 @@ impl Restore {
             })?;
             let mut download = None;
             let file =
-                fetch(&chosen.place, name, &key, &mut download, &std::env::temp_dir()).await?;
+                fetch(&chosen.location, name, &key, &mut download, &std::env::temp_dir()).await?;
             old_keys = Some(open_keys(&file, &keys)?);
         }
         let reach =
@@ -122,14 +124,14 @@ impl Restore {
             say!("{data} would have {messages} messages of {users} users; nothing was changed");
             return check_missing(&missing_files);
         }
-        // On the data folder's disk, where there must be room anyway.
+        // On the data folder's disk, which needs the space anyway.
         let near = std::path::absolute(&config.data)?;
         let near = near
             .ancestors()
             .find(|it| it.is_dir())
             .context("no parent of the data directory exists")?;
         if let Some(url) = &self.files_to {
-            Place::parse(url)?.probe().await?;
+            Location::parse(url)?.probe().await?;
         }
         let fetched = chosen.fetch(&key, near).await?;
         let (later, is_incomplete) = (
@@ -162,7 +164,7 @@ impl Restore {
 
     /// Arguments that select the same data, even after the backups have grown.
     fn request(&self, chosen: &Chosen) -> String {
-        let last = chosen.place.address(chosen.log.last().unwrap_or(&chosen.backup));
+        let last = chosen.location.address(chosen.log.last().unwrap_or(&chosen.backup));
         let last = std::fs::canonicalize(&last).map_or(last, |it| it.display().to_string());
         let until = self
             .until

@@ -1,4 +1,4 @@
-//! `roost serve`: one node, until it is told to stop.
+//! `roost serve`: runs one node until it receives a stop signal.
 
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -30,7 +30,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::JsonFields;
 
 use super::join;
-use crate::log_lines::{Counted, Escaped, Journal, Objects};
+use crate::log_lines::{Escaped, Journal, Objects, RateLimited};
 
 mod check;
 
@@ -113,7 +113,7 @@ impl Serve {
         let limits = DiskLimits::from(&config);
         let mut full_pause = Duration::ZERO;
         loop {
-            let began = Instant::now();
+            let started = Instant::now();
             let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
                 Ok(None) => return Ok(()),
                 // The next start repairs it from a peer.
@@ -137,17 +137,17 @@ impl Serve {
             tracing::error!(
                 "the disk is full: {failure:#}. The node restarts once there is disk space"
             );
-            tell_systemd(&[NotifyState::Status("waiting for disk space")]);
+            notify_systemd(&[NotifyState::Status("waiting for disk space")]);
             node::release_quarantine(&limits, u64::MAX);
             // What failed may need more than is free, so quick failures wait longer each time.
-            full_pause = if began.elapsed() > MAX_FULL_PAUSE {
+            full_pause = if started.elapsed() > MAX_FULL_PAUSE {
                 FULL_PAUSE
             } else {
                 (2 * full_pause).clamp(FULL_PAUSE, MAX_FULL_PAUSE)
             };
-            let room = async {
+            let space_check = async {
                 let config = config.clone();
-                drop(host::apart(move || node::remove_leftovers(&config)).await);
+                drop(host::run_blocking(move || node::remove_leftovers(&config)).await);
                 sleep(full_pause).await;
                 // Also past its limits: only a running node can delete anything.
                 while limits.room().is_full() && !limits.can_start() {
@@ -155,7 +155,7 @@ impl Serve {
                 }
             };
             tokio::select! {
-                () = room => tracing::info!("disk space is available again: starting the node"),
+                () = space_check => tracing::info!("disk space is available again: starting the node"),
                 () = &mut stop => return Ok(()),
             }
         }
@@ -179,13 +179,13 @@ async fn run_node(
         () = &mut stop => return Ok(None),
     };
     describe(config, &node)?;
-    // The other nodes may be started after this one, by somebody who waits for it.
-    tell_systemd(&[NotifyState::Ready, NotifyState::Status("waiting for the other nodes")]);
+    // The other nodes may be started only once this one reports readiness.
+    notify_systemd(&[NotifyState::Ready, NotifyState::Status("waiting for the other nodes")]);
     let ready = async {
         while !is_ready(&node).await {
             sleep(READY_INTERVAL).await;
         }
-        tell_systemd(&[NotifyState::Status("serving")]);
+        notify_systemd(&[NotifyState::Status("serving")]);
         if supervised {
             announce!("{READY}");
         } else {
@@ -216,7 +216,7 @@ async fn run_node(
         () = ready => Ok(None),
     };
     // STOPPING=1 starts systemd's stop timer for good, and after a fault this process may go on.
-    tell_systemd(&[match &failure {
+    notify_systemd(&[match &failure {
         Ok(None) => NotifyState::Stopping,
         Ok(Some(_)) => NotifyState::Status("recovering from a fault"),
         Err(_) => NotifyState::Status("rejoining the cluster"),
@@ -232,7 +232,7 @@ async fn run_node(
 }
 
 /// Notifies systemd, if it supervises this process.
-fn tell_systemd(state: &[NotifyState<'_>]) {
+fn notify_systemd(state: &[NotifyState<'_>]) {
     if let Err(why) = sd_notify::notify(state) {
         tracing::warn!(%why, "cannot notify systemd of the node's status");
     }
@@ -240,16 +240,16 @@ fn tell_systemd(state: &[NotifyState<'_>]) {
 
 /// Passes on to `roost dev` which nodes to kill.
 fn supervisor() -> Supervisor {
-    let (supervisor, mut wishes) = mpsc::unbounded_channel();
+    let (supervisor, mut preferences) = mpsc::unbounded_channel();
     host::spawn(async move {
-        while let Some(node) = wishes.recv().await {
+        while let Some(node) = preferences.recv().await {
             announce!("{KILL}{node}");
         }
     });
     supervisor
 }
 
-/// Whether the node can serve: what its `/readyz` says.
+/// Whether `/readyz` would succeed.
 async fn is_ready(node: &Node) -> bool {
     let deadline = Instant::now() + node.cluster().timing().scale(CATCH_UP);
     node.cluster().is_ready() && node.cluster().read_barrier(deadline).await.is_ok()
@@ -262,14 +262,14 @@ fn start_logging(config: &NodeConfig, node: Arc<AtomicU64>) {
         .with_writer(std::io::stderr);
     match config.log_format {
         LogFormat::Text if is_journal() => {
-            log.fmt_fields(Escaped).event_format(Counted::around(Journal::default())).init();
+            log.fmt_fields(Escaped).event_format(RateLimited::around(Journal::default())).init();
         }
         LogFormat::Text => {
             let ansi = std::io::IsTerminal::is_terminal(&std::io::stderr());
-            log.with_ansi(ansi).fmt_fields(Escaped).event_format(Counted::default()).init();
+            log.with_ansi(ansi).fmt_fields(Escaped).event_format(RateLimited::default()).init();
         }
         LogFormat::Json => {
-            let objects = Counted::around(Objects::of(node));
+            let objects = RateLimited::around(Objects::of(node));
             log.fmt_fields(JsonFields::new()).event_format(objects).init();
         }
     }
@@ -335,7 +335,7 @@ fn describe(config: &NodeConfig, node: &Node) -> anyhow::Result<()> {
     Description { keys, nodes: vec![entry] }.write(&config.data.join(NODE_FILE))
 }
 
-/// Says where the node is and what to try next.
+/// Prints the node's address and suggested next steps.
 async fn welcome(config: &NodeConfig, node: &Node) {
     let address = reachable(node.client_addr());
     announce!("roost {} is ready: node {}", roost_config::BUILD_VERSION, config.node_id);

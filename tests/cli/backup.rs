@@ -1,4 +1,4 @@
-//! A backup of a node that runs, and the new cluster that is made of it.
+//! Backing up a running node, and restoring a new cluster from it.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -54,8 +54,8 @@ fn all_that_was_acknowledged_before_a_backup_is_in_the_new_cluster() {
     assert!(taken.contains("empty directory"), "{taken}");
 
     let new = TempDir::new().unwrap();
-    let said = stdout(new.path(), &["restore", path]);
-    assert!(said.contains("3 messages"), "{said}");
+    let output = stdout(new.path(), &["restore", path]);
+    assert!(output.contains("3 messages"), "{output}");
     let restored = Node::start_in(new);
     let messages = read(&restored);
     assert_eq!(messages.len(), 3, "{messages:?}");
@@ -88,8 +88,7 @@ fn a_backup_that_was_cut_or_changed_is_refused_before_anything_is_written() {
     }
 }
 
-/// A moment as `--until` takes it: after all that has happened, before all that follows, and not before the moment that
-/// names this backup, which is rounded up.
+/// A time for `--until` between past and future writes. It is not before this backup's timestamp, which is rounded up.
 fn a_moment_after(backup: &str) -> String {
     let now = || humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let (second, _) = backup.strip_prefix("roost-").unwrap().split_once('Z').unwrap();
@@ -264,7 +263,7 @@ fn has_text(path: &Path, text: &str) -> bool {
 
 #[test]
 fn an_encrypted_backup_never_writes_plaintext() {
-    let (node, place) = (Node::start(), TempDir::new().unwrap());
+    let (node, location) = (Node::start(), TempDir::new().unwrap());
     let secret = "a private sentence";
     // A part of an encrypted chain is encrypted, asked for or not.
     for flags in
@@ -272,23 +271,25 @@ fn an_encrypted_backup_never_writes_plaintext() {
     {
         crate::bucket::fill(&node, 10, secret);
         let mut command = roost(node.folder.path());
-        command.arg("backup").args(flags).arg(place.path());
+        command.arg("backup").args(flags).arg(location.path());
         let mut backup =
-            Process::start(command.env("TMPDIR", place.path()).stdout(Stdio::null())).unwrap();
+            Process::start(command.env("TMPDIR", location.path()).stdout(Stdio::null())).unwrap();
         while backup.try_wait().unwrap().is_none() {
-            assert!(!has_text(place.path(), secret) && !has_text(place.path(), "PRIVATE KEY"));
+            assert!(
+                !has_text(location.path(), secret) && !has_text(location.path(), "PRIVATE KEY")
+            );
         }
         assert!(backup.await_exit().success());
     }
-    assert_eq!(names(place.path()).len(), 4);
-    let verified = node.lines(&["backup", "verify", place.path().to_str().unwrap()]);
+    assert_eq!(names(location.path()).len(), 4);
+    let verified = node.lines(&["backup", "verify", location.path().to_str().unwrap()]);
     assert!(verified[0].contains("2 log parts"), "{verified:?}");
 }
 
 #[test]
 fn parts_without_changes_keep_a_chain_whole_and_an_unreadable_one_ends_it() {
-    let (node, place) = (Node::start(), TempDir::new().unwrap());
-    let folder = place.path().to_str().unwrap();
+    let (node, location) = (Node::start(), TempDir::new().unwrap());
+    let folder = location.path().to_str().unwrap();
     let save = || node.lines(&["backup", folder, "--since-last"]).join("");
     send(&node, "one");
     save();
@@ -299,5 +300,5 @@ fn parts_without_changes_keep_a_chain_whole_and_an_unreadable_one_ends_it() {
 
     fs::write(parts[2].split(" (").next().unwrap(), "").unwrap();
     assert!(save().contains(".backup ("));
-    assert_eq!(read(&restore(place.path())).len(), 2);
+    assert_eq!(read(&restore(location.path())).len(), 2);
 }

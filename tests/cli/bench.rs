@@ -1,4 +1,4 @@
-//! `roost bench` against one node: short runs, whose figures must be there, whatever they are.
+//! Short `roost bench` runs against one node. Only the presence of results is checked.
 
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ fn bench(node: &Node, arguments: &[&str]) -> Value {
 }
 
 #[test]
-fn a_short_run_over_any_transport_tells_rates_latencies_and_costs() {
+fn a_short_run_over_any_transport_reports_rates_latencies_and_costs() {
     let node = Node::start();
     for transport in [&[][..], &["--websocket"], &["--http"]] {
         let run = bench(&node, transport);
@@ -80,7 +80,7 @@ fn sends_come_in_bursts_and_to_a_few_more_than_to_others() {
 }
 
 #[test]
-fn every_phase_tells_its_figures() {
+fn every_phase_reports_its_results() {
     let node = Node::start();
     let run = bench(&node, &["--phase=push,pull,connect", "--readers=3"]);
     assert_eq!(run["sends_per_s"], Value::Null);
@@ -212,8 +212,8 @@ fn what_makes_no_sense_is_refused_before_anything_is_sent() {
         (&["--phase=deliver", "--http"], "--http"),
         (&["--phase=deliver", "--skew=1"], "--skew"),
     ] {
-        let said = node.failure(&[&["bench"], wrong].concat());
-        assert!(said.contains(word), "{said}");
+        let text = node.failure(&[&["bench"], wrong].concat());
+        assert!(text.contains(word), "{text}");
     }
 }
 

@@ -35,8 +35,8 @@ pub(crate) fn next_file(node: &Node, label: &str, changes: &[&str]) -> String {
     shown(node, label)
 }
 
-fn list(node: &Node, place: &Path) -> Vec<Value> {
-    let listed = node.lines(&["backup", "list", place.to_str().unwrap(), "--json"]);
+fn list(node: &Node, location: &Path) -> Vec<Value> {
+    let listed = node.lines(&["backup", "list", location.to_str().unwrap(), "--json"]);
     serde_json::from_str(&listed.join("\n")).unwrap()
 }
 
@@ -68,22 +68,23 @@ fn metric(node: &Node, name: &str) -> u64 {
 
 #[test]
 fn a_cluster_prunes_only_its_own_older_chains() {
-    let (node, other, place) = (Node::start(), Node::start(), TempDir::new().unwrap());
-    let (folder, to) = (place.path().to_str().unwrap(), format!("to={}", place.path().display()));
+    let (node, other, location) = (Node::start(), Node::start(), TempDir::new().unwrap());
+    let (folder, to) =
+        (location.path().to_str().unwrap(), format!("to={}", location.path().display()));
     send(&node, "one");
     for name in ["roost-2026-01-01T000000Z.backup", "roost-2026-01-02T000000Z.log", "mine.txt"] {
-        fs::write(place.path().join(name), "of an earlier release").unwrap();
+        fs::write(location.path().join(name), "of an earlier release").unwrap();
     }
     other.lines(&["backup", folder]);
-    let foreign = names(place.path());
+    let foreign = names(location.path());
     node.lines(&["backup", folder]);
     node.lines(&["backup", folder, "--since-last"]);
     assert!(node.failure(&["backup", "schedule", &to, "every=1s"]).contains("one minute"));
 
     let full = next_file(&node, "last: ", &[&to, "every=1h", "log=1h", "keep=1"]);
-    let mut left = names(place.path());
+    let mut left = names(location.path());
     left.retain(|name| !foreign.contains(name));
-    assert_eq!((&left[..], names(place.path()).len()), (&[full][..], foreign.len() + 1));
+    assert_eq!((&left[..], names(location.path()).len()), (&[full][..], foreign.len() + 1));
     send(&node, "two");
     next_file(&node, "last log: ", &["log=2h"]);
     assert_eq!(node.lines(&["backup", "list"]).len(), 4, "a heading and three clusters");
@@ -95,38 +96,38 @@ fn a_cluster_prunes_only_its_own_older_chains() {
     let restored = Node::start_in(new);
     assert_eq!(read(&restored).len(), 2);
     assert!(schedule(&restored, &[]).contains("paused: the cluster was restored"));
-    let before = names(place.path());
+    let before = names(location.path());
     next_file(&restored, "last: ", &["paused=no"]);
-    assert_eq!(names(place.path()).len(), before.len() + 1, "the original's files stay");
+    assert_eq!(names(location.path()).len(), before.len() + 1, "the original's files stay");
 }
 
 #[test]
 fn a_destination_without_the_previous_file_gets_a_full_backup() {
-    let (node, place) = (Node::start(), TempDir::new().unwrap());
-    let to = format!("to={}", place.path().display());
+    let (node, location) = (Node::start(), TempDir::new().unwrap());
+    let to = format!("to={}", location.path().display());
     next_file(&node, "last: ", &[&to, "log=1h"]);
     let lost = next_file(&node, "last log: ", &["log=2h"]);
     next_file(&node, "last log: ", &["log=3h"]);
-    fs::remove_file(place.path().join(lost)).unwrap();
-    assert!(list(&node, place.path())[0]["gap_before"].is_string());
+    fs::remove_file(location.path().join(lost)).unwrap();
+    assert!(list(&node, location.path())[0]["gap_before"].is_string());
 
     send(&node, "one");
     next_file(&node, "last: ", &["log=4h"]);
-    assert_eq!(read(&restore(place.path())).len(), 1);
-    let all = node.failure(&["backup", "verify", "--all", place.path().to_str().unwrap()]);
+    assert_eq!(read(&restore(location.path())).len(), 1);
+    let all = node.failure(&["backup", "verify", "--all", location.path().to_str().unwrap()]);
     assert!(all.contains("1 of 2 chains"), "{all}");
 
     // As a new leader finds a folder of its own.
-    fs::remove_dir_all(place.path()).unwrap();
+    fs::remove_dir_all(location.path()).unwrap();
     send(&node, "two");
     next_file(&node, "last: ", &["log=5h"]);
-    assert_eq!(read(&restore(place.path())).len(), 2);
+    assert_eq!(read(&restore(location.path())).len(), 2);
 }
 
 #[test]
 fn a_copy_of_a_data_folder_leaves_the_originals_backups_alone() {
-    let (node, place, copy) = (Node::start(), TempDir::new().unwrap(), TempDir::new().unwrap());
-    let to = format!("to={}", place.path().display());
+    let (node, location, copy) = (Node::start(), TempDir::new().unwrap(), TempDir::new().unwrap());
+    let to = format!("to={}", location.path().display());
     next_file(&node, "last: ", &[&to, "log=1h", "keep=1"]);
     schedule(&node, &["paused=yes"]);
     let folder = node.stop();
@@ -135,16 +136,16 @@ fn a_copy_of_a_data_folder_leaves_the_originals_backups_alone() {
     let (node, copy) = (Node::start_in(folder), Node::start_in(copy));
     next_file(&node, "last log: ", &["paused=no"]);
 
-    let before = names(place.path());
+    let before = names(location.path());
     next_file(&copy, "last: ", &["paused=no"]);
-    assert_eq!(names(place.path()).len(), before.len() + 1);
+    assert_eq!(names(location.path()).len(), before.len() + 1);
     assert_ne!(shown(&copy, "cluster: "), shown(&node, "cluster: "));
 }
 
 #[test]
 fn a_schedule_that_cannot_work_is_refused_or_shows_as_failing() {
-    let (node, place) = (Node::start(), TempDir::new().unwrap());
-    let blocked = place.path().join("file");
+    let (node, location) = (Node::start(), TempDir::new().unwrap());
+    let blocked = location.path().join("file");
     fs::write(&blocked, "no folder").unwrap();
     let why = node.failure(&["backup", "schedule", &format!("to={}", blocked.display())]);
     assert!(why.contains("can't save backups there"), "{why}");
@@ -152,7 +153,7 @@ fn a_schedule_that_cannot_work_is_refused_or_shows_as_failing() {
 
     let drafts = node.folder.path().join("roost-data/backup.tmp");
     fs::write(&drafts, "no folder").unwrap();
-    schedule(&node, &[&format!("to={}", place.path().display()), "encrypt=yes"]);
+    schedule(&node, &[&format!("to={}", location.path().display()), "encrypt=yes"]);
     eventually("it fails", || metric(&node, "roost_backup_failing ") == 1);
     assert_eq!(metric(&node, "roost_backup_scheduled "), 1);
     let status = node.run(&["status"]);
@@ -188,8 +189,8 @@ fn list_is_a_command_and_any_other_word_a_folder() {
 
 #[test]
 fn a_check_writes_nothing() {
-    let (node, place, new) = (Node::start(), TempDir::new().unwrap(), TempDir::new().unwrap());
-    let folder = place.path().to_str().unwrap();
+    let (node, location, new) = (Node::start(), TempDir::new().unwrap(), TempDir::new().unwrap());
+    let folder = location.path().to_str().unwrap();
     send(&node, "one");
     node.lines(&["backup", folder]);
     assert!(stdout(new.path(), &["restore", folder, "--check"]).contains("would have 1 messages"));

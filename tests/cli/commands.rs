@@ -80,7 +80,7 @@ fn a_text_can_come_from_stdin() {
     let mut process = Process::start(&mut send).unwrap();
     process.stdin.take().unwrap().write_all(b"two\nlines").unwrap();
     assert!(process.await_exit().success());
-    // What should have written the text has failed.
+    // As if the program that pipes the text had failed.
     assert!(
         node.failure(&["send", "--as", "alice", "--to", "bob", "-"]).contains("stdin is empty")
     );
@@ -153,7 +153,7 @@ fn a_path_that_no_shell_filled_in_is_the_home() {
 }
 
 #[test]
-fn a_token_stands_alone_on_the_last_line_and_is_worth_what_it_says() {
+fn a_token_is_alone_on_the_last_line_and_has_the_requested_rights() {
     let node = Node::start();
     let admin = node.lines(&["token", "ops", "--admin", "--ttl", "1m"]).pop().unwrap();
     node.lines(&["status", "--token", &admin]);
@@ -166,7 +166,7 @@ fn a_token_stands_alone_on_the_last_line_and_is_worth_what_it_says() {
 }
 
 #[test]
-fn a_retired_key_signs_nothing_that_counts_and_the_nodes_own_takes_its_place() {
+fn a_retired_key_is_rejected_and_the_nodes_own_replaces_it() {
     let node = Node::start();
     let alice = |node: &Node, token: &str| {
         node.run(&["send", "--as", "alice", "--to", "bob", "--token", token, "hi"])
@@ -188,7 +188,7 @@ fn a_retired_key_signs_nothing_that_counts_and_the_nodes_own_takes_its_place() {
 }
 
 #[test]
-fn status_says_where_the_node_stands() {
+fn status_reports_the_nodes_state() {
     let node = Node::start();
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
     node.lines(&["wait"]);
@@ -216,7 +216,7 @@ fn a_liveness_probe_fails_only_for_a_port_that_is_open_and_silent() {
 }
 
 #[test]
-fn a_replay_stores_everything_once_and_says_so() {
+fn a_replay_stores_everything_once_and_reports_it() {
     let node = Node::start();
     let file = trace(node.folder.path());
     let report = |extra: &[&str]| -> Value {
@@ -241,8 +241,8 @@ fn a_replay_stores_everything_once_and_says_so() {
     let mut piped = Process::start(&mut piped).unwrap();
     piped.stdin.take().unwrap().write_all(&fs::read(&file).unwrap()).unwrap();
     assert!(piped.await_exit().success());
-    let said = node.lines(&["replay", &file, "--limit", "7"]);
-    assert!(said.contains(&"lost 0, duplicated 0, out of order 0".to_owned()), "{said:?}");
+    let output = node.lines(&["replay", &file, "--limit", "7"]);
+    assert!(output.contains(&"lost 0, duplicated 0, out of order 0".to_owned()), "{output:?}");
 }
 
 #[test]
@@ -253,8 +253,8 @@ fn a_replay_fails_if_a_queue_holds_what_it_should_not() {
     node.lines(&["send", "--as", "u1", "--conversation", "g-0-1", "not in the trace"]);
     let output = node.run(&["replay", &file, "--verify-only"]);
     assert!(failure(&output).contains("does not hold what it acknowledged"));
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(said.contains("unexpected 5, altered 0, gaps 0"), "{said}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.contains("unexpected 5, altered 0, gaps 0"), "{text}");
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn a_file_that_is_no_trace_is_refused_by_line() {
 }
 
 #[test]
-fn a_node_that_was_stopped_goes_on_with_its_data() {
+fn a_node_that_was_stopped_continues_with_its_data() {
     let node = Node::start();
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
     let token = node.lines(&["token", "alice"]).pop().unwrap();
@@ -294,7 +294,7 @@ fn keys_made_ahead_are_kept_and_used() {
 }
 
 #[test]
-fn what_cannot_work_is_said_in_one_line() {
+fn errors_are_reported_in_one_line() {
     let folder = TempDir::new().unwrap();
     let run = |arguments: &[&str]| run(folder.path(), arguments);
     let no_keys = failure(&run(&["token", "alice"]));

@@ -39,7 +39,7 @@ impl Dev {
         stdout(self.folder.path(), arguments)
     }
 
-    /// What the nodes that answer say of themselves.
+    /// The statuses of the nodes that respond.
     fn answering(&self) -> Vec<Value> {
         let output = self.run(&["status", "--json"]);
         let all: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_default();
@@ -70,7 +70,7 @@ impl Dev {
 }
 
 #[test]
-fn a_cluster_survives_its_nodes_and_its_supervisor_and_goes_on_with_its_data() {
+fn a_cluster_survives_its_nodes_and_its_supervisor_and_continues_with_its_data() {
     let mut dev = Dev::start(TempDir::new().unwrap(), free_ports(PORTS));
     assert_eq!(dev.answering().len(), 3);
     dev.stdout(&["send", "--as", "alice", "--to", "bob", "one"]);
@@ -84,7 +84,7 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_goes_on_with_its_data() {
     assert_eq!(one_down.status.code(), Some(7));
     assert!(String::from_utf8(one_down.stdout).unwrap().contains("unreachable"));
 
-    // The folder is taken.
+    // The folder is locked.
     let second = dev.run(&["dev", "--nodes", "3"]);
     assert!(failure(&second).contains("already"));
 
@@ -114,17 +114,17 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_goes_on_with_its_data() {
 }
 
 #[test]
-fn a_cluster_that_cannot_start_says_so_and_ends() {
+fn a_cluster_that_cannot_start_reports_it_and_ends() {
     let port = free_ports(PORTS);
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, port + 10)).unwrap();
     let folder = TempDir::new().unwrap();
     let arguments = ["dev", "--nodes", "3", "--port", &port.to_string()];
     let output = run(folder.path(), &arguments);
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    let text = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{text}");
     assert!(
-        said.contains("roost: node 2") && said.contains(&format!("127.0.0.1:{}", port + 10)),
-        "{said}"
+        text.contains("roost: node 2") && text.contains(&format!("127.0.0.1:{}", port + 10)),
+        "{text}"
     );
     drop(taken);
 }

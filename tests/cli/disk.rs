@@ -1,4 +1,4 @@
-//! Full disks, and what people see of them.
+//! The command line's behaviour on full disks.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -12,7 +12,7 @@ use crate::node::Node;
 use crate::process::{eventually, stdout};
 
 #[test]
-fn a_node_without_room_refuses_sends_and_says_why() {
+fn a_node_without_space_refuses_sends_and_says_why() {
     let node = Node::start_with(TempDir::new().unwrap(), &["--min-free", "1000000GiB"]);
     eventually("it says so", || !node.run(&["status"]).status.success());
     assert!(node.failure(&["status"]).contains("this cluster needs attention"));
@@ -24,15 +24,15 @@ fn a_node_without_room_refuses_sends_and_says_why() {
     assert!(node.failure(&["serve", "--max-disk", "1MiB"]).contains("max-disk"));
 }
 
-/// A small disk, as long as it is wanted.
+/// A small disk, mounted until drop.
 struct SmallDisk(PathBuf);
 
 impl SmallDisk {
-    fn mount(place: &Path) -> Self {
+    fn mount(location: &Path) -> Self {
         let mut mount = Command::new("mount");
-        mount.args(["-t", "tmpfs", "-o", "size=300m", "tmpfs"]).arg(place);
+        mount.args(["-t", "tmpfs", "-o", "size=300m", "tmpfs"]).arg(location);
         assert!(mount.status().unwrap().success(), "this test needs root");
-        Self(place.to_owned())
+        Self(location.to_owned())
     }
 }
 
@@ -47,12 +47,12 @@ impl Drop for SmallDisk {
 #[ignore = "needs root, for a small disk"]
 fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     let folder = TempDir::new().unwrap();
-    let place = folder.path().to_owned();
-    let _disk = SmallDisk::mount(&place);
+    let location = folder.path().to_owned();
+    let _disk = SmallDisk::mount(&location);
     let mut node = Node::start_in(folder);
     let send = |node: &Node, text: &str| node.run(&["send", "--as", "alice", "--to", "bob", text]);
     assert!(send(&node, "before").status.success());
-    let others = place.join("others");
+    let others = location.join("others");
     let mut file = File::create(&others).unwrap();
     let full = loop {
         if let Err(error) = file.write_all(&[7; 1 << 16]) {
@@ -61,7 +61,7 @@ fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     };
     assert_eq!(full.kind(), io::ErrorKind::StorageFull);
     drop(file);
-    // It writes a checkpoint, which finds no room.
+    // It writes a checkpoint, which runs out of space.
     node.run(&["check"]);
     let is_up = |node: &Node| node.run(&["health"]).status.success();
     within(3 * DEADLINE, "it stops serving", || !is_up(&node));
@@ -118,13 +118,13 @@ fn log_and_checkpoint_would_fill_the_disk_and_the_node_drains_its_log() {
 }
 
 #[test]
-fn where_the_space_goes_is_told_of_a_node_that_runs_and_of_one_that_does_not() {
+fn disk_usage_is_reported_for_running_and_stopped_nodes() {
     let node = Node::start();
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
-    let told = node.lines(&["check"]);
-    assert!(told[0].starts_with("node 1 is intact, up to entry "), "{told:?}");
+    let output = node.lines(&["check"]);
+    assert!(output[0].starts_with("node 1 is intact, up to entry "), "{output:?}");
     for row in ["messages ", "queues ", "alice ", "bob ", "d-"] {
-        assert!(told.iter().any(|line| line.starts_with(row)), "{row}: {told:?}");
+        assert!(output.iter().any(|line| line.starts_with(row)), "{row}: {output:?}");
     }
     assert!(node.failure(&["check", "--stopped"]).contains("another node runs"));
     let folder = node.stop();

@@ -1,4 +1,4 @@
-//! The command line as a user types it, with real processes: what it prints, and how it ends.
+//! Tests of the command line's output and exit codes, with real processes.
 //!
 //! One binary, so that it is linked once. Clusters under faults are in `tests/processes`.
 

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::process::{failure, roost, run, stdout};
 
-/// Settings of a node on free ports that says only what is wrong.
+/// Settings for a node on free ports that logs only problems.
 pub(crate) const SETTINGS: [&str; 6] =
     ["--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--log", "error"];
 
@@ -17,7 +17,7 @@ pub(crate) struct Node {
     pub(crate) process: Process,
     /// Its folder, with `roost-data` inside.
     pub(crate) folder: TempDir,
-    /// What it said on stdout until it was ready.
+    /// Its stdout up to the ready line.
     pub(crate) welcome: Vec<String>,
 }
 

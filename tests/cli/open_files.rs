@@ -1,4 +1,4 @@
-//! A node that may open few files, and clients that want more of them than there are.
+//! More clients than the node's open file limit allows.
 
 use std::net::SocketAddr;
 
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::node::Node;
 
-/// What the node may open: fewer than there are clients.
+/// The open file limit, which is below the number of clients.
 const FILES: usize = 640;
 const CLIENTS: usize = 800;
 /// More messages than one file of the log holds.
@@ -30,7 +30,7 @@ async fn a_node_whose_clients_want_all_files_keeps_its_log() {
     let address: SocketAddr = node.address().parse().unwrap();
     let mut clients = Vec::new();
     for _ in 0..CLIENTS {
-        // What the node has not accepted waits in the system's queue, open all the same.
+        // Connections that the node has not accepted stay open in the listen backlog.
         clients.push(timeout(DEADLINE, TcpStream::connect(address)).await.unwrap().unwrap());
     }
     let mut options = ConnectOptions::new(

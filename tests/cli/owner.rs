@@ -34,16 +34,16 @@ fn foreign(path: &Path) -> Vec<PathBuf> {
 #[ignore = "needs root"]
 fn root_leaves_only_files_of_the_folders_owner() {
     let (node, backups) = (Node::start_in(machine()), TempDir::new().unwrap());
-    let place = backups.path().join("new");
+    let location = backups.path().join("new");
     send(&node, "one");
     let invitation = invite(&node);
-    node.lines(&["backup", place.to_str().unwrap(), "--encrypt", "--with-keys"]);
+    node.lines(&["backup", location.to_str().unwrap(), "--encrypt", "--with-keys"]);
     node.lines(&["keys", "init", "--nodes", "7=127.0.0.1:1"]);
     let joined = machine();
     stdout(joined.path(), &["join", &invitation, "--no-start"]);
     let first = node.stop();
     stdout(first.path(), &["check", "--stopped"]);
-    assert_eq!(foreign(&place), Vec::<std::path::PathBuf>::new(), "the schedule can prune it");
+    assert_eq!(foreign(&location), Vec::<std::path::PathBuf>::new(), "the schedule can prune it");
 
     // Only root can read these, and a file names the data folder.
     let (new, key) = (machine(), backups.path().join("key"));

@@ -1,4 +1,4 @@
-//! Policies by hand.
+//! Tests of `roost policy`.
 
 use crate::node::Node;
 

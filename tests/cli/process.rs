@@ -28,8 +28,8 @@ pub(crate) fn stdout(folder: &Path, arguments: &[&str]) -> String {
 /// command line was wrong.
 pub(crate) fn failure(output: &Output) -> String {
     assert!(matches!(output.status.code(), Some(1 | 3..=8)), "{output:?}");
-    let said = String::from_utf8(output.stderr.clone()).unwrap();
-    let errors: Vec<_> = said.lines().filter(|line| line.starts_with("roost: ")).collect();
-    assert_eq!(errors.len(), 1, "{said}");
+    let text = String::from_utf8(output.stderr.clone()).unwrap();
+    let errors: Vec<_> = text.lines().filter(|line| line.starts_with("roost: ")).collect();
+    assert_eq!(errors.len(), 1, "{text}");
     errors[0].to_owned()
 }

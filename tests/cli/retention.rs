@@ -1,4 +1,4 @@
-//! Settings that delete: their dry runs, their durations, and what the command line itself holds back.
+//! Retention commands: dry runs, duration parsing and client-side safeguards.
 
 use crate::node::Node;
 use crate::process::eventually;
@@ -55,10 +55,10 @@ fn each_disk_setting_leaves_the_other_and_1m_is_never_a_guess() {
     ];
     for arguments in ambiguous {
         let output = node.run(arguments);
-        let said = String::from_utf8_lossy(&output.stderr);
+        let text = String::from_utf8_lossy(&output.stderr);
         assert!(
-            !output.status.success() && said.contains("1min") && said.contains("1month"),
-            "{said}"
+            !output.status.success() && text.contains("1min") && text.contains("1month"),
+            "{text}"
         );
     }
 }

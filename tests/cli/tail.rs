@@ -1,4 +1,4 @@
-//! What `roost tail` shows, and what counts as read.
+//! `roost tail`: output and acknowledgements.
 
 use std::fs;
 use std::process::{Output, Stdio};
@@ -57,16 +57,16 @@ fn a_tail_ends_with_its_reader_though_nothing_comes() {
 }
 
 #[test]
-fn a_tail_that_still_connects_ends_when_told_to() {
+fn a_tail_that_is_still_connecting_stops_on_a_signal() {
     let node = Node::start();
     let folder = node.stop();
     for (name, code) in [(Signal::INT, 130), (Signal::TERM, 143)] {
         let mut tail = roost(folder.path());
         tail.args(["tail", "--as", "bob"]).stderr(Stdio::piped());
         let mut process = Process::start(&mut tail).unwrap();
-        // By then it has said that it still tries: its handlers are in place.
-        let mut said = [0];
-        std::io::Read::read_exact(process.stderr.as_mut().unwrap(), &mut said).unwrap();
+        // Once it reports a retry, its signal handlers are installed.
+        let mut byte = [0];
+        std::io::Read::read_exact(process.stderr.as_mut().unwrap(), &mut byte).unwrap();
         assert_eq!(process.stop(name).unwrap().code(), Some(code));
     }
 }
@@ -83,7 +83,7 @@ fn a_name_cannot_forge_a_line() {
 }
 
 #[test]
-fn who_a_token_names_is_not_overruled() {
+fn a_tokens_user_cannot_be_overridden() {
     let node = Node::start();
     send(&node, "alice", &["hi"]);
     let token = node.lines(&["token", "alice"]).pop().unwrap();
@@ -97,7 +97,7 @@ fn who_a_token_names_is_not_overruled() {
 }
 
 #[test]
-fn what_waiting_does_not_change_is_said_soon() {
+fn permanent_errors_are_reported_promptly() {
     let node = Node::start();
     let other = TempDir::new().unwrap();
     assert!(run(other.path(), &["keys", "init", "--data", "roost-data"]).status.success());

@@ -1,4 +1,4 @@
-//! Signing out and suspending by hand.
+//! Tests of sign-out and suspension with `roost user`.
 
 use crate::node::Node;
 
@@ -11,8 +11,8 @@ fn a_suspension_outlasts_a_restart_and_a_sign_out_lets_new_tokens_in() {
     let node = Node::start_in(node.stop());
     assert!(node.failure(&send).contains("suspended"));
     node.lines(&["user", "unsuspend", "alice"]);
-    let said = node.lines(&["user", "sign-out", "alice", "--device", "lost phone"]);
-    assert!(said[0].contains("lost phone"), "{said:?}");
+    let output = node.lines(&["user", "sign-out", "alice", "--device", "lost phone"]);
+    assert!(output[0].contains("lost phone"), "{output:?}");
     assert_eq!(node.lines(&["user", "sign-out", "alice"]), ["alice is signed out on all devices"]);
     node.lines(&send);
 }

@@ -1,11 +1,11 @@
-//! Webhooks by hand.
+//! Tests of `roost webhook`.
 
 use roost_launcher::{eventually, free_address};
 
 use crate::node::Node;
 
 #[test]
-fn a_webhook_is_made_looked_at_and_removed() {
+fn a_webhook_is_created_shown_and_removed() {
     let node = Node::start();
     let url = format!("http://{}/hook", free_address());
     let secret = node.lines(&["webhook", "set", "shop", &url]);

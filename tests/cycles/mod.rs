@@ -13,7 +13,7 @@ const ACYCLIC: &[&str] = &["cluster", "protocol"];
 /// The segments of a path. A module's path starts at its crate's root, whose own is empty.
 type Path = Vec<String>;
 
-/// What one file says about names.
+/// The names that one file defines and imports.
 #[derive(Default)]
 struct Module {
     imports: Vec<Import>,

@@ -1,4 +1,4 @@
-//! Users that are deleted: whatever happens to nodes meanwhile, nothing is left of them, and nobody comes in their name.
+//! User deletion survives node failures, removes all of the user's data, and blocks further sign-ins.
 
 use serde_json::{Value, json};
 
@@ -6,11 +6,11 @@ use crate::cluster::Cluster;
 use crate::messages::ask;
 use crate::support::{TestNode, code, eventually};
 
-/// Says something as a back end until the rules of a young cluster know it.
+/// Calls the API as a backend, retrying until a new cluster has activated the required version.
 async fn call(node: &TestNode, method: &str, path: &str) -> (u16, Value) {
     eventually("it is available", async || {
-        let answer = node.http(method, path, Some(&node.back_end()), None).await;
-        if answer.0 == 503 { Err(answer) } else { Ok(answer) }
+        let response = node.http(method, path, Some(&node.backend_token()), None).await;
+        if response.0 == 503 { Err(response) } else { Ok(response) }
     })
     .await
 }
@@ -18,9 +18,10 @@ async fn call(node: &TestNode, method: &str, path: &str) -> (u16, Value) {
 /// The lines of an export.
 async fn export(node: &TestNode, user: &str) -> Vec<Value> {
     let url = format!("http://{}/v1/users/{user}/export", node.address());
-    let answer = reqwest::Client::new().get(url).bearer_auth(node.back_end()).send().await.unwrap();
-    assert_eq!(answer.status(), 200);
-    let text = answer.text().await.unwrap();
+    let response =
+        reqwest::Client::new().get(url).bearer_auth(node.backend_token()).send().await.unwrap();
+    assert_eq!(response.status(), 200);
+    let text = response.text().await.unwrap();
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -31,8 +32,10 @@ async fn a_deleted_user_is_gone_though_the_leader_dies() {
     let mut bob = cluster.node(2).client("bob", "phone").await;
     for n in 0..20 {
         let group = json!({ "kind": "group", "members": ["bob"], "client_id": format!("g{n}") });
-        let made = alice.ask(n, "create_conversation", group).await["ok"]["conversation"].clone();
-        let hello = json!({ "conversation": made, "client_id": format!("m{n}"), "body": "hello" });
+        let created =
+            alice.ask(n, "create_conversation", group).await["ok"]["conversation"].clone();
+        let hello =
+            json!({ "conversation": created, "client_id": format!("m{n}"), "body": "hello" });
         assert!(alice.ask(100 + n, "send", hello).await["ok"].is_object());
     }
     let hello = json!({ "to": "bob", "client_id": "2", "body": "hello bob" });
@@ -102,8 +105,8 @@ async fn a_reused_name_takes_neither_the_old_tokens_nor_the_old_acquaintances() 
 
     let set = async |direct: &str| {
         let policies = Some(json!({ "direct": direct }));
-        let answer = cluster.node(1).http("PUT", "/v1/policies", Some(&admin), policies).await;
-        assert_eq!(answer.0, 200, "{answer:?}");
+        let response = cluster.node(1).http("PUT", "/v1/policies", Some(&admin), policies).await;
+        assert_eq!(response.0, 200, "{response:?}");
     };
     set("contacts").await;
     let mut new = cluster.node(1).client("ann", "phone").await;
@@ -121,7 +124,8 @@ async fn deleting_a_user_of_its_name_does_not_lock_out_the_command_line() {
     let node = TestNode::start().await;
     let (command_line, user) = (node.mint("roost-cli", None, true), node.token("roost-cli"));
     drop(node.client("roost-cli", "phone").await);
-    let deleted = node.http("DELETE", "/v1/users/roost-cli", Some(&node.back_end()), None).await;
+    let deleted =
+        node.http("DELETE", "/v1/users/roost-cli", Some(&node.backend_token()), None).await;
     assert_eq!(deleted.0, 202);
     for path in ["/v1/cluster", "/v1/policies", "/v1/users/roost-cli/deletion"] {
         assert_eq!(node.http("GET", path, Some(&command_line), None).await.0, 200, "{path}");

@@ -1,4 +1,4 @@
-//! Certificates by ACME where something goes wrong. `tests/processes/acme.rs` has a real server that validates names.
+//! ACME failure handling. `tests/processes/acme.rs` has a real server that validates names.
 
 mod authority;
 
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::command::Command;
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -52,8 +52,8 @@ async fn await_warning(node: &TestNode, words: &str) {
 }
 
 /// Sets or removes a setting; whether the cluster took that.
-async fn note(node: &TestNode, name: &str, value: Option<Bytes>) -> bool {
-    let command = Command::Note { about: About::Setting(name.parse().unwrap()), value };
+async fn set_metadata(node: &TestNode, name: &str, value: Option<Bytes>) -> bool {
+    let command = Command::Note { about: MetadataKey::Setting(name.parse().unwrap()), value };
     node.node.cluster().submit(command, Instant::now() + DEADLINE).await.is_ok()
 }
 
@@ -67,14 +67,14 @@ async fn one_order_outlasts_a_failed_download_a_restart_and_failed_writes() {
     assert_eq!(node.metric(EXPIRY).await, 0.0);
 
     let mut fillers = 0;
-    while note(&node, &format!("filler-{fillers}"), Some("1".into())).await {
+    while set_metadata(&node, &format!("filler-{fillers}"), Some("1".into())).await {
         fillers += 1;
     }
     authority.ledger().fault = Fault::None;
     let node = restart(node, &authority).await;
     await_warning(&node, "cannot be stored").await;
     for filler in 0..fillers {
-        assert!(note(&node, &format!("filler-{filler}"), None).await);
+        assert!(set_metadata(&node, &format!("filler-{filler}"), None).await);
     }
     await_trusted(&node, &authority).await;
     assert!(node.metric(EXPIRY).await > 2e9);
@@ -132,11 +132,11 @@ async fn an_older_versions_certificate_stays_until_the_directory_changes() {
         ),
         ("acme-proofs", serde_json::json!({})),
     ] {
-        assert!(note(&node, name, Some(value.to_string().into())).await);
+        assert!(set_metadata(&node, name, Some(value.to_string().into())).await);
     }
     let node = restart(node, &staging).await;
-    let proofs = About::Setting("acme-proofs".parse().unwrap());
-    let left = || node.node.cluster().store().view(|view| view.note(&proofs)).unwrap();
+    let proofs = MetadataKey::Setting("acme-proofs".parse().unwrap());
+    let left = || node.node.cluster().store().view(|view| view.metadata(&proofs)).unwrap();
     eventually("the leader finds nothing to order, and cleans up", async || left().is_none()).await;
     eventually("it is served", async || node.metric(EXPIRY).await > 2e9).await;
     assert_eq!(staging.ledger().orders, 0);

@@ -66,7 +66,7 @@ async fn a_backend_reads_its_own_writes_at_a_follower() {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower());
     let group = json!({ "owner": "alice", "kind": "group", "members": ["bob"] });
-    let token = node.back_end();
+    let token = node.backend_token();
     let group = node.http("POST", "/v1/conversations", Some(&token), Some(group)).await.1;
     let messages =
         format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());

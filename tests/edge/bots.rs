@@ -1,4 +1,4 @@
-//! Webhooks and bots go on after events and answers that cannot be used.
+//! Webhooks and bots continue after unusable events and responses.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use axum::routing::post;
 use axum::{Json, Router};
 use parking_lot::Mutex;
 use roost_cluster::host::unix_ms;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -57,10 +57,12 @@ impl Hook {
     }
 }
 
-/// Waits until the newest rules of the log are in force.
+/// Waits until the newest state machine version is active.
 pub(crate) async fn upgraded(node: &TestNode) {
-    eventually("the newest rules", async || node.node.cluster().store().rules() == NEWEST_RULES)
-        .await;
+    eventually("the newest rules", async || {
+        node.node.cluster().store().active_version() == NEWEST_VERSION
+    })
+    .await;
 }
 
 /// Carries out an operation in a user's name.
@@ -95,7 +97,7 @@ fn echo(events: &[Value]) -> (u16, String) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_bot_goes_on_after_a_bad_answer_and_a_replay_sends_only_the_missing_replies() {
+async fn a_bot_continues_after_a_bad_answer_and_a_replay_sends_only_the_missing_replies() {
     let node = TestNode::start().await;
     upgraded(&node).await;
     let faulty = |events: &[Value]| {
@@ -187,8 +189,8 @@ async fn a_call_that_is_too_large_is_split_and_a_receiver_can_ask_for_a_pause() 
         settings["paused"] = true.into();
         Hook::set(&node, name, settings, limited).await;
     }
-    let said: Vec<String> = (0..9).map(|n| format!("{n:010}")).collect();
-    for (n, body) in said.iter().enumerate() {
+    let messages: Vec<String> = (0..9).map(|n| format!("{n:010}")).collect();
+    for (n, body) in messages.iter().enumerate() {
         say(&node, "bot", body).await;
         if n == 4 {
             say(&node, "bot", &"x".repeat(26)).await;
@@ -198,8 +200,8 @@ async fn a_call_that_is_too_large_is_split_and_a_receiver_can_ask_for_a_pause() 
         hooks.push(Hook::set(&node, name, settings, limited).await);
     }
     until_taken(&node).await;
-    assert_eq!(bodies(&hooks[0].events())[..said.len()], said);
-    assert_eq!(bodies(&replies(&node).await), said);
+    assert_eq!(bodies(&hooks[0].events())[..messages.len()], messages);
+    assert_eq!(bodies(&replies(&node).await), messages);
     let dropped = status(&node).await["dropped"].take();
     assert!(dropped["count"] == 1 && dropped["last"].to_string().contains("413"), "{dropped}");
 

@@ -18,7 +18,7 @@ fn send(n: u64, body: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_with_too_much_to_do_says_so_and_keeps_what_it_took() {
+async fn an_overloaded_node_reports_it_and_keeps_accepted_writes() {
     let node = TestNode::start_with(|edge| edge.max_commands = 4).await;
     let mut alice = node.websocket().await;
     alice.connect(&node.token("alice"), "phone", json!({ "window": 0 })).await;
@@ -33,12 +33,12 @@ async fn a_node_with_too_much_to_do_says_so_and_keeps_what_it_took() {
         }
         let mut again = Vec::new();
         for _ in open {
-            let answer = alice.next().await.expect("an answer before the end");
-            let n = answer["id"].as_u64().unwrap() - id;
-            if answer.get("ok").is_none() {
-                assert_eq!(code(&answer), "overloaded");
-                assert_eq!(answer["error"]["retry"], true);
-                assert!(answer["error"]["retry_after_ms"].as_u64() > Some(0), "{answer}");
+            let response = alice.next().await.expect("an answer before the end");
+            let n = response["id"].as_u64().unwrap() - id;
+            if response.get("ok").is_none() {
+                assert_eq!(code(&response), "overloaded");
+                assert_eq!(response["error"]["retry"], true);
+                assert!(response["error"]["retry_after_ms"].as_u64() > Some(0), "{response}");
                 again.push(n);
             }
         }
@@ -61,7 +61,7 @@ async fn a_client_that_does_not_read_costs_its_window_and_ends_alone() {
     let node = TestNode::start_with(|edge| edge.write_timeout = Duration::from_millis(300)).await;
     let mut bob = node.websocket().await;
     bob.connect(&node.token("bob"), "phone", json!({ "window": 4_096 })).await;
-    // From here on nobody reads from this one; more comes for it than the system holds for both.
+    // That client now stops reading, and is sent more than both socket buffers hold.
     let mut alice = node.websocket().await;
     alice.connect(&node.token("alice"), "phone", json!({ "window": 0 })).await;
     let body = "x".repeat(MAX_BODY_BYTES);
@@ -121,7 +121,7 @@ async fn quic_clients_beyond_the_bounds_are_told_or_refused_before_they_cost_muc
     .await;
     let mut first = Client::on(node.quic().await).await;
     first.connect(&node, "alice").await;
-    // The second has no place among the sessions, and keeps the only handshake's.
+    // The second gets no session slot, and keeps the only handshake slot.
     let second = node.quic().await;
     let endpoint = TestNode::endpoint(&node.keys);
     match node.connecting(&endpoint).await {

@@ -16,13 +16,13 @@ fn message(name: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_write_over_http_takes_a_place_that_others_then_lack() {
+async fn a_write_over_http_uses_the_shared_budget() {
     let mut cluster =
         Cluster::start_with(2, |edge| (edge.max_commands, edge.request_timeout) = (1, NEVER)).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
-    // Without a majority, the command that gets the place keeps it.
+    // Without a majority, the command that gets the slot keeps it.
     cluster.kill(1);
-    let (node, token) = (cluster.node(0), cluster.node(0).back_end());
+    let (node, token) = (cluster.node(0), cluster.node(0).backend_token());
     let send = |name| {
         let request = Some(json!({ "send": message(name) }));
         Box::pin(node.http("POST", "/v1/users/shop/requests", Some(&token), request))
@@ -36,16 +36,16 @@ async fn a_write_over_http_takes_a_place_that_others_then_lack() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settings() {
     let node = TestNode::start_with(|edge| edge.max_commands = 0).await;
-    let said = json!({ "sender": "bob", "client_id": "1", "body": "hi" });
+    let message = json!({ "sender": "bob", "client_id": "1", "body": "hi" });
     for (method, path, body) in [
         ("POST", "/v1/conversations", Some(json!({ "kind": "group", "members": ["bob"] }))),
-        ("POST", "/v1/conversations/g-0-1/messages", Some(said)),
+        ("POST", "/v1/conversations/g-0-1/messages", Some(message)),
         ("PUT", "/v1/conversations/g-0-1/members/carol", None),
         ("DELETE", "/v1/conversations/g-0-1", None),
         ("DELETE", "/v1/users/bob", None),
         ("DELETE", "/v1/users/bob/devices/phone", None),
     ] {
-        let (status, refused) = node.http(method, path, Some(&node.back_end()), body).await;
+        let (status, refused) = node.http(method, path, Some(&node.backend_token()), body).await;
         assert_eq!((status, code(&refused)), (503, "overloaded"), "{method} {path}");
     }
     node.administer("PUT", "/v1/policies", Some(json!({ "user_rate": 60 }))).await;
@@ -72,7 +72,7 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
     .await;
     assert_eq!(node.node.cluster().store().counts().messages, 1);
 
-    // With a place for it, the reply is sent once.
+    // Once the budget allows it, the reply is sent once.
     let (data, keys) = node.stop().await;
     let address = crate::support::free_address();
     let node = TestNode::start_on(data, keys, address, [].into(), |_| {}).await;
@@ -92,7 +92,7 @@ async fn a_connection_and_a_backend_that_flood_wait_and_nobody_is_refused() {
     let large =
         |n: u64| json!({ "to": "carol", "client_id": n.to_string(), "body": "x".repeat(60_000) });
     let (mut heavy, mut alice, token) =
-        (node.websocket().await, node.client("alice", "phone").await, node.back_end());
+        (node.websocket().await, node.client("alice", "phone").await, node.backend_token());
     heavy.connect(&node.token("heavy"), "phone", json!({ "window": 0 })).await;
     let connection = async {
         for n in 0..FLOOD {

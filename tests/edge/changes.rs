@@ -1,9 +1,9 @@
-//! Messages that are edited and taken back, and read markers, as clients see them.
+//! Edits, recalls and read markers, as clients see them.
 
 use crate::support::{TestNode, bodies, code, eventually};
 use serde_json::{Value, json};
 
-/// Items without their place in the queue.
+/// Items without their queue positions.
 fn contents(items: Vec<Value>) -> Vec<Value> {
     let without_seq = |mut item: Value| {
         item.as_object_mut().unwrap().remove("seq");
@@ -66,7 +66,7 @@ async fn a_message_has_the_type_and_the_lifetime_that_its_sender_gave() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_comes_after_a_recall_finds_no_body() {
+async fn a_read_after_a_recall_finds_no_body() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let sent = alice.ask(2, "send", json!({ "to": "bob", "client_id": "1", "body": "oh" })).await;

@@ -1,4 +1,4 @@
-//! Several nodes in the test's process, each on a runtime of its own: it dies by losing that.
+//! An in-process cluster. Each node has its own runtime, which is dropped to kill it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -69,13 +69,13 @@ impl Cluster {
     }
 
     /// A node; the first is 0.
-    pub(crate) fn node(&self, place: usize) -> &TestNode {
-        &self.nodes[place].0
+    pub(crate) fn node(&self, index: usize) -> &TestNode {
+        &self.nodes[index].0
     }
 
     /// Stops all threads of a node's runtime until the result is dropped.
-    pub(crate) async fn pause(&self, place: usize) -> Vec<mpsc::Sender<()>> {
-        let runtime = self.nodes[place].1.as_ref().unwrap();
+    pub(crate) async fn pause(&self, index: usize) -> Vec<mpsc::Sender<()>> {
+        let runtime = self.nodes[index].1.as_ref().unwrap();
         let mut held = Vec::new();
         for _ in 0..runtime.metrics().num_workers() {
             let (hold, release) = mpsc::channel();
@@ -90,15 +90,15 @@ impl Cluster {
         held
     }
 
-    /// The place of a node that does not lead.
+    /// The index of a follower.
     pub(crate) fn follower(&self) -> usize {
         let follows = |(node, _): &(TestNode, _)| node.node.cluster().status().role == "follower";
         self.nodes.iter().position(follows).unwrap()
     }
 
-    /// Ends all that a node does, without a word to anybody.
-    pub(crate) fn kill(&mut self, place: usize) {
-        if let Some(runtime) = self.nodes[place].1.take() {
+    /// Stops a node abruptly.
+    pub(crate) fn kill(&mut self, index: usize) {
+        if let Some(runtime) = self.nodes[index].1.take() {
             runtime.shutdown_background();
         }
     }
@@ -106,8 +106,8 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        for place in 0..self.nodes.len() {
-            self.kill(place);
+        for index in 0..self.nodes.len() {
+            self.kill(index);
         }
     }
 }

@@ -19,8 +19,8 @@ use crate::support::{TestNode, code, eventually};
 pub(crate) async fn own_token(node: &TestNode) -> (String, String) {
     let mut found = Default::default();
     eventually("the node signs with its own key", async || {
-        let made = node.administer("POST", "/v1/tokens", Some(json!({ "user": "ann" }))).await;
-        let token = made["token"].as_str().unwrap().to_owned();
+        let created = node.administer("POST", "/v1/tokens", Some(json!({ "user": "ann" }))).await;
+        let token = created["token"].as_str().unwrap().to_owned();
         let kid = jsonwebtoken::decode_header(&token).unwrap().kid.unwrap();
         let is_own = kid != node.keys.token.kid;
         found = (token, kid);
@@ -37,7 +37,7 @@ pub(crate) async fn connect(node: &TestNode, token: &str) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_that_are_retired_at_once_are_all_retired() {
     let cluster = Cluster::start(3).await;
-    let nodes = [0, 1, 2].map(|place| cluster.node(place));
+    let nodes = [0, 1, 2].map(|index| cluster.node(index));
     let tokens = join_all(nodes.map(own_token)).await;
     let retire = async |(node, (_, kid)): (&TestNode, &(String, String))| {
         node.administer("DELETE", &format!("/v1/token-keys/{kid}"), None).await
@@ -61,13 +61,13 @@ async fn a_new_secret_and_a_new_address_both_hold() {
         ("/v1/filter", "/v1/filter", "/url"),
         ("/v1/webhooks/shop", "/v1/webhooks", "/webhooks/0/url"),
     ] {
-        let set = async |place: usize, name: usize| {
-            let wanted = Some(json!({ "url": format!("{url}/{name}") }));
-            cluster.node(place).administer("PUT", path, wanted).await
+        let set = async |target: usize, name: usize| {
+            let request = Some(json!({ "url": format!("{url}/{name}") }));
+            cluster.node(target).administer("PUT", path, request).await
         };
-        let made = join_all([0, 1, 2].map(|place| set(place, 0))).await;
-        let secrets = made.iter().filter(|made| made["secret"].is_string());
-        assert_eq!(secrets.count(), 1, "one makes it, the others change it: {made:?}");
+        let created = join_all([0, 1, 2].map(|target| set(target, 0))).await;
+        let secrets = created.iter().filter(|created| created["secret"].is_string());
+        assert_eq!(secrets.count(), 1, "one makes it, the others change it: {created:?}");
         let secret_path = format!("{path}/secret");
         for round in 1..20 {
             let renew = cluster.node((round + 1) % 3).administer("POST", &secret_path, None);
@@ -75,18 +75,19 @@ async fn a_new_secret_and_a_new_address_both_hold() {
             let shown = cluster.node(0).administer("GET", shown, None).await;
             assert_eq!(shown.pointer(at).unwrap(), &format!("{url}/{round}"));
             let store = cluster.node(0).node.cluster().store();
-            let filter = roost_storage::note::About::Setting("filter".parse().unwrap());
-            let stored = format!("{:?} {:?}", store.view(|view| view.note(&filter)), store.feed());
+            let filter = roost_storage::store::MetadataKey::Setting("filter".parse().unwrap());
+            let stored =
+                format!("{:?} {:?}", store.view(|view| view.metadata(&filter)), store.feed());
             assert!(stored.contains(renewed["secret"].as_str().unwrap()), "{path}, round {round}");
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_changes_with_the_same_tag_one_holds_and_the_others_are_told() {
+async fn of_changes_with_the_same_tag_one_succeeds_and_the_others_fail() {
     let cluster = Cluster::start(3).await;
     let (http, admin) = (reqwest::Client::new(), cluster.node(0).admin());
-    let url = |place: usize, path: &str| format!("http://{}{path}", cluster.node(place).address());
+    let url = |index: usize, path: &str| format!("http://{}{path}", cluster.node(index).address());
     for (shown, set, field) in [
         ("/v1/policies", "/v1/policies", "user_rate"),
         ("/v1/backups", "/v1/backups", "keep"),
@@ -95,12 +96,12 @@ async fn of_changes_with_the_same_tag_one_holds_and_the_others_are_told() {
     ] {
         for round in 0..5 {
             let read = http.get(url(round % 3, shown)).bearer_auth(&admin).send().await.unwrap();
-            let value = |place: usize| 100 + 10 * round + place;
-            let put = async |place| {
-                let request = http.put(url(place, set)).bearer_auth(&admin);
+            let value = |index: usize| 100 + 10 * round + index;
+            let put = async |index| {
+                let request = http.put(url(index, set)).bearer_auth(&admin);
                 let request = request.header("if-match", &read.headers()["etag"]);
                 request
-                    .json(&json!({ field: value(place) }))
+                    .json(&json!({ field: value(index) }))
                     .send()
                     .await
                     .unwrap()
@@ -132,11 +133,11 @@ async fn an_old_receiver_that_is_gone_does_not_undo_a_change_of_its_webhook() {
     node.administer("PUT", "/v1/webhooks/shop", Some(json!({ "url": old }))).await;
     let _alice = node.client("alice", "phone").await;
     calls.recv().await.unwrap();
-    let (new, heard) = receiver().await;
+    let (new, received) = receiver().await;
     node.administer("PUT", "/v1/webhooks/shop", Some(json!({ "url": format!("{new}/new") }))).await;
     answer.add_permits(1);
     until_taken(&node).await;
-    assert!(!heard.lock().is_empty());
+    assert!(!received.lock().is_empty());
     let listed = node.administer("GET", "/v1/webhooks", None).await;
     assert_eq!(listed["webhooks"][0]["paused"], Value::Null);
     node.node.shutdown().await;

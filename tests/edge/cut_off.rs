@@ -1,4 +1,4 @@
-//! A node that no longer learns what the cluster commits tells everybody who waits on it.
+//! A node that is cut off from the cluster ends all waiting requests and sessions.
 
 use serde_json::{Value, json};
 use tokio_tungstenite::connect_async;
@@ -9,12 +9,12 @@ use crate::events::begin;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
 /// Checks that an idle session, a long poll and an event stream all end after `fault`, each with the advice to retry.
-async fn all_are_told<T>(node: &TestNode, fault: impl Future<Output = T>) -> T {
+async fn assert_all_end<T>(node: &TestNode, fault: impl Future<Output = T>) -> T {
     let mut idle = node.client("alice", "phone").await;
-    let (token, path) = (node.back_end(), format!("/v1/events?after={}", begin(node).await));
+    let (token, path) = (node.backend_token(), format!("/v1/events?after={}", begin(node).await));
     let mut request = format!("ws://{}{path}", node.address()).into_client_request().unwrap();
     request.headers_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
-    let mut stream = JsonClient::over(connect_async(request).await.unwrap().0);
+    let mut stream = JsonClient::from_socket(connect_async(request).await.unwrap().0);
 
     let poll = format!("{path}&wait=60s");
     let ((status, polled), fault) =
@@ -33,7 +33,7 @@ async fn all_are_told<T>(node: &TestNode, fault: impl Future<Output = T>) -> T {
 async fn a_voter_without_a_quorum_serves_only_administration_until_it_has_one() {
     let cluster = Cluster::start(2).await;
     let node = cluster.node(0);
-    let paused = all_are_told(node, cluster.pause(1)).await;
+    let paused = assert_all_end(node, cluster.pause(1)).await;
 
     // During an election, a client that says where it is would be admitted.
     let (mut client, token) = (node.websocket().await, node.token("alice"));
@@ -52,8 +52,8 @@ async fn a_voter_without_a_quorum_serves_only_administration_until_it_has_one() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_node_ends_the_waits_for_its_feed() {
     let cluster = Cluster::start(3).await;
-    let place = cluster.follower();
-    let path = format!("/v1/cluster/nodes/{}", place + 1);
-    let removal = cluster.node((place + 1) % 3).administer("DELETE", &path, None);
-    Box::pin(all_are_told(cluster.node(place), removal)).await;
+    let index = cluster.follower();
+    let path = format!("/v1/cluster/nodes/{}", index + 1);
+    let removal = cluster.node((index + 1) % 3).administer("DELETE", &path, None);
+    Box::pin(assert_all_end(cluster.node(index), removal)).await;
 }

@@ -1,4 +1,4 @@
-//! Delivery to so many clients that they are woken in waves, and that their acknowledgements are held.
+//! Delivery to enough clients to trigger batched wake-ups and delayed acknowledgements.
 
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -14,15 +14,15 @@ async fn send(sender: &mut JsonClient, group: &Value, number: u64) {
     assert_eq!(sender.ask(number, "send", message).await["ok"]["seq"], number);
 }
 
-/// What a reader got.
+/// The items that a reader received.
 #[derive(Default)]
-struct Got {
+struct Received {
     items: Vec<Value>,
     /// The sequences of the acknowledgements that have no response yet. Each is also its request's ID.
     unanswered: Vec<u64>,
 }
 
-impl Got {
+impl Received {
     /// Takes the next envelope, and acknowledges a push without waiting.
     async fn take(&mut self, reader: &mut JsonClient) {
         let envelope = reader.next().await.unwrap();
@@ -67,7 +67,7 @@ async fn a_busy_group_gets_each_message_once_and_each_acknowledgement_is_answere
         }
     };
     let reading = join_all(readers.iter_mut().map(async |reader| {
-        let mut got = Got::up_to(reader, "30").await;
+        let mut got = Received::up_to(reader, "30").await;
         assert!(seqs(&got.items).into_iter().eq(1..=got.items.len() as u64));
         assert_eq!(bodies(&got.items), (1..=30).map(|n| n.to_string()).collect::<Vec<_>>());
         // Nothing follows the last one, so only a timer can release it.
@@ -84,7 +84,7 @@ async fn an_acknowledgement_counts_although_its_client_leaves_at_once() {
     let node = TestNode::start().await;
     let (mut sender, group, readers) = group(&node).await;
     let leaving = join_all(readers.into_iter().map(async |mut reader| {
-        let got = Got::up_to(&mut reader, "1").await;
+        let got = Received::up_to(&mut reader, "1").await;
         reader.socket.close(None).await.unwrap();
         while reader.next().await.is_some() {}
         got.items.len()

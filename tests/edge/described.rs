@@ -1,4 +1,4 @@
-//! Holds every HTTP call of these tests against `openapi.json`: what that lacks, or has in another way, fails.
+//! Validates every HTTP call of these tests against `openapi.json`.
 
 use std::sync::LazyLock;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 const OPENAPI: &str = include_str!("../../docs/reference/openapi.json");
 
-/// Checks a call of a route that there is. What was asked counts only where it was granted: tests ask nonsense too.
+/// Checks a call to a known route. Only accepted requests are validated, since tests also send invalid ones.
 pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16, answer: &Value) {
     static API: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(OPENAPI).unwrap());
     let api = &*API;
@@ -50,7 +50,7 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
     }
 }
 
-/// Whether a path is one of those that a route's template stands for.
+/// Whether a path matches a route template.
 pub(crate) fn fits(template: &str, path: &str) -> bool {
     let (mut template, mut path) = (template.split('/'), path.split('/'));
     loop {
@@ -69,7 +69,7 @@ fn resolved<'a>(api: &'a Value, node: &'a Value) -> &'a Value {
     }
 }
 
-/// What a schema does not say of a value.
+/// Finds a part of a value that its schema does not describe.
 fn lacks(api: &Value, schema: &Value, value: &Value) -> Option<String> {
     let schema = resolved(api, schema);
     for choice in ["oneOf", "anyOf"] {

@@ -1,4 +1,4 @@
-//! A person's devices when there are more of them than the store keeps.
+//! The per-user device limit.
 
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_DEVICES_PER_USER;
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::support::TestNode;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_login_too_many_is_let_in_and_whoever_made_room_goes_on() {
+async fn a_login_over_the_limit_is_admitted_and_the_evicted_device_continues() {
     let node = TestNode::start().await;
     let rules = Command::Rules { version: 2 };
     node.node.cluster().submit(rules, Instant::now() + roost_launcher::DEADLINE).await.unwrap();
@@ -34,7 +34,7 @@ async fn a_login_too_many_is_let_in_and_whoever_made_room_goes_on() {
     assert_eq!(acknowledged["ok"]["cursor"], 1, "{acknowledged}");
     assert!(devices().len() == MAX_DEVICES_PER_USER && has_phone());
 
-    // One that was removed does not come back by an acknowledgement.
+    // An acknowledgement does not restore a removed device.
     let admin = node.admin();
     let (status, _) =
         node.http("DELETE", "/v1/users/alice/devices/phone", Some(&admin), None).await;

@@ -21,10 +21,11 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-/// Waits until the node knows a feed: newer rules of the log come into force by themselves.
+/// Waits until the node has activated a version with the feed.
 pub(crate) async fn begin(node: &TestNode) -> String {
     let page = eventually("there is a feed", async || {
-        let (status, page) = node.http("GET", "/v1/events", Some(&node.back_end()), None).await;
+        let (status, page) =
+            node.http("GET", "/v1/events", Some(&node.backend_token()), None).await;
         if status == 200 { Ok(page) } else { Err(page) }
     })
     .await;
@@ -34,7 +35,7 @@ pub(crate) async fn begin(node: &TestNode) -> String {
 
 async fn events(node: &TestNode, query: &str) -> (Vec<Value>, String) {
     let path = format!("/v1/events?{query}");
-    let (status, page) = node.http("GET", &path, Some(&node.back_end()), None).await;
+    let (status, page) = node.http("GET", &path, Some(&node.backend_token()), None).await;
     assert_eq!(status, 200, "{page}");
     (page["events"].as_array().unwrap().clone(), page["next"].as_str().unwrap().to_owned())
 }
@@ -59,15 +60,15 @@ async fn say(client: &mut JsonClient, number: u64) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_back_end_hears_of_everything_and_waits_for_more() {
+async fn a_backend_receives_everything_and_waits_for_more() {
     let node = TestNode::start().await;
-    let place = begin(&node).await;
+    let position = begin(&node).await;
     let mut alice = node.client("alice", "phone").await;
     let sent = say(&mut alice, 1).await;
     let edit =
         json!({ "conversation": sent["conversation"], "seq": 1, "client_id": "e", "body": "one" });
     alice.ask(3, "edit", edit).await;
-    let (found, next) = events(&node, &format!("after={place}")).await;
+    let (found, next) = events(&node, &format!("after={position}")).await;
     let expected = ["user", "user", "user", "conversation", "member", "member", "message", "edit"];
     let mut sorted = kinds(&found);
     sorted.sort_unstable();
@@ -80,15 +81,16 @@ async fn a_back_end_hears_of_everything_and_waits_for_more() {
     ids.dedup();
     assert_eq!(ids.len(), found.len());
 
-    let (messages, _) = events(&node, &format!("after={place}&kinds=message,edit&limit=1")).await;
+    let (messages, _) =
+        events(&node, &format!("after={position}&kinds=message,edit&limit=1")).await;
     assert_eq!(kinds(&messages), ["message"]);
-    let elsewhere = format!("after={place}&conversation=g-0-9");
+    let elsewhere = format!("after={position}&conversation=g-0-9");
     assert_eq!(events(&node, &elsewhere).await.0, Vec::<Value>::new());
 
     let query = format!("after={next}&wait=60s&kinds=message");
     let waiting = events(&node, &query);
     let speaking = async {
-        // What it did not ask for does not end its wait.
+        // Events outside its filter do not end the wait.
         let recall = json!({ "conversation": sent["conversation"], "seq": 1, "client_id": "r" });
         assert!(alice.ask(4, "recall", recall).await["ok"].is_object());
         say(&mut alice, 2).await
@@ -97,16 +99,16 @@ async fn a_back_end_hears_of_everything_and_waits_for_more() {
     assert_eq!(found[0]["message"]["body"], "2");
     for wrong in ["after=7", "kinds=nonsense", "wait=soon", "limit=501"] {
         let path = format!("/v1/events?{wrong}");
-        let (status, refused) = node.http("GET", &path, Some(&node.back_end()), None).await;
+        let (status, refused) = node.http("GET", &path, Some(&node.backend_token()), None).await;
         assert_eq!((status, code(&refused)), (400, "bad_request"), "{wrong}");
     }
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_is_one_entry_behind_does_not_move_a_place_back() {
+async fn a_node_that_is_one_entry_behind_does_not_move_a_cursor_back() {
     let node = TestNode::start().await;
-    // A place ends with its event's number. Another node gives this one while it applies the next entry.
+    // A cursor ends with its event's number. Another node gives this one while it applies the next entry.
     let mut bytes = URL_SAFE_NO_PAD.decode(begin(&node).await).unwrap();
     let ahead = u64::from_be_bytes(bytes[16..].try_into().unwrap()) + 1;
     bytes[16..].copy_from_slice(&ahead.to_be_bytes());
@@ -119,27 +121,28 @@ async fn a_node_that_is_one_entry_behind_does_not_move_a_place_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_feed_comes_over_a_websocket_as_things_happen() {
     let node = TestNode::start_with(|options| options.idle_timeout = Duration::from_secs(3)).await;
-    let place = begin(&node).await;
+    let position = begin(&node).await;
     let follow = async |query: &str, token: &str| {
         let url = format!("ws://{}/v1/events?{query}", node.address());
         let mut request = url.into_client_request().unwrap();
         let token = format!("Bearer {token}").parse().unwrap();
         request.headers_mut().insert("authorization", token);
-        connect_async(request).await.map(|(socket, _)| JsonClient::over(socket))
+        connect_async(request).await.map(|(socket, _)| JsonClient::from_socket(socket))
     };
     let mut alice = node.client("alice", "phone").await;
     say(&mut alice, 1).await;
-    let query = format!("after={place}&kinds=message&limit=1");
-    let mut feed = follow(&query, &node.back_end()).await.unwrap();
-    let mut place = String::new();
+    let query = format!("after={position}&kinds=message&limit=1");
+    let mut feed = follow(&query, &node.backend_token()).await.unwrap();
+    let mut position = String::new();
     for number in 1..4 {
         let page = feed.next().await.unwrap();
         assert_eq!(page["events"][0]["message"]["body"], number.to_string(), "{page}");
-        page["next"].as_str().unwrap().clone_into(&mut place);
+        page["next"].as_str().unwrap().clone_into(&mut position);
         say(&mut alice, number + 1).await;
     }
     drop(feed);
-    let mut feed = follow(&format!("after={place}&kinds=message"), &node.back_end()).await.unwrap();
+    let mut feed =
+        follow(&format!("after={position}&kinds=message"), &node.backend_token()).await.unwrap();
     assert_eq!(feed.next().await.unwrap()["events"][0]["message"]["body"], "4");
     assert_eq!(node.http("DELETE", "/v1/feed", Some(&node.admin()), None).await.0, 200);
     say(&mut alice, 5).await;
@@ -150,31 +153,31 @@ async fn the_feed_comes_over_a_websocket_as_things_happen() {
     assert_eq!(code(&last), "not_found");
     assert_eq!(feed.end().await.1, 1008);
 
-    // What is wrong is answered before there is a connection.
+    // Invalid requests are rejected before the upgrade.
     for (query, token, status) in [
-        ("after=7", node.back_end(), 400),
-        (&*format!("after={place}"), node.back_end(), 404),
+        ("after=7", node.backend_token(), 400),
+        (&*format!("after={position}"), node.backend_token(), 404),
         ("", node.token("alice"), 403),
     ] {
         let Err(Error::Http(refused)) = follow(query, &token).await else { panic!("{query}") };
         assert_eq!(refused.status(), status, "{query}");
     }
-    let mut feed = follow("", &node.back_end()).await.unwrap();
+    let mut feed = follow("", &node.backend_token()).await.unwrap();
     assert_eq!(feed.next().await.unwrap()["events"], json!([]), "it begins anew");
     let ((), end) = tokio::join!(node.node.shutdown(), feed.end());
     assert_eq!(end.1, 1001);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_comes_too_late_is_told_how_to_start_afresh() {
+async fn an_expired_cursor_gets_a_position_to_restart_from() {
     let node = TestNode::start().await;
-    let place = begin(&node).await;
+    let position = begin(&node).await;
     let kept = Some(json!({ "ms": 3_600_000, "events": 10 }));
     assert_eq!(node.http("PUT", "/v1/feed", Some(&node.admin()), kept).await.0, 200);
     let mut alice = node.client("alice", "phone").await;
     let group = json!({ "kind": "group", "members": ["bob"], "client_id": "g" });
     let group = alice.ask(2, "create_conversation", group).await["ok"]["conversation"].take();
-    // More than the feed lets go of at a time.
+    // More than one trim step.
     for batch in 0..10 {
         for number in 0..500 {
             let message = json!({ "conversation": group, "client_id": format!("{batch}-{number}"), "body": "x" });
@@ -185,15 +188,15 @@ async fn who_comes_too_late_is_told_how_to_start_afresh() {
             alice.answer(100 + number).await;
         }
     }
-    let path = format!("/v1/events?after={place}");
-    let (status, gone) = node.http("GET", &path, Some(&node.back_end()), None).await;
+    let path = format!("/v1/events?after={position}");
+    let (status, gone) = node.http("GET", &path, Some(&node.backend_token()), None).await;
     assert_eq!((status, code(&gone)), (404, "not_found"));
     assert!(gone["error"]["message"].as_str().unwrap().contains("omit `after`"), "{gone}");
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_feeds_place_leads_on_at_every_node() {
+async fn a_new_feeds_cursor_works_at_every_node() {
     let cluster = Cluster::start(3).await;
     begin(cluster.node(0)).await;
     let rounds = async {
@@ -201,11 +204,11 @@ async fn a_new_feeds_place_leads_on_at_every_node() {
             let node = cluster.node(round % 3);
             let ended = node.http("DELETE", "/v1/feed", Some(&node.admin()), None).await;
             assert_eq!(ended.0, 200);
-            let place = begin(node).await;
-            let path = format!("/v1/events?after={place}");
+            let position = begin(node).await;
+            let path = format!("/v1/events?after={position}");
             let others = [1, 2].map(|other| {
                 let node = cluster.node((round + other) % 3);
-                let (path, token) = (&path, node.back_end());
+                let (path, token) = (&path, node.backend_token());
                 async move { node.http("GET", path, Some(&token), None).await }
             });
             for (status, found) in join_all(others).await {
@@ -258,7 +261,7 @@ async fn take(
     }
     let call: Value = serde_json::from_str(&body).unwrap();
     receiver.taken.lock().extend(call["events"].as_array().unwrap().iter().cloned());
-    // Taken, but the node does not hear of it: it comes again.
+    // Processed but reported as failed, so it is retried.
     if calls.is_multiple_of(5) { StatusCode::BAD_GATEWAY } else { StatusCode::NO_CONTENT }
 }
 
@@ -365,20 +368,20 @@ async fn a_webhook_that_cannot_be_called_says_why_and_harms_nobody() {
     node.node.shutdown().await;
 }
 
-/// A bot: it repeats what it hears, and each third time the node does not hear that it did.
+/// An echo bot. Every third response is lost.
 async fn repeat(State(calls): State<Arc<Mutex<u64>>>, body: String) -> (StatusCode, String) {
     let mut calls = calls.lock();
     *calls += 1;
     let call: Value = serde_json::from_str(&body).unwrap();
     let messages = call["events"].as_array().unwrap().iter().filter(|e| e["kind"] == "message");
-    // Another call than the one before says the same in other words.
+    // Each call words its replies differently.
     let replies = messages.map(|event| {
         let body = format!("{} ({calls})", event["message"]["body"].as_str().unwrap());
         json!({ "conversation": event["conversation"], "body": body })
     });
-    let answer = json!({ "replies": replies.collect::<Vec<_>>() }).to_string();
+    let response = json!({ "replies": replies.collect::<Vec<_>>() }).to_string();
     let status = if calls.is_multiple_of(3) { StatusCode::BAD_GATEWAY } else { StatusCode::OK };
-    (status, answer)
+    (status, response)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

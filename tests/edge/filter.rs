@@ -1,4 +1,4 @@
-//! The filter: what a back end may do to a message before it is stored.
+//! The message filter, which can reject or rewrite a message before it is stored.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,34 +16,34 @@ use tokio::net::TcpListener;
 use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-/// A filter that knows three words, and what it was asked.
+/// A filter that reacts to three words and records its requests.
 #[derive(Default)]
-struct Judge {
+struct MockFilter {
     verify: Mutex<Option<Webhook>>,
     asked: Mutex<Vec<Value>>,
 }
 
 async fn judge(
-    State(judge): State<Arc<Judge>>,
+    State(filter): State<Arc<MockFilter>>,
     headers: HeaderMap,
     body: String,
 ) -> (StatusCode, Json<Value>) {
-    judge.verify.lock().as_ref().unwrap().verify(body.as_bytes(), &headers).unwrap();
+    filter.verify.lock().as_ref().unwrap().verify(body.as_bytes(), &headers).unwrap();
     let asked: Value = serde_json::from_str(&body).unwrap();
-    judge.asked.lock().push(asked.clone());
+    filter.asked.lock().push(asked.clone());
     let texts = ["body", "name", "text", "reaction"].map(|field| asked[field].as_str());
     let body = texts.into_iter().flatten().next().unwrap_or_default();
-    let (status, answer) = match body.split(' ').next().unwrap() {
+    let (status, response) = match body.split(' ').next().unwrap() {
         "slow" => {
             // Answered only after a later message was asked about.
-            while !judge.asked.lock().iter().any(|asked| asked["body"] == "last") {
+            while !filter.asked.lock().iter().any(|asked| asked["body"] == "last") {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
             (200, json!({}))
         }
         // Rewritten, but only after a second attempt has passed and a later message was asked about.
-        "fickle" if judge.asked.lock().len() == 1 => {
-            while judge.asked.lock().len() < 3 {
+        "fickle" if filter.asked.lock().len() == 1 => {
+            while filter.asked.lock().len() < 3 {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
             (200, json!({ "body": "****" }))
@@ -58,24 +58,24 @@ async fn judge(
         "down" => (500, json!({})),
         _ => (200, json!({})),
     };
-    (StatusCode::from_u16(status).unwrap(), Json(answer))
+    (StatusCode::from_u16(status).unwrap(), Json(response))
 }
 
-async fn listen(judge: &Arc<Judge>) -> String {
+async fn listen(filter: &Arc<MockFilter>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/filter", listener.local_addr().unwrap());
-    let routes = Router::new().route("/filter", post(self::judge)).with_state(Arc::clone(judge));
+    let routes = Router::new().route("/filter", post(self::judge)).with_state(Arc::clone(filter));
     tokio::spawn(async move { axum::serve(listener, routes).await });
     url
 }
 
-async fn set(node: &TestNode, judge: &Judge, mut wanted: Value) {
+async fn set(node: &TestNode, filter: &MockFilter, mut request: Value) {
     // The longest timeout, or a slow machine would let messages pass unfiltered.
-    wanted.as_object_mut().unwrap().entry("timeout_ms").or_insert(json!(5_000));
+    request.as_object_mut().unwrap().entry("timeout_ms").or_insert(json!(5_000));
     if let Some(secret) =
-        node.administer("PUT", "/v1/filter", Some(wanted)).await["secret"].as_str()
+        node.administer("PUT", "/v1/filter", Some(request)).await["secret"].as_str()
     {
-        *judge.verify.lock() = Some(Webhook::new(secret).unwrap());
+        *filter.verify.lock() = Some(Webhook::new(secret).unwrap());
     }
 }
 
@@ -87,9 +87,9 @@ async fn say(client: &mut JsonClient, id: u64, body: &str) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
     let node = TestNode::start().await;
-    let judge = Arc::new(Judge::default());
-    let url = listen(&judge).await;
-    set(&node, &judge, json!({ "url": url })).await;
+    let filter = Arc::new(MockFilter::default());
+    let url = listen(&filter).await;
+    set(&node, &filter, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
 
@@ -101,29 +101,29 @@ async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
     assert_eq!(code(&refused), "forbidden");
     assert_eq!(refused["error"]["message"], "no advertisements, please");
     assert_eq!(code(&say(&mut alice, 13, "blocked").await), "blocked");
-    // The same request again gets the same answer, and nobody is asked.
-    let asked = judge.asked.lock().len();
+    // A retry gets the same response without calling the filter.
+    let asked = filter.asked.lock().len();
     let again = json!({ "to": "bob", "client_id": "c11", "body": "damn it" });
     let again = alice.ask(14, "send", again).await;
     assert_eq!((&again["ok"]["seq"], &again["ok"]["duplicate"]), (&json!(2), &json!(true)));
-    assert_eq!(judge.asked.lock().len(), asked);
+    assert_eq!(filter.asked.lock().len(), asked);
     let edit = json!({ "conversation": conversation, "seq": 1, "client_id": "e", "body": "damn" });
     assert!(alice.ask(15, "edit", edit).await["ok"].is_object());
-    let heard = bob.items(3).await;
-    let kinds: Vec<_> = heard.iter().map(|item| item["kind"].as_str().unwrap()).collect();
+    let received = bob.items(3).await;
+    let kinds: Vec<_> = received.iter().map(|item| item["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["message", "message", "edit"]);
-    assert!(heard[1..].iter().all(|item| item["message"]["body"] == "****"), "{heard:?}");
-    let told = judge.asked.lock().clone();
+    assert!(received[1..].iter().all(|item| item["message"]["body"] == "****"), "{received:?}");
+    let told = filter.asked.lock().clone();
     assert_eq!((&told[0]["kind"], &told[0]["sender"]), (&json!("message"), &json!("alice")));
     assert_eq!((&told[0]["to"], &told[0]["body"]), (&json!("bob"), &json!("hi")));
     assert_eq!((&told[4]["kind"], &told[4]["seq"]), (&json!("edit"), &json!(1)));
 
-    // A back end knows what it says, unless somebody wants to hear of that too.
+    // Backend messages bypass the filter unless it is enabled for them.
     let path = format!("/v1/conversations/{conversation}/messages");
     let message = |name: &str| Some(json!({ "sender": "bob", "client_id": name, "body": "spam" }));
-    assert_eq!(node.http("POST", &path, Some(&node.back_end()), message("1")).await.0, 201);
-    set(&node, &judge, json!({ "url": url, "back_ends": true })).await;
-    assert_eq!(node.http("POST", &path, Some(&node.back_end()), message("2")).await.0, 403);
+    assert_eq!(node.http("POST", &path, Some(&node.backend_token()), message("1")).await.0, 201);
+    set(&node, &filter, json!({ "url": url, "back_ends": true })).await;
+    assert_eq!(node.http("POST", &path, Some(&node.backend_token()), message("2")).await.0, 403);
     assert_eq!(node.http("DELETE", "/v1/filter", Some(&node.admin()), None).await.0, 200);
     assert!(say(&mut alice, 16, "spam").await["ok"].is_object());
     assert_eq!(node.http("GET", "/v1/filter", Some(&node.admin()), None).await.0, 404);
@@ -131,11 +131,11 @@ async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_user_says_keeps_its_order_whatever_the_filter_takes_its_time_for() {
+async fn a_users_messages_stay_ordered_despite_a_slow_filter() {
     let node = TestNode::start().await;
-    let judge = Arc::new(Judge::default());
-    let url = listen(&judge).await;
-    set(&node, &judge, json!({ "url": url })).await;
+    let filter = Arc::new(MockFilter::default());
+    let url = listen(&filter).await;
+    set(&node, &filter, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
     for (id, body) in (20..).zip(["slow", "hi", "slow", "spam", "last"]) {
         let message = json!({ "to": "bob", "client_id": format!("c{id}"), "body": body });
@@ -156,22 +156,22 @@ async fn what_a_user_says_keeps_its_order_whatever_the_filter_takes_its_time_for
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
     let node = TestNode::start().await;
-    let judge = Arc::new(Judge::default());
-    let url = listen(&judge).await;
-    set(&node, &judge, json!({ "url": url, "otherwise": "refuse" })).await;
+    let filter = Arc::new(MockFilter::default());
+    let url = listen(&filter).await;
+    set(&node, &filter, json!({ "url": url, "otherwise": "refuse" })).await;
     let mut alice = node.client("alice", "phone").await;
     assert_eq!(code(&say(&mut alice, 9, "garbled").await), "not_available");
     let refused = say(&mut alice, 10, "down").await;
     assert_eq!((code(&refused), &refused["error"]["retry"]), ("not_available", &json!(true)));
 
-    set(&node, &judge, json!({ "url": url, "timeout_ms": 200 })).await;
+    set(&node, &filter, json!({ "url": url, "timeout_ms": 200 })).await;
     let (mut id, mut shown) = (10, Value::Null);
     eventually("a message passes unasked while the filter rests", async || {
         id += 1;
         assert!(say(&mut alice, id, "hang").await["ok"].is_object());
         shown = node.administer("GET", "/v1/filter", None).await;
         let was_asked =
-            judge.asked.lock().iter().any(|asked| asked["client_id"] == format!("c{id}"));
+            filter.asked.lock().iter().any(|asked| asked["client_id"] == format!("c{id}"));
         shown["resting"] == true && !was_asked
     })
     .await;
@@ -189,23 +189,23 @@ async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_filter_sees_all_that_a_user_shows_to_others() {
     let node = TestNode::start().await;
-    let judge = Arc::new(Judge::default());
-    let url = listen(&judge).await;
-    set(&node, &judge, json!({ "url": url })).await;
+    let filter = Arc::new(MockFilter::default());
+    let url = listen(&filter).await;
+    set(&node, &filter, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
     let made = json!({ "kind": "group", "members": ["bob"], "client_id": "g", "name": "spam" });
     let id = ask(&mut alice, 10, "create_conversation", made).await["ok"]["conversation"].clone();
-    assert!(judge.asked.lock().is_empty(), "it did not ask for names");
+    assert!(filter.asked.lock().is_empty(), "it did not ask for names");
     let mut message = json!({
         "conversation": id, "client_id": "m", "body": "hi", "data": { "caption": "buy" },
         "mentions": ["bob"], "silent": true,
     });
     assert!(ask(&mut alice, 20, "send", message.clone()).await["ok"].is_object());
     (message["kind"], message["sender"]) = (json!("message"), json!("alice"));
-    assert_eq!(judge.asked.lock().pop(), Some(message));
+    assert_eq!(filter.asked.lock().pop(), Some(message));
 
     let kinds = json!(["profile", "conversation", "relation", "reaction"]);
-    set(&node, &judge, json!({ "url": url, "kinds": kinds })).await;
+    set(&node, &filter, json!({ "url": url, "kinds": kinds })).await;
     assert_eq!(node.administer("GET", "/v1/filter", None).await["kinds"], kinds);
     let (picture, data) = ("https://a.example/b.png", json!({ "about": "me" }));
     let described = json!({ "conversation": id, "picture": picture, "data": data });
@@ -219,9 +219,13 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
     ] {
         for (text, is_refused) in [("spam", true), ("damn", true), ("fine", false)] {
             fields[field] = json!(text);
-            let answer = alice.ask(30, operation, fields.clone()).await;
-            assert_eq!(answer["error"]["code"] == "forbidden", is_refused, "{operation}: {answer}");
-            let asked = judge.asked.lock().pop().unwrap();
+            let response = alice.ask(30, operation, fields.clone()).await;
+            assert_eq!(
+                response["error"]["code"] == "forbidden",
+                is_refused,
+                "{operation}: {response}"
+            );
+            let asked = filter.asked.lock().pop().unwrap();
             assert_eq!((&asked["kind"], &asked["sender"]), (&json!(kind), &json!("alice")));
             for shown in [field, "picture", "data", "conversation"] {
                 assert_eq!(asked[shown], fields[shown], "{operation}: {asked}");
@@ -230,19 +234,19 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
     }
     let private = json!({ "user": "bob", "remark": "spam" });
     assert!(alice.ask(40, "set_relation", private).await["ok"].is_object());
-    assert!(judge.asked.lock().is_empty());
+    assert!(filter.asked.lock().is_empty());
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rewritten_attempt_is_a_duplicate_of_an_overlapping_one_that_passed() {
     let node = TestNode::start().await;
-    let judge = Arc::new(Judge::default());
-    set(&node, &judge, json!({ "url": listen(&judge).await })).await;
+    let filter = Arc::new(MockFilter::default());
+    set(&node, &filter, json!({ "url": listen(&filter).await })).await;
     let (mut phone, mut web) =
         (node.client("alice", "phone").await, node.client("alice", "web").await);
     let overtake = async {
-        while judge.asked.lock().is_empty() {
+        while filter.asked.lock().is_empty() {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
         assert_eq!(say(&mut web, 10, "fickle").await["ok"]["duplicate"], false);

@@ -5,18 +5,18 @@ use crate::support::{TestNode, bodies, code, eventually};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_back_end_runs_a_conversation() {
+async fn a_backend_runs_a_conversation() {
     let node = TestNode::start().await;
     let admin = node.admin();
     let call = async |method: &str, path: &str, body: Option<Value>| {
         node.http(method, path, Some(&admin), body).await
     };
 
-    let wanted = json!({ "owner": "alice", "kind": "group", "members": ["bob"], "name": "Lunch",
+    let request = json!({ "owner": "alice", "kind": "group", "members": ["bob"], "name": "Lunch",
         "retention": { "ttl_ms": 60_000 }, "client_id": "g1" });
-    let (status, created) = call("POST", "/v1/conversations", Some(wanted.clone())).await;
+    let (status, created) = call("POST", "/v1/conversations", Some(request.clone())).await;
     assert_eq!((status, &created["duplicate"]), (201, &json!(false)), "{created}");
-    let (status, again) = call("POST", "/v1/conversations", Some(wanted)).await;
+    let (status, again) = call("POST", "/v1/conversations", Some(request)).await;
     assert_eq!((status, &again["conversation"]), (200, &created["conversation"]));
     let path = format!("/v1/conversations/{}", created["conversation"].as_str().unwrap());
 
@@ -72,8 +72,8 @@ async fn a_back_end_runs_a_conversation() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_token_from_the_api_lets_its_user_in() {
     let node = TestNode::start().await;
-    let wanted = json!({ "user": "alice", "device": "phone", "ttl_s": 60 });
-    let (status, token) = node.http("POST", "/v1/tokens", Some(&node.admin()), Some(wanted)).await;
+    let request = json!({ "user": "alice", "device": "phone", "ttl_s": 60 });
+    let (status, token) = node.http("POST", "/v1/tokens", Some(&node.admin()), Some(request)).await;
     assert_eq!(status, 201);
     let mut client = node.websocket().await;
     let reply = client.connect(token["token"].as_str().unwrap(), "phone", json!({})).await;
@@ -110,9 +110,10 @@ async fn a_device_that_is_removed_is_disconnected_and_comes_back_as_a_new_one() 
 async fn a_read_shows_what_any_other_node_has_just_answered() {
     let cluster = Cluster::start(3).await;
     let admin = cluster.node(0).admin();
-    let wanted = json!({ "owner": "alice", "kind": "group", "client_id": "g" });
-    let made = cluster.node(0).http("POST", "/v1/conversations", Some(&admin), Some(wanted)).await;
-    let path = format!("/v1/conversations/{}", made.1["conversation"].as_str().unwrap());
+    let request = json!({ "owner": "alice", "kind": "group", "client_id": "g" });
+    let created =
+        cluster.node(0).http("POST", "/v1/conversations", Some(&admin), Some(request)).await;
+    let path = format!("/v1/conversations/{}", created.1["conversation"].as_str().unwrap());
     for round in 0..60 {
         let member = format!("{path}/members/user-{round}");
         let asked = cluster.node(round % 3);
@@ -134,9 +135,9 @@ async fn any_node_has_the_leadership_moved() {
     let cluster = Cluster::start(3).await;
     let admin = cluster.node(0).admin();
     for (asked, leader) in [(0, 2), (1, 3), (2, 1), (0, 1)] {
-        let wanted = Some(json!({ "node": leader }));
+        let request = Some(json!({ "node": leader }));
         let node = cluster.node(asked);
-        let (status, moved) = node.http("POST", "/v1/cluster/leader", Some(&admin), wanted).await;
+        let (status, moved) = node.http("POST", "/v1/cluster/leader", Some(&admin), request).await;
         assert_eq!((status, &moved["leader"]), (200, &json!(leader)), "{moved}");
         // The former leader answers, perhaps before this node has heard from the new one.
         eventually("the node knows the new leader", async || {
@@ -144,8 +145,8 @@ async fn any_node_has_the_leadership_moved() {
         })
         .await;
     }
-    let wanted = Some(json!({ "node": 4 }));
-    let refused = cluster.node(0).http("POST", "/v1/cluster/leader", Some(&admin), wanted).await;
+    let request = Some(json!({ "node": 4 }));
+    let refused = cluster.node(0).http("POST", "/v1/cluster/leader", Some(&admin), request).await;
     assert_eq!((refused.0, code(&refused.1)), (400, "bad_request"));
 }
 
@@ -226,9 +227,9 @@ async fn a_node_that_belongs_elsewhere_or_has_an_old_number_stays_out() {
     let other = TestNode::start().await;
     let admin = cluster.node(0).admin();
     let add = async |node: u64, peer_addr: &str| {
-        let wanted = Some(json!({ "node": node, "peer_addr": peer_addr }));
+        let request = Some(json!({ "node": node, "peer_addr": peer_addr }));
         let (status, refused) =
-            cluster.node(0).http("POST", "/v1/cluster/nodes", Some(&admin), wanted).await;
+            cluster.node(0).http("POST", "/v1/cluster/nodes", Some(&admin), request).await;
         assert_eq!((status, code(&refused)), (400, "bad_request"), "{refused}");
     };
     add(0, "127.0.0.1:1").await;
@@ -261,9 +262,9 @@ async fn only_administrators_are_served() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_back_end_is_served_but_for_the_cluster() {
+async fn a_backend_is_served_but_for_the_cluster() {
     let node = TestNode::start().await;
-    let back_end = node.back_end();
+    let backend = node.backend_token();
     for (method, path, status) in [
         ("GET", "/v1/users/alice/devices", 200),
         ("POST", "/v1/tokens", 400),
@@ -271,23 +272,23 @@ async fn a_back_end_is_served_but_for_the_cluster() {
         ("POST", "/v1/cluster/leader", 403),
         ("DELETE", "/v1/cluster/nodes/1", 403),
     ] {
-        let (found, answer) = node.http(method, path, Some(&back_end), None).await;
+        let (found, answer) = node.http(method, path, Some(&backend), None).await;
         assert_eq!(found, status, "{method} {path}: {answer}");
     }
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_request_says_and_nobody_knows_is_named_in_the_answer() {
+async fn unknown_request_fields_are_named_in_the_response() {
     let node = TestNode::start().await;
     let admin = node.admin();
     let call = async |method: &str, path: &str, body: Option<Value>| {
-        let (status, answer) = node.http(method, path, Some(&admin), body).await;
-        assert!(status < 300, "{answer}");
-        answer
+        let (status, response) = node.http(method, path, Some(&admin), body).await;
+        assert!(status < 300, "{response}");
+        response
     };
-    let wanted = json!({ "kind": "group", "members": ["alice"], "nmae": "Lunch" });
-    let created = call("POST", "/v1/conversations", Some(wanted)).await;
+    let request = json!({ "kind": "group", "members": ["alice"], "nmae": "Lunch" });
+    let created = call("POST", "/v1/conversations", Some(request)).await;
     assert_eq!(created["warnings"], json!(["`nmae` is unknown and was ignored"]));
     let bob =
         format!("/v1/conversations/{}/members/bob", created["conversation"].as_str().unwrap());
@@ -301,7 +302,7 @@ async fn what_a_request_says_and_nobody_knows_is_named_in_the_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_wrong_with_a_request_is_told_in_json() {
+async fn request_errors_are_reported_in_json() {
     let node = TestNode::start().await;
     let admin = node.admin();
     let large = "x".repeat(64 * 1024 + 1);

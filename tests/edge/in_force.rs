@@ -1,4 +1,4 @@
-//! A setting is in force on every node for each request that starts after its change was acknowledged.
+//! A setting applies on every node to each request that starts after its change was acknowledged.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(crate) type Calls = Arc<Mutex<Vec<(String, Value)>>>;
 
 /// A receiver under any name; as a filter, it replaces each message by that name. Its address, up to the name.
 pub(crate) async fn receiver() -> (String, Calls) {
-    async fn hear(
+    async fn record_call(
         State(calls): State<Calls>,
         Path(name): Path<String>,
         Json(call): Json<Value>,
@@ -30,20 +30,20 @@ pub(crate) async fn receiver() -> (String, Calls) {
     }
     let (calls, listener) = (Calls::default(), TcpListener::bind("127.0.0.1:0").await.unwrap());
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let routes = Router::new().route("/{name}", post(hear)).with_state(Arc::clone(&calls));
+    let routes = Router::new().route("/{name}", post(record_call)).with_state(Arc::clone(&calls));
     tokio::spawn(async move { axum::serve(listener, routes).await });
     (url, calls)
 }
 
-async fn set_policies(node: &TestNode, wanted: Value) {
-    node.administer("PUT", "/v1/policies", Some(wanted)).await;
+async fn set_policies(node: &TestNode, request: Value) {
+    node.administer("PUT", "/v1/policies", Some(request)).await;
 }
 
 /// A client at each of three nodes.
 async fn clients(cluster: &Cluster) -> Vec<JsonClient> {
     let mut clients = Vec::new();
-    for place in 0..3 {
-        clients.push(cluster.node(place).client(&format!("user{place}"), "phone").await);
+    for index in 0..3 {
+        clients.push(cluster.node(index).client(&format!("user{index}"), "phone").await);
     }
     clients
 }
@@ -69,16 +69,16 @@ async fn a_policy_holds_for_the_next_request_at_every_node() {
         // A silent client is disconnected.
         bob.ask(2, "ping", json!({})).await;
         let (whom, due, seen) = [("back_end", "forbidden", 0), ("anyone", "ok", 1)][round % 2];
-        let wanted = json!({ "groups": whom, "profiles": whom, "presence": whom });
-        set_policies(cluster.node(round % 3), wanted).await;
+        let request = json!({ "groups": whom, "profiles": whom, "presence": whom });
+        set_policies(cluster.node(round % 3), request).await;
         for client in &mut clients {
             client.request(2, "create_conversation", group(round)).await;
             client.request(3, "set_profile", json!({ "name": round.to_string() })).await;
         }
         clients[0].request(4, "presence", json!({ "users": ["bob"] })).await;
-        for (place, client) in clients.iter_mut().enumerate() {
+        for (index, client) in clients.iter_mut().enumerate() {
             for id in [2, 3] {
-                assert_eq!(outcome(&client.answer(id).await), due, "round {round}, node {place}");
+                assert_eq!(outcome(&client.answer(id).await), due, "round {round}, node {index}");
             }
         }
         let online = clients[0].answer(4).await;
@@ -95,10 +95,10 @@ async fn the_filter_that_was_set_last_decides_and_is_asked_once() {
         // A first filter, another one, none.
         let (name, node) =
             ((round % 3 < 2).then(|| format!("filter-{round}")), cluster.node(round / 3 % 3));
-        let wanted = name.as_ref().map(|name| {
+        let params = name.as_ref().map(|name| {
             json!({ "url": format!("{url}/{name}"), "timeout_ms": 5_000, "otherwise": "refuse", "back_ends": true })
         });
-        node.administer(if name.is_some() { "PUT" } else { "DELETE" }, "/v1/filter", wanted).await;
+        node.administer(if name.is_some() { "PUT" } else { "DELETE" }, "/v1/filter", params).await;
         for client in &mut clients {
             client.request(2, "send", message(round)).await;
         }
@@ -119,14 +119,14 @@ async fn the_filter_that_was_set_last_decides_and_is_asked_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_allowed_send_is_checked_without_the_leader() {
     let cluster = Cluster::start(2).await;
-    let ((url, calls), place) = (receiver().await, cluster.follower());
-    let mut alice = cluster.node(place).client("alice", "phone").await;
+    let ((url, calls), index) = (receiver().await, cluster.follower());
+    let mut alice = cluster.node(index).client("alice", "phone").await;
     assert_eq!(outcome(&alice.ask(2, "send", message(0)).await), "ok");
-    set_policies(cluster.node(place), json!({ "direct": "contacts" })).await;
-    let wanted = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000 });
-    cluster.node(place).administer("PUT", "/v1/filter", Some(wanted)).await;
+    set_policies(cluster.node(index), json!({ "direct": "contacts" })).await;
+    let request = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000 });
+    cluster.node(index).administer("PUT", "/v1/filter", Some(request)).await;
     assert_eq!(outcome(&alice.ask(2, "send", message(1)).await), "ok");
-    let paused = cluster.pause(1 - place).await;
+    let paused = cluster.pause(1 - index).await;
     alice.request(2, "send", message(2)).await;
     eventually("the filter is asked", async || calls.lock().len() == 2).await;
     drop(paused);
@@ -139,20 +139,20 @@ async fn an_event_never_goes_to_an_address_that_its_webhook_had_before() {
     let mut clients = clients(&cluster).await;
     let (url, calls) = receiver().await;
     for round in 0..60 {
-        let wanted = json!({ "url": format!("{url}/{round}"), "kinds": ["message"] });
-        cluster.node(round % 3).administer("PUT", "/v1/webhooks/shop", Some(wanted)).await;
+        let request = json!({ "url": format!("{url}/{round}"), "kinds": ["message"] });
+        cluster.node(round % 3).administer("PUT", "/v1/webhooks/shop", Some(request)).await;
         assert_eq!(outcome(&clients[round / 3 % 3].ask(2, "send", message(round)).await), "ok");
     }
     until_taken(cluster.node(0)).await;
-    let mut heard = std::collections::BTreeSet::new();
+    let mut received = std::collections::BTreeSet::new();
     for (name, call) in calls.lock().iter() {
         for event in call["events"].as_array().unwrap() {
             let round: usize = event["message"]["body"].as_str().unwrap().parse().unwrap();
             assert!(name.parse::<usize>().unwrap() >= round, "message {round} went to {name}");
-            heard.insert(round);
+            received.insert(round);
         }
     }
-    assert_eq!(heard.len(), 60);
+    assert_eq!(received.len(), 60);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -160,17 +160,17 @@ async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
     let cluster = Cluster::start(3).await;
     let mut clients = clients(&cluster).await;
     let mut bobs = Vec::new();
-    for place in 0..3 {
-        bobs.push(cluster.node(place).client("bob", &place.to_string()).await);
+    for index in 0..3 {
+        bobs.push(cluster.node(index).client("bob", &index.to_string()).await);
     }
     for round in 0..20 {
         bobs[round % 3].ask(2, "ping", json!({})).await;
         let (whom, due) = [("back_end", "forbidden"), ("anyone", "ok")][round % 2];
-        let place = cluster.follower();
-        let paused = cluster.pause(place).await;
-        set_policies(cluster.node((place + 1) % 3), json!({ "groups": whom, "presence": whom }))
+        let index = cluster.follower();
+        let paused = cluster.pause(index).await;
+        set_policies(cluster.node((index + 1) % 3), json!({ "groups": whom, "presence": whom }))
             .await;
-        let client = &mut clients[place];
+        let client = &mut clients[index];
         client.request(2, "create_conversation", group(round)).await;
         client.request(3, "presence", json!({ "users": ["bob"] })).await;
         drop(paused);
@@ -190,9 +190,9 @@ async fn a_node_without_a_majority_does_not_go_by_policies_that_may_be_stale() {
     let mut cluster =
         Cluster::start_with(2, |edge| edge.request_timeout = Duration::from_secs(3)).await;
     set_policies(cluster.node(0), json!({ "groups": "back_end" })).await;
-    let place = cluster.follower();
-    let mut alice = cluster.node(place).client("alice", "phone").await;
-    cluster.kill(1 - place);
+    let index = cluster.follower();
+    let mut alice = cluster.node(index).client("alice", "phone").await;
+    cluster.kill(1 - index);
     alice.request(2, "presence", json!({ "users": ["alice"] })).await;
     alice.request(3, "create_conversation", group(0)).await;
     for id in [2, 3] {
@@ -205,8 +205,8 @@ async fn settings_hold_from_the_first_request_after_a_restart() {
     let mut node = TestNode::start().await;
     let (url, calls) = receiver().await;
     set_policies(&node, json!({ "groups": "back_end" })).await;
-    let wanted = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000, "back_ends": true });
-    node.administer("PUT", "/v1/filter", Some(wanted)).await;
+    let params = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000, "back_ends": true });
+    node.administer("PUT", "/v1/filter", Some(params)).await;
     for round in 0..5 {
         let (data, keys) = node.stop().await;
         node = TestNode::start_on(data, keys, free_address(), BTreeMap::new(), |_| {}).await;
@@ -229,8 +229,8 @@ async fn a_connection_keeps_its_order_while_settings_change_under_it() {
         loop {
             // Neither forbids these sends; the last one has each of them examined.
             let round = changes.replace(changes.get() + 1);
-            let wanted = [json!({}), json!({ "add": "shared" }), json!({ "direct": "contacts" })];
-            set_policies(cluster.node(round / 3 % 3), wanted[round % 3].clone()).await;
+            let request = [json!({}), json!({ "add": "shared" }), json!({ "direct": "contacts" })];
+            set_policies(cluster.node(round / 3 % 3), request[round % 3].clone()).await;
         }
     };
     let sending = async {

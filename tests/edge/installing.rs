@@ -31,12 +31,12 @@ fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
 
     // An install waits for the queries under way, so this one holds it up.
     let (looking, when_looking) = mpsc::channel();
-    let (go_on, when_told) = mpsc::channel();
-    let looked_at = store.clone();
+    let (go_on, on_report) = mpsc::channel();
+    let scanned = store.clone();
     let query = thread::spawn(move || {
-        looked_at.view(|_| {
+        scanned.view(|_| {
             looking.send(()).unwrap();
-            when_told.recv().unwrap();
+            on_report.recv().unwrap();
             Ok(())
         })
     });
@@ -68,8 +68,8 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
         // A new node publishes its keys in entries of its own.
         own_token(&node).await;
         let mut alice = node.client("alice", "app").await;
-        let said = json!({ "to": "bob", "client_id": "1", "body": "before" });
-        let sent = alice.ask(2, "send", said).await;
+        let message = json!({ "to": "bob", "client_id": "1", "body": "before" });
+        let sent = alice.ask(2, "send", message).await;
         if let Some(finish) = begin_install(&node) {
             break (node, alice, sent, finish);
         }
@@ -84,8 +84,8 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
         "/v1/users/bob/devices?local=true",
         &format!("/v1/conversations/{conversation}?local=true"),
     ] {
-        let (status, answer) = node.http("GET", path, Some(&admin), None).await;
-        assert_eq!((status, code(&answer)), (503, "not_available"), "{path}");
+        let (status, response) = node.http("GET", path, Some(&admin), None).await;
+        assert_eq!((status, code(&response)), (503, "not_available"), "{path}");
     }
     let reads = [
         ("pull", json!({ "after": 0 })),
@@ -93,9 +93,9 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
         ("conversations", json!({})),
     ];
     for (id, (operation, fields)) in (10..).zip(&reads) {
-        let answer = alice.ask(id, operation, fields.clone()).await;
-        assert_eq!(code(&answer), "not_available", "{operation}");
-        assert_eq!(answer["error"]["retry"], true, "{operation}");
+        let response = alice.ask(id, operation, fields.clone()).await;
+        assert_eq!(code(&response), "not_available", "{operation}");
+        assert_eq!(response["error"]["retry"], true, "{operation}");
     }
     let mut late = node.websocket().await;
     let refused = late.connect(&node.token("alice"), "app", json!({})).await;
@@ -106,14 +106,14 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
 
     finish();
     for (id, (operation, fields)) in (20..).zip(&reads) {
-        let answer = alice.ask(id, operation, fields.clone()).await;
-        assert!(answer.get("ok").is_some(), "{answer}");
+        let response = alice.ask(id, operation, fields.clone()).await;
+        assert!(response.get("ok").is_some(), "{response}");
     }
     let (_, page) = node.http("GET", "/v1/users/bob/queue", Some(&admin), None).await;
     assert_eq!(bodies(page["items"].as_array().unwrap()), ["before"]);
 }
 
-/// Sessions on a node's store that are told of no entry. To them, every change arrives as it does in a snapshot.
+/// Sessions that get no apply notifications, so that every change reaches them as if by snapshot.
 fn unobserved(node: &TestNode) -> (LocalEdge, Arc<Hub>) {
     let auth = Auth::load(&node.keys.token, &[] as &[&Path], &[] as &[&Path]).unwrap();
     let (hub, options) = (Hub::new(), EdgeOptions::on(node.address()));
@@ -137,8 +137,8 @@ impl Device {
 
     async fn ask(&mut self, operation: &str, fields: Value) {
         self.0.send(json!({ "id": 1, operation: fields }).to_string().into()).await.unwrap();
-        let answer = self.next().await;
-        assert!(answer["ok"].is_object(), "{answer}");
+        let response = self.next().await;
+        assert!(response["ok"].is_object(), "{response}");
     }
 
     async fn next(&mut self) -> Value {

@@ -17,9 +17,9 @@ const FINITE: [&str; 2] = ["bootstrap", "reclaim"];
 async fn node() -> TestNode {
     let node = TestNode::start().await;
     let webhook = json!({ "url": format!("http://{}/", free_address()) });
-    let (status, answer) =
+    let (status, response) =
         node.http("PUT", "/v1/webhooks/crm", Some(&node.admin()), Some(webhook)).await;
-    assert!(status < 300, "{answer}");
+    assert!(status < 300, "{response}");
     node.administer("PUT", "/v1/search/settings", Some(json!({ "enabled": true }))).await;
     let jobs = node.node.cluster().jobs();
     eventually("their jobs run", async || jobs.has("webhook:crm") && jobs.has("search_merge"))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use roost_storage::command::Command;
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::note::About;
+use roost_storage::store::MetadataKey;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -44,9 +44,9 @@ pub(crate) async fn large_group(node: &TestNode) -> String {
     group.as_str().unwrap().to_owned()
 }
 
-async fn say(node: &TestNode, mut place: Value, body: &str) {
-    (place["client_id"], place["body"]) = (body.into(), body.into());
-    ask(node, "alice", "send", place).await;
+async fn say(node: &TestNode, mut target: Value, body: &str) {
+    (target["client_id"], target["body"]) = (body.into(), body.into());
+    ask(node, "alice", "send", target).await;
 }
 
 fn tail(node: &TestNode, user: &str) -> u64 {
@@ -55,7 +55,7 @@ fn tail(node: &TestNode, user: &str) -> u64 {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sessions_and_bots_at_a_follower_are_woken_by_a_stream() {
-    // Nothing is found by a session's own look at its queue.
+    // Delivery must not depend on queue polling.
     let cluster = Cluster::start_with(3, |options| options.look_interval = NEVER).await;
     let node = cluster.node(cluster.follower());
     let mut early = node.client("early", "phone").await;
@@ -108,14 +108,14 @@ async fn sessions_and_bots_at_a_follower_are_woken_by_a_stream() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outlasts_the_leader() {
     let mut cluster = Cluster::start(3).await;
-    let place = cluster.follower();
-    let node = cluster.node(place);
+    let index = cluster.follower();
+    let node = cluster.node(index);
     let group = large_group(node).await;
     let reachable: Vec<String> =
         (0..MEMBERS).step_by(5).map(member).chain(["bob".into()]).collect();
     let commands = reachable.iter().flat_map(|name| {
         let (user, device) = (UserId::new(name).unwrap(), "phone".parse().unwrap());
-        let about = About::Device(user.clone(), "phone".parse().unwrap());
+        let about = MetadataKey::Device(user.clone(), "phone".parse().unwrap());
         let kind = roost_storage::model::DeviceKind::App;
         let value = Some(json!({ "token": name }).to_string().into());
         [Command::RegisterDevice { user, device, kind }, Command::Note { about, value }]
@@ -137,6 +137,6 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
     cluster.kill(leader as usize - 1);
     let ids = || hook.events().iter().map(|it| it["id"].to_string()).collect::<BTreeSet<_>>();
     eventually("all are notified", async || ids().len() == all).await;
-    until_taken(cluster.node(place)).await;
+    until_taken(cluster.node(index)).await;
     assert_eq!(ids().len(), all);
 }

@@ -1,4 +1,4 @@
-//! Clients that leave, or say more, while `connect` is being looked at.
+//! Clients that disconnect or send more frames while `connect` is being processed.
 
 use serde_json::json;
 use tokio_tungstenite::tungstenite::Message;
@@ -13,7 +13,7 @@ fn connect(token: &str) -> Message {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_leaves_while_connect_waits_is_gone_at_once() {
+async fn a_client_that_leaves_during_connect_is_removed_at_once() {
     let mut cluster = Cluster::start_with(2, |edge| {
         (edge.request_timeout, edge.barrier_timeout, edge.connect_timeout) = (NEVER, NEVER, NEVER);
     })
@@ -39,8 +39,8 @@ async fn what_is_asked_before_connect_is_answered_is_answered_after_it() {
         client.send(Message::text(json!({ "id": id, "ping": {} }).to_string())).await;
     }
     for id in 1..50 {
-        let answer = client.answer(id).await;
-        assert!(answer.get("ok").is_some(), "{answer}");
+        let response = client.answer(id).await;
+        assert!(response.get("ok").is_some(), "{response}");
     }
     node.node.shutdown().await;
 }

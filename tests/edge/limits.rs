@@ -14,7 +14,7 @@ use roost_protocol::request::QueryProfiles;
 use roost_protocol::{OkBody, Operation, OperationKind, ServerFrame};
 use roost_service::limits::{MAX_FILTER_REASON_BYTES, PROFILES_THAT_FIT};
 use roost_storage::limits::{MAX_URL_BYTES, MAX_WEBHOOK_KINDS};
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -24,7 +24,7 @@ use crate::support::{TestNode, code, eventually};
 /// A node whose state machine has the newest version.
 async fn start() -> TestNode {
     let node = TestNode::start().await;
-    let is_newest = async || node.node.cluster().store().rules() == NEWEST_RULES;
+    let is_newest = async || node.node.cluster().store().active_version() == NEWEST_VERSION;
     eventually("the newest version is active", is_newest).await;
     node
 }
@@ -70,8 +70,8 @@ async fn a_profile_at_every_limit_is_stored_and_read_on_every_transport() {
     assert_eq!(serde_json::from_str::<Value>(first).unwrap()["profile"], profile());
 
     let mut bob = quic::Client::connected(&node, "bob").await;
-    let wanted = serde_json::from_value(profile()).unwrap();
-    bob.request(2, Operation::SetProfile(wanted)).await;
+    let request = serde_json::from_value(profile()).unwrap();
+    bob.request(2, Operation::SetProfile(request)).await;
     assert!(matches!(bob.next(OperationKind::SetProfile).await, Some(ServerFrame::Reply { .. })));
     bob.request(3, Operation::Profiles(QueryProfiles { users: vec!["bob".into()] })).await;
     let read = bob.next(OperationKind::Profiles).await;
@@ -97,10 +97,10 @@ async fn fields_at_their_limits_are_accepted_together() {
     let mut number = 10;
     let mut accepted = async |operation: &str, fields: Value| {
         number += 1;
-        let answer = ann.ask(number, operation, fields).await;
-        assert!(answer["ok"].is_object(), "{operation}: {}", answer["error"]);
-        assert!(answer.to_string().len() <= MAX_FRAME_BYTES, "{operation}");
-        answer["ok"].clone()
+        let response = ann.ask(number, operation, fields).await;
+        assert!(response["ok"].is_object(), "{operation}: {}", response["error"]);
+        assert!(response.to_string().len() <= MAX_FRAME_BYTES, "{operation}");
+        response["ok"].clone()
     };
     let name = escapes(MAX_NAME_BYTES);
     let group = json!({ "kind": "group", "members": members, "name": name, "client_id": id(1) });
@@ -194,8 +194,8 @@ async fn a_refusal_names_the_field_and_quotes_only_an_excerpt() {
     for (request, body, field) in cases {
         let (method, path) = request.split_once(' ').unwrap();
         let body = Some(body).filter(|body| !body.is_null());
-        let (status, answer) = node.http(method, path, Some(&node.admin()), body).await;
-        let message = answer["error"]["message"].as_str().unwrap_or_default();
+        let (status, response) = node.http(method, path, Some(&node.admin()), body).await;
+        let message = response["error"]["message"].as_str().unwrap_or_default();
         if ![400, 413].contains(&status) || !message.contains(field) || message.len() > 400 {
             wrong.push(format!("{request:.50}, {field}: {status} {message:.500}"));
         }
@@ -204,8 +204,11 @@ async fn a_refusal_names_the_field_and_quotes_only_an_excerpt() {
     let head = reqwest::Client::new().get(format!("http://{}/healthz", node.address()));
     let head = head.header("x-long", "x".repeat(MAX_HEAD_BYTES)).send().await.unwrap();
     assert_eq!(head.status(), 431);
-    let (status, answer) = node.http("GET", "/v1/policies", Some(&long), None).await;
-    assert!(status == 401 && answer.to_string().contains(&MAX_TOKEN_BYTES.to_string()), "{answer}");
+    let (status, response) = node.http("GET", "/v1/policies", Some(&long), None).await;
+    assert!(
+        status == 401 && response.to_string().contains(&MAX_TOKEN_BYTES.to_string()),
+        "{response}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -224,11 +227,11 @@ async fn a_long_reason_of_the_filter_is_cut() {
 async fn an_export_is_streamed_despite_an_unknown_parameter() {
     let node = start().await;
     let url = format!("http://{}/v1/users/ann/export?format=jsonl", node.address());
-    let answer = reqwest::Client::new().get(url).bearer_auth(node.admin()).send().await.unwrap();
-    assert_eq!(answer.status(), 200);
+    let response = reqwest::Client::new().get(url).bearer_auth(node.admin()).send().await.unwrap();
+    assert_eq!(response.status(), 200);
     // Only a body that was collected first has a length.
-    assert_eq!(answer.content_length(), None);
-    assert!(answer.text().await.unwrap().contains(r#""kind":"end""#));
+    assert_eq!(response.content_length(), None);
+    assert!(response.text().await.unwrap().contains(r#""kind":"end""#));
     let policies = node.administer("GET", "/v1/policies?format=jsonl", None).await;
     assert_eq!(policies["warnings"], json!(["`format` is unknown and was ignored"]));
 }

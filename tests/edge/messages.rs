@@ -5,19 +5,19 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-/// Asks until the rules of a young cluster know what is asked for.
+/// Retries a request until a new cluster has activated the required version.
 pub(crate) async fn ask(client: &mut JsonClient, id: u64, operation: &str, fields: Value) -> Value {
     eventually("it is available", async || {
-        let answer = client.ask(id, operation, fields.clone()).await;
-        if answer["error"]["code"] == "not_available" { Err(answer) } else { Ok(answer) }
+        let response = client.ask(id, operation, fields.clone()).await;
+        if response["error"]["code"] == "not_available" { Err(response) } else { Ok(response) }
     })
     .await
 }
 
-/// Has a back end do something in a user's name.
+/// Runs a request as a backend on behalf of a user.
 async fn act(node: &TestNode, user: &str, request: Value) -> (u16, Value) {
     let path = format!("/v1/users/{user}/requests");
-    node.http("POST", &path, Some(&node.back_end()), Some(request)).await
+    node.http("POST", &path, Some(&node.backend_token()), Some(request)).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -28,15 +28,15 @@ async fn messages_answer_mention_and_are_reacted_to() {
     let first = json!({ "to": "bob", "client_id": "1", "body": "lunch?" });
     let sent = alice.ask(10, "send", first).await["ok"].clone();
     let conversation = sent["conversation"].clone();
-    let answer = json!({
+    let response = json!({
         "conversation": conversation, "client_id": "2", "body": "yes", "reply_to": 1,
         "mentions": ["alice"], "data": { "color": "red" },
     });
-    let sent = ask(&mut bob, 100, "send", answer.clone()).await;
+    let sent = ask(&mut bob, 100, "send", response.clone()).await;
     assert_eq!(sent["ok"]["seq"], 2, "{sent}");
-    let again = bob.ask(11, "send", answer.clone()).await;
+    let again = bob.ask(11, "send", response.clone()).await;
     assert_eq!(again["ok"]["duplicate"], true);
-    let mut other = answer.clone();
+    let mut other = response.clone();
     other["reply_to"] = 2.into();
     assert_eq!(code(&bob.ask(12, "send", other).await), "client_id_reused");
     let silent = json!({
@@ -60,9 +60,9 @@ async fn messages_answer_mention_and_are_reacted_to() {
     let react = |on: bool| json!({ "conversation": conversation, "seq": 2, "reaction": "\u{1f44d}", "on": on });
     assert!(alice.ask(15, "react", react(true)).await["ok"].is_object());
     assert_eq!(act(cluster.node(2), "bob", json!({ "react": react(true) })).await.0, 200);
-    let told: Vec<Value> = alice.items(2).await;
+    let received: Vec<Value> = alice.items(2).await;
     let expected = json!({ "seq": 2, "user": "bob", "text": "\u{1f44d}", "on": true, "count": 2 });
-    assert_eq!((&told[1]["kind"], &told[1]["reaction"]), (&json!("reaction"), &expected));
+    assert_eq!((&received[1]["kind"], &received[1]["reaction"]), (&json!("reaction"), &expected));
     let history = json!({ "conversation": conversation, "limit": 2 });
     let shown = alice.ask(16, "history", history.clone()).await["ok"]["messages"][0].clone();
     assert_eq!(shown["reactions"], json!([{ "text": "\u{1f44d}", "count": 2, "mine": true }]));
@@ -83,18 +83,18 @@ async fn what_is_too_much_is_refused_by_its_name() {
     let mut alice = node.client("alice", "phone").await;
     let people: Vec<String> = (0..10_000).map(|n| format!("user-{n}")).collect();
     let novel = "x".repeat(3_000);
-    let said = |field: &str, value: Value| json!({ "to": "bob", "client_id": "1", "body": "hi", field: value });
+    let request = |field: &str, value: Value| json!({ "to": "bob", "client_id": "1", "body": "hi", field: value });
     for (id, field, value) in [
         (10, "mentions", json!(people[..51])),
         (11, "data", json!({ "novel": novel })),
         (12, "data", json!({ "number": 7 })),
         (13, "reply_to", json!("first")),
     ] {
-        let refused = alice.ask(id, "send", said(field, value)).await;
+        let refused = alice.ask(id, "send", request(field, value)).await;
         let message = refused["error"]["message"].as_str().unwrap();
         assert!(message.contains(&format!("`{field}`")), "{message}");
     }
-    let nothing = ask(&mut alice, 100, "send", said("reply_to", json!(1))).await;
+    let nothing = ask(&mut alice, 100, "send", request("reply_to", json!(1))).await;
     assert_eq!(code(&nothing), "not_found");
     assert!(alice.ask(14, "conversations", json!({})).await["ok"]["conversations"][0].is_null());
     let reaction = json!({ "conversation": "g", "seq": 1, "reaction": novel });
@@ -102,14 +102,14 @@ async fn what_is_too_much_is_refused_by_its_name() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_back_end_does_in_a_users_name_what_the_user_could() {
+async fn a_backend_does_in_a_users_name_what_the_user_could() {
     let node = TestNode::start().await;
     let sent = json!({ "send": { "to": "bob", "client_id": "1", "body": "hi" } });
     let (status, sent) = act(&node, "alice", sent).await;
     assert_eq!((status, &sent["seq"]), (200, &json!(1)), "{sent}");
-    let place = json!({ "conversation": sent["conversation"], "seq": 1 });
-    assert_eq!(act(&node, "bob", json!({ "read": place })).await.1["seq"], 1);
-    let mut edit = place.clone();
+    let target = json!({ "conversation": sent["conversation"], "seq": 1 });
+    assert_eq!(act(&node, "bob", json!({ "read": target })).await.1["seq"], 1);
+    let mut edit = target.clone();
     (edit["client_id"], edit["body"]) = ("2".into(), "ho".into());
     assert_eq!(code(&act(&node, "bob", json!({ "edit": edit })).await.1), "forbidden");
     assert_eq!(act(&node, "alice", json!({ "edit": edit })).await.0, 200);
@@ -122,8 +122,8 @@ async fn a_back_end_does_in_a_users_name_what_the_user_could() {
         (json!({}), "bad_request"),
         (json!({ "history": { "conversation": "g-9-9" } }), "not_found"),
     ] {
-        let (status, answer) = act(&node, "bob", request.clone()).await;
-        assert!(status >= 400 && code(&answer) == refused, "{request}: {answer}");
+        let (status, response) = act(&node, "bob", request.clone()).await;
+        assert!(status >= 400 && code(&response) == refused, "{request}: {response}");
     }
 }
 

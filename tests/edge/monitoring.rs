@@ -5,7 +5,7 @@ use std::fs;
 
 use crate::support::TestNode;
 
-/// What is told once there are other nodes, webhooks, requests, and a certificate.
+/// Metrics that appear only with peers, webhooks, requests or a certificate.
 const LATER: [&str; 10] = [
     "roost_push_credentials_rejected",
     "roost_wechat_callbacks_total",
@@ -26,12 +26,12 @@ fn named(text: &str) -> BTreeSet<&str> {
 }
 
 #[tokio::test]
-async fn alerts_and_dashboard_name_what_a_node_tells() {
+async fn alerts_and_dashboard_use_the_metrics_that_a_node_exports() {
     let node = TestNode::start().await;
     node.ready().await;
-    let (_, told) = node.http("GET", "/metrics", None, None).await;
-    let told = named(told.as_str().expect("a text")).into_iter().map(str::to_owned);
-    let told: BTreeSet<String> = told.collect();
+    let (_, output) = node.http("GET", "/metrics", None, None).await;
+    let output = named(output.as_str().expect("a text")).into_iter().map(str::to_owned);
+    let output: BTreeSet<String> = output.collect();
     for file in ["alerts.yml", "grafana.json"] {
         let path = format!("{}/monitoring/{file}", env!("CARGO_MANIFEST_DIR"));
         let text = fs::read_to_string(path).unwrap();
@@ -42,8 +42,8 @@ async fn alerts_and_dashboard_name_what_a_node_tells() {
             // A histogram without a value yet has no counts either.
             let family =
                 ["_bucket", "_count", "_sum"].iter().find_map(|end| name.strip_suffix(end));
-            let is_told = told.contains(family.unwrap_or(name)) || told.contains(name);
-            assert!(is_told || LATER.contains(&name), "{file}: {name}");
+            let is_notified = output.contains(family.unwrap_or(name)) || output.contains(name);
+            assert!(is_notified || LATER.contains(&name), "{file}: {name}");
         }
     }
     node.stop().await;
@@ -53,11 +53,14 @@ async fn alerts_and_dashboard_name_what_a_node_tells() {
 async fn a_new_cluster_that_is_ready_takes_every_request() {
     for count in [1, 1, 1, 3] {
         let cluster = crate::cluster::Cluster::start(count).await;
-        for place in 0..count as usize {
-            let node = cluster.node(place);
-            assert_eq!(node.node.cluster().store().rules(), roost_storage::store::NEWEST_RULES);
+        for index in 0..count as usize {
+            let node = cluster.node(index);
+            assert_eq!(
+                node.node.cluster().store().active_version(),
+                roost_storage::store::NEWEST_VERSION
+            );
             let send = serde_json::json!({
-                "send": { "to": "bob", "client_id": place.to_string(), "body": "hi", "mentions": ["bob"] },
+                "send": { "to": "bob", "client_id": index.to_string(), "body": "hi", "mentions": ["bob"] },
             });
             node.administer("POST", "/v1/users/ann/requests", Some(send)).await;
             let (_, metrics) = node.http("GET", "/metrics", None, None).await;

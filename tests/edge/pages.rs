@@ -64,8 +64,8 @@ async fn pages_and_what_they_ask_for_are_in_the_binary() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_link_signs_in_two_people_of_its_own_once() {
     let node = TestNode::start().await;
-    let wanted = Some(json!({ "page": "chat" }));
-    let (status, link) = node.http("POST", "/v1/links", Some(&node.admin()), wanted).await;
+    let request = Some(json!({ "page": "chat" }));
+    let (status, link) = node.http("POST", "/v1/links", Some(&node.admin()), request).await;
     let url = link["url"].as_str().unwrap();
     assert_eq!(status, 201);
     assert!(url.starts_with(&format!("http://{}/#k=", node.address())), "{url}");
@@ -98,20 +98,20 @@ async fn a_link_signs_in_two_people_of_its_own_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_link_to_the_console_signs_in_who_asked_for_it() {
     let node = TestNode::start().await;
-    let wanted = Some(json!({ "page": "console" }));
-    let (_, link) = node.http("POST", "/v1/links", Some(&node.admin()), wanted.clone()).await;
+    let request = Some(json!({ "page": "console" }));
+    let (_, link) = node.http("POST", "/v1/links", Some(&node.admin()), request.clone()).await;
     let url = link["url"].as_str().unwrap();
     assert!(url.contains("/console#k="), "{url}");
     let (_, session) = open(&node, url).await;
     assert_eq!((&session["page"], &session["user"]), (&json!("console"), &json!("root")));
     let token = session["token"].as_str().unwrap();
     assert_eq!(node.http("GET", "/v1/cluster", Some(token), None).await.0, 200);
-    assert_eq!(node.http("POST", "/v1/links", Some(&node.back_end()), wanted).await.0, 403);
+    assert_eq!(node.http("POST", "/v1/links", Some(&node.backend_token()), request).await.0, 403);
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_phone_goes_on_as_the_same_person_where_it_can_reach_the_node() {
+async fn a_phone_continues_as_the_same_person_where_it_can_reach_the_node() {
     let node = TestNode::start_with(|edge| edge.listen.set_ip([0, 0, 0, 0].into())).await;
     let (_, link) = node.http("POST", "/v1/links", Some(&node.admin()), Some(json!({}))).await;
     let (_, session) = open(&node, link["url"].as_str().unwrap()).await;
@@ -146,14 +146,14 @@ async fn a_phone_goes_on_as_the_same_person_where_it_can_reach_the_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_page_of_one_node_goes_on_at_the_next() {
+async fn a_page_of_one_node_continues_at_the_next() {
     let cluster = Cluster::start(2).await;
     let (here, there) = (cluster.node(0), cluster.node(1));
     let port = here.address().port();
     let own = [format!("http://{}", here.address()), format!("http://localhost:{port}")];
     for origin in &own {
-        let answer = get(there, "/healthz", &[(ORIGIN.as_str(), origin)]).await;
-        assert_eq!(header(answer.headers(), ACCESS_CONTROL_ALLOW_ORIGIN.as_str()), origin);
+        let response = get(there, "/healthz", &[(ORIGIN.as_str(), origin)]).await;
+        assert_eq!(header(response.headers(), ACCESS_CONTROL_ALLOW_ORIGIN.as_str()), origin);
         assert!(connect_async(there.handshake(&[("origin", origin)])).await.is_ok(), "{origin}");
     }
     for method in ["GET", "PATCH"] {
@@ -174,8 +174,8 @@ async fn a_page_of_one_node_goes_on_at_the_next() {
     }
 
     for origin in ["http://evil.example", "http://localhost:1", "null"] {
-        let answer = get(there, "/healthz", &[(ORIGIN.as_str(), origin)]).await;
-        assert_eq!(answer.headers().get(ACCESS_CONTROL_ALLOW_ORIGIN), None, "{origin}");
+        let response = get(there, "/healthz", &[(ORIGIN.as_str(), origin)]).await;
+        assert_eq!(response.headers().get(ACCESS_CONTROL_ALLOW_ORIGIN), None, "{origin}");
         assert!(connect_async(there.handshake(&[("origin", origin)])).await.is_err(), "{origin}");
     }
 }
@@ -189,13 +189,13 @@ async fn only_a_node_of_roost_dev_has_others_killed() {
     assert_eq!(node.http("POST", "/v1/dev/kill", Some(&alice), kill.clone()).await.0, 404);
     node.node.shutdown().await;
 
-    let (supervisor, mut wishes) = mpsc::unbounded_channel();
+    let (supervisor, mut preferences) = mpsc::unbounded_channel();
     let node = TestNode::start_with(|edge| edge.supervisor = Some(supervisor)).await;
     let alice = node.token("alice");
     let (status, shown) = node.http("GET", "/v1/dev", Some(&alice), None).await;
     assert_eq!((status, &shown["nodes"][0]["leads"]), (200, &json!(true)));
     assert_eq!(node.http("POST", "/v1/dev/kill", Some(&alice), kill).await.0, 202);
-    assert_eq!(timeout(DEADLINE, wishes.recv()).await.unwrap(), Some(1));
+    assert_eq!(timeout(DEADLINE, preferences.recv()).await.unwrap(), Some(1));
     let nobody = Some(json!({ "node": 9 }));
     assert_eq!(node.http("POST", "/v1/dev/kill", Some(&alice), nobody).await.0, 404);
     node.node.shutdown().await;

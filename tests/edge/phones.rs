@@ -8,13 +8,15 @@ use crate::support::TestNode;
 
 async fn logout_key(node: &TestNode, user: &str, device: &str) -> Value {
     let mut client = node.websocket().await;
-    let mut answer = client.connect(&node.token(user), device, json!({ "logout_key": true })).await;
-    answer["ok"]["logout_key"].take()
+    let mut response =
+        client.connect(&node.token(user), device, json!({ "logout_key": true })).await;
+    response["ok"]["logout_key"].take()
 }
 
 async fn logout(node: &TestNode, key: &Value) -> (u16, Option<bool>) {
-    let (status, answer) = node.http("POST", "/v1/logout", None, Some(json!({ "key": key }))).await;
-    (status, answer["deleted"].as_bool())
+    let (status, response) =
+        node.http("POST", "/v1/logout", None, Some(json!({ "key": key }))).await;
+    (status, response["deleted"].as_bool())
 }
 
 /// Each device's push token.
@@ -71,8 +73,8 @@ async fn a_device_past_its_max_backlog_gets_no_pushes() {
     for (after, window) in [(0, 0), (1, 256)] {
         let mut client = node.websocket().await;
         let fields = json!({ "after": after, "max_backlog": 2 });
-        let answer = client.connect(&node.token("ann"), "phone", fields).await;
-        assert_eq!(answer["ok"]["limits"]["window"], window, "{answer}");
+        let response = client.connect(&node.token("ann"), "phone", fields).await;
+        assert_eq!(response["ok"]["limits"]["window"], window, "{response}");
         client.ask(2, "pull", json!({ "after": 3, "linearizable": true })).await;
         match window {
             0 => assert_eq!(client.pushed("items"), 0),

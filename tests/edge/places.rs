@@ -30,7 +30,7 @@ async fn websocket_from(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_address_does_not_take_all_places() {
+async fn one_address_does_not_take_all_slots() {
     let node = TestNode::start_with(|edge| {
         edge.max_websockets = 16;
         edge.spare_loopback = false;
@@ -64,7 +64,7 @@ async fn websockets_come_in_while_quic_sessions_are_at_their_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_is_refused_comes_in_once_there_is_a_place() {
+async fn a_refused_client_connects_once_a_slot_is_free() {
     let node = TestNode::start_with(|edge| edge.max_websockets = 1).await;
     let first = node.client("alice", "phone").await;
     let endpoint = Endpoint::from(node.address());

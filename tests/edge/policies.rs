@@ -7,8 +7,8 @@ use tokio::time::sleep;
 
 use crate::support::{JsonClient, TestNode, code};
 
-async fn set(node: &TestNode, wanted: Value) {
-    node.administer("PUT", "/v1/policies", Some(wanted)).await;
+async fn set(node: &TestNode, request: Value) {
+    node.administer("PUT", "/v1/policies", Some(request)).await;
 }
 
 async fn write(client: &mut JsonClient, id: u64, to: &str) -> Value {
@@ -17,7 +17,7 @@ async fn write(client: &mut JsonClient, id: u64, to: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_are_kept_apart_and_who_talks_goes_on() {
+async fn strangers_are_refused_and_existing_conversations_continue() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
@@ -30,8 +30,8 @@ async fn strangers_are_kept_apart_and_who_talks_goes_on() {
     assert_eq!(code(&write(&mut alice, 12, "carol").await), "forbidden");
     let group = |members: &[&str]| json!({ "kind": "group", "members": members, "client_id": "g" });
     assert_eq!(code(&alice.ask(13, "create_conversation", group(&["carol"])).await), "forbidden");
-    let made = alice.ask(14, "create_conversation", group(&["bob"])).await["ok"].clone();
-    let add = json!({ "conversation": made["conversation"], "members": ["carol"] });
+    let created = alice.ask(14, "create_conversation", group(&["bob"])).await["ok"].clone();
+    let add = json!({ "conversation": created["conversation"], "members": ["carol"] });
     assert_eq!(code(&alice.ask(15, "add_members", add).await), "forbidden");
     let seen = alice.ask(16, "presence", json!({ "users": ["bob"] })).await;
     assert_eq!(seen["ok"], json!({ "bob": [] }));
@@ -42,27 +42,27 @@ async fn strangers_are_kept_apart_and_who_talks_goes_on() {
     let seen = alice.ask(19, "presence", json!({ "users": ["bob"] })).await;
     assert_eq!(seen["ok"]["bob"].as_array().map(Vec::len), Some(1));
 
-    // What a back end does is its own affair.
-    let wanted = json!({ "owner": "alice", "kind": "direct", "members": ["carol"] });
+    // Policies do not apply to backends.
+    let request = json!({ "owner": "alice", "kind": "direct", "members": ["carol"] });
     let (status, _) =
-        node.http("POST", "/v1/conversations", Some(&node.back_end()), Some(wanted)).await;
+        node.http("POST", "/v1/conversations", Some(&node.backend_token()), Some(request)).await;
     assert_eq!(status, 201);
     assert!(write(&mut alice, 20, "carol").await["ok"].is_object());
 
     set(&node, json!({ "groups": "back_end", "profiles": "back_end" })).await;
     assert_eq!(code(&alice.ask(23, "set_profile", json!({ "name": "A" })).await), "forbidden");
-    let mut wanted = group(&["bob"]);
-    wanted["client_id"] = json!("g2");
-    assert_eq!(code(&alice.ask(21, "create_conversation", wanted).await), "forbidden");
+    let mut request = group(&["bob"]);
+    request["client_id"] = json!("g2");
+    assert_eq!(code(&alice.ask(21, "create_conversation", request).await), "forbidden");
     assert!(write(&mut alice, 22, "dave").await["ok"].is_object());
     for wrong in [json!({ "groups": "contacts" }), json!({ "user_rate": 0 })] {
-        let answer = node.http("PUT", "/v1/policies", Some(&node.admin()), Some(wrong)).await;
-        assert_eq!((answer.0, code(&answer.1)), (400, "bad_request"));
+        let response = node.http("PUT", "/v1/policies", Some(&node.admin()), Some(wrong)).await;
+        assert_eq!((response.0, code(&response.1)), (400, "bad_request"));
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_is_too_fast_is_told_when_to_come_back() {
+async fn a_rate_limited_client_gets_a_retry_delay() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut laptop = node.client("alice", "laptop").await;
@@ -71,9 +71,9 @@ async fn who_is_too_fast_is_told_when_to_come_back() {
     let mut sent = 0;
     let refused = loop {
         let client = if sent % 2 == 0 { &mut alice } else { &mut laptop };
-        let answer = write(client, 100 + sent, "bob").await;
-        if answer["ok"].is_null() {
-            break answer["error"].clone();
+        let response = write(client, 100 + sent, "bob").await;
+        if response["ok"].is_null() {
+            break response["error"].clone();
         }
         sent += 1;
         assert!(sent < 50, "nobody stops her");
@@ -90,7 +90,7 @@ async fn who_is_too_fast_is_told_when_to_come_back() {
         .http(
             "POST",
             "/v1/users/alice/requests",
-            Some(&node.back_end()),
+            Some(&node.backend_token()),
             Some(json!({ "send": { "to": "bob", "client_id": "h", "body": "hi" } })),
         )
         .await;

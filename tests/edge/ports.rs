@@ -1,4 +1,4 @@
-//! A node that starts again: on a client port that is another one's, and while its old store is still in use.
+//! Restarting a node while its client port is taken, or its old store is still open.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,10 +12,10 @@ async fn group(client: &mut JsonClient, members: &[&str]) -> Value {
     client.ask(90, "create_conversation", group).await["ok"]["conversation"].clone()
 }
 
-/// What `presence` answers of one user.
+/// One user's devices, according to `presence`.
 async fn devices(client: &mut JsonClient, user: &str) -> Vec<Value> {
-    let answer = client.ask(91, "presence", json!({ "users": [user] })).await;
-    answer["ok"][user].as_array().unwrap_or_else(|| panic!("no devices: {answer}")).clone()
+    let response = client.ask(91, "presence", json!({ "users": [user] })).await;
+    response["ok"][user].as_array().unwrap_or_else(|| panic!("no devices: {response}")).clone()
 }
 
 fn news(user: &str, device: &str, online: bool) -> Value {
@@ -34,14 +34,14 @@ async fn typing_is_shown_to_the_other_members_who_are_online() {
     let group = group(&mut alice, &["bob", "carol"]).await;
 
     let typing = json!({ "conversation": group });
-    let answer = alice.ask(2, "typing", typing.clone()).await;
-    assert_eq!(answer, json!({ "id": 2, "ok": {} }));
+    let response = alice.ask(2, "typing", typing.clone()).await;
+    assert_eq!(response, json!({ "id": 2, "ok": {} }));
     assert_eq!(bob.push_of("typing").await, json!({ "conversation": group, "user": "alice" }));
     assert_eq!(code(&mallory.ask(2, "typing", typing.clone()).await), "not_a_member");
     let nowhere = json!({ "conversation": "g-none" });
     assert_eq!(code(&mallory.ask(3, "typing", nowhere).await), "not_found");
 
-    // What bob types comes after what alice did: nobody was told of that who should not be.
+    // Bob's indicator follows alice's, so any wrongly delivered one would arrive first.
     assert_eq!(bob.ask(2, "typing", typing).await["ok"], json!({}));
     for client in [&mut alice, &mut laptop] {
         assert_eq!(client.push_of("typing").await["user"], "bob");
@@ -52,39 +52,39 @@ async fn typing_is_shown_to_the_other_members_who_are_online() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_says_at_each_key_that_he_types_is_answered_and_seldom_passed_on() {
+async fn frequent_typing_requests_succeed_but_are_throttled() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
     let group = group(&mut alice, &["bob"]).await;
-    let began = Instant::now();
+    let started = Instant::now();
     for id in 100..400 {
-        let answer = alice.ask(id, "typing", json!({ "conversation": group })).await;
-        assert_eq!(answer["ok"], json!({}));
+        let response = alice.ask(id, "typing", json!({ "conversation": group })).await;
+        assert_eq!(response["ok"], json!({}));
     }
-    let moments = began.elapsed().as_millis() / 500 + 1;
+    let moments = started.elapsed().as_millis() / 500 + 1;
     assert_eq!(bob.ask(2, "typing", json!({ "conversation": group })).await["ok"], json!({}));
     assert_eq!(alice.push_of("typing").await["user"], "bob");
-    // Bob's answer came after all that alice's keys could bring.
+    // Bob's response follows all of alice's typing indicators.
     let shown = bob.pushed("typing") as u128;
     assert!((1..=moments).contains(&shown), "{shown} times in {moments} moments");
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn presence_answers_who_is_online_and_then_tells_of_changes() {
+async fn presence_lists_online_devices_and_then_pushes_changes() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let _bob = node.client("bob", "phone").await;
     let asked = json!({ "users": ["bob", "carol", "bob"] });
-    let answer = alice.ask(2, "presence", asked).await["ok"].clone();
-    assert_eq!(answer["carol"], json!([]));
-    let bob = answer["bob"].as_array().unwrap();
+    let response = alice.ask(2, "presence", asked).await["ok"].clone();
+    assert_eq!(response["carol"], json!([]));
+    let bob = response["bob"].as_array().unwrap();
     assert_eq!(
         (bob.len(), &bob[0]["device"], &bob[0]["kind"]),
         (1, &json!("phone"), &json!("app"))
     );
-    assert!(bob[0]["since_ms"].as_u64() > Some(1_700_000_000_000), "{answer}");
+    assert!(bob[0]["since_ms"].as_u64() > Some(1_700_000_000_000), "{response}");
 
     let carol = node.client("carol", "phone").await;
     assert_eq!(alice.push_of("presence").await, news("carol", "phone", true));
@@ -108,7 +108,7 @@ async fn a_device_that_comes_back_at_once_was_never_gone() {
         drop(bob);
         bob = node.client("bob", "phone").await;
     }
-    // Who leaves later is missed later: bob would have been before.
+    // Disconnects are reported in order, so bob's would have come first.
     drop(carol);
     assert_eq!(alice.push_of("presence").await, news("carol", "phone", false));
     assert_eq!(devices(&mut alice, "bob").await.len(), 1);
@@ -142,8 +142,8 @@ async fn watches_add_up_within_a_bound_and_end_with_a_request_for_nobody() {
     };
     assert_eq!(code(&alice.ask(2, "presence", users(0)).await), "bad_request");
     for n in 0..5 {
-        let answer = alice.ask(10, "presence", named(n * 1_000)).await;
-        assert_eq!(answer["ok"].as_object().map(serde_json::Map::len), Some(1_000));
+        let response = alice.ask(10, "presence", named(n * 1_000)).await;
+        assert_eq!(response["ok"].as_object().map(serde_json::Map::len), Some(1_000));
     }
     assert_eq!(code(&alice.ask(11, "presence", named(5_000)).await), "too_large");
     let _first = node.client("u0", "phone").await;
@@ -165,9 +165,9 @@ async fn typing_and_presence_reach_clients_of_other_nodes() {
     alice.ask(2, "typing", json!({ "conversation": group })).await;
     assert_eq!(bob.push_of("typing").await["user"], "alice");
 
-    let answer = alice.ask(3, "presence", json!({ "users": ["bob", "carol"] })).await;
-    assert_eq!(answer["ok"]["bob"][0]["device"], "phone");
-    assert_eq!(answer["ok"]["carol"], json!([]));
+    let response = alice.ask(3, "presence", json!({ "users": ["bob", "carol"] })).await;
+    assert_eq!(response["ok"]["bob"][0]["device"], "phone");
+    assert_eq!(response["ok"]["carol"], json!([]));
     let carol = cluster.node(2).client("carol", "phone").await;
     assert_eq!(alice.push_of("presence").await, news("carol", "phone", true));
 

@@ -1,4 +1,4 @@
-//! Push notifications: who is told what when its devices do not acknowledge, and when a badge falls.
+//! Push notifications for unacknowledged messages: recipients, content and badge updates.
 
 use serde_json::{Value, json};
 
@@ -33,7 +33,7 @@ async fn say(node: &TestNode, user: &str, conversation: &Value, mut more: Value)
 }
 
 /// One field of each event for a user.
-fn told(hook: &Hook, user: &str, field: &str) -> Vec<Value> {
+fn event_fields(hook: &Hook, user: &str, field: &str) -> Vec<Value> {
     let events = hook.events().into_iter().filter(|event| event["user"] == user);
     events.map(|event| event[field].clone()).collect()
 }
@@ -101,15 +101,15 @@ async fn a_notification_reaches_the_right_devices_and_no_others() {
         "conversation_name": "Lunch", "conversation_kind": "group", "mentioned": false,
     });
     assert_eq!(events[0], expected);
-    assert_eq!(told(&plain, "named", "sender_name"), [Value::Null]);
+    assert_eq!(event_fields(&plain, "named", "sender_name"), [Value::Null]);
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
+async fn a_notified_device_gets_badge_updates_under_any_leader() {
     let mut cluster = Cluster::start(3).await;
-    let place = cluster.follower();
-    let node = cluster.node(place);
+    let index = cluster.follower();
+    let node = cluster.node(index);
     upgraded(node).await;
     let taken = |_: &[Value]| (200, String::new());
     let hook = Hook::set(node, "push", json!({ "kinds": ["push"] }), taken).await;
@@ -128,12 +128,12 @@ async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
     ask(node, "prompt", "read", json!({ "conversation": prompt, "seq": 1 })).await;
     until_taken(node).await;
     // The first has a badge of 1 if it left before the second message came.
-    let notified = told(&hook, "read", "badge");
+    let notified = event_fields(&hook, "read", "badge");
     assert!(notified == [2, 2] || notified == [1, 2], "{notified:?}");
 
     let leader = node.node.cluster().status().leader.unwrap();
     cluster.kill(leader as usize - 1);
-    let node = cluster.node(place);
+    let node = cluster.node(index);
     eventually("another node leads", async || {
         node.node.cluster().status().leader.is_some_and(|other| other != leader)
     })
@@ -153,11 +153,16 @@ async fn a_notified_device_is_told_when_its_badge_falls_whoever_leads() {
     for (way, group) in ways.into_iter().zip(&groups) {
         // Whoever answers has read its own message too.
         let read = json!(if way == "answer" { 2 } else { 1 });
-        eventually(way, async || told(&hook, way, "withdrawn").last() == Some(&read)).await;
-        assert_eq!(told(&hook, way, "badge").pop().unwrap(), u64::from(way == "read"), "{way}");
-        assert_eq!(told(&hook, way, "conversation").last(), Some(group));
+        eventually(way, async || event_fields(&hook, way, "withdrawn").last() == Some(&read)).await;
+        assert_eq!(
+            event_fields(&hook, way, "badge").pop().unwrap(),
+            u64::from(way == "read"),
+            "{way}"
+        );
+        assert_eq!(event_fields(&hook, way, "conversation").last(), Some(group));
     }
     ask(node, "read", "read", at(0, json!({ "seq": 2 }))).await;
-    eventually("all is read", async || told(&hook, "read", "badge")[1..] == [2, 1, 0]).await;
+    eventually("all is read", async || event_fields(&hook, "read", "badge")[1..] == [2, 1, 0])
+        .await;
     assert_eq!(hook.events().len(), 2 * ways.len() + 2, "{:?}", hook.events());
 }

@@ -1,4 +1,4 @@
-//! Queues of which not all is kept, as devices see it that are away or slow.
+//! Queue limits, as offline or slow devices see them.
 
 use std::time::Duration;
 
@@ -6,11 +6,11 @@ use serde_json::{Value, json};
 
 use crate::support::{JsonClient, TestNode, code, eventually, seqs};
 
-/// Says what is kept, once the rules of a young cluster know how.
-async fn keep(node: &TestNode, path: &str, wanted: Value) {
+/// Sets queue limits, once a new cluster has activated the required version.
+async fn keep(node: &TestNode, path: &str, request: Value) {
     eventually("the setting is accepted", async || {
-        node.http("PUT", path, Some(&node.admin()), Some(wanted.clone())).await
-            == (200, wanted.clone())
+        node.http("PUT", path, Some(&node.admin()), Some(request.clone())).await
+            == (200, request.clone())
     })
     .await;
 }
@@ -18,7 +18,7 @@ async fn keep(node: &TestNode, path: &str, wanted: Value) {
 async fn begins_at(node: &TestNode, user: &str, head: u64) {
     let path = format!("/v1/users/{user}/queue?limit=1");
     eventually("the queue is trimmed", async || {
-        node.http("GET", &path, Some(&node.back_end()), None).await.1["head"] == head
+        node.http("GET", &path, Some(&node.backend_token()), None).await.1["head"] == head
     })
     .await;
 }
@@ -31,7 +31,7 @@ async fn write(client: &mut JsonClient, ids: std::ops::Range<u64>) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_was_away_for_too_long_is_told_how_much_it_missed() {
+async fn a_long_absent_device_learns_how_much_it_missed() {
     let node = TestNode::start_with(|edge| edge.look_interval = Duration::from_millis(200)).await;
     let mut alice = node.client("alice", "phone").await;
     let mut slow = node.websocket().await;
@@ -45,14 +45,15 @@ async fn who_was_away_for_too_long_is_told_how_much_it_missed() {
     assert_eq!(slow.end().await, ("too_slow".to_owned(), 4004));
 
     let mut bob = node.websocket().await;
-    let told = bob.connect(&node.token("bob"), "watch", json!({ "after": 2 })).await["ok"].clone();
-    let say = |name: &str| told[name].clone();
+    let received =
+        bob.connect(&node.token("bob"), "watch", json!({ "after": 2 })).await["ok"].clone();
+    let say = |name: &str| received[name].clone();
     assert_eq!((say("head"), say("resumed"), say("missed")), (json!(21), json!(false), json!(18)));
     assert_eq!(seqs(&bob.items(10).await), (21..=30).collect::<Vec<_>>());
     let mut again = node.websocket().await;
-    let told =
+    let received =
         again.connect(&node.token("bob"), "watch", json!({ "after": 20 })).await["ok"].clone();
-    assert_eq!((&told["resumed"], &told["missed"]), (&json!(true), &Value::Null), "once");
+    assert_eq!((&received["resumed"], &received["missed"]), (&json!(true), &Value::Null), "once");
 
     let items_of = |user: &'static str| {
         let (node, path) = (&node, format!("/v1/queues?user={user}"));

@@ -40,7 +40,7 @@ impl Client {
         client
     }
 
-    /// Says who this is.
+    /// Authenticates as this user.
     pub(crate) async fn connect(&mut self, node: &TestNode, user: &str) {
         let client = self;
         let connect = Operation::Connect(Connect {
@@ -60,13 +60,13 @@ impl Client {
         }
     }
 
-    /// Asks for a sign of life, and gets it.
+    /// Sends a ping and awaits its reply.
     pub(crate) async fn ping(&mut self, id: u64) {
         self.request(id, Operation::Ping(Ping {})).await;
-        let answer = self.next(OperationKind::Ping).await;
+        let response = self.next(OperationKind::Ping).await;
         assert!(
-            matches!(answer, Some(ServerFrame::Reply { ok: OkBody::Pong(_), .. })),
-            "{answer:?}"
+            matches!(response, Some(ServerFrame::Reply { ok: OkBody::Pong(_), .. })),
+            "{response:?}"
         );
     }
 
@@ -151,10 +151,10 @@ async fn a_request_may_come_in_pieces() {
         alice.send.write_all(&[byte]).await.unwrap();
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    let answer = alice.next(OperationKind::Ping).await;
+    let response = alice.next(OperationKind::Ping).await;
     assert!(
-        matches!(answer, Some(ServerFrame::Reply { id: 5, ok: OkBody::Pong(_) })),
-        "{answer:?}"
+        matches!(response, Some(ServerFrame::Reply { id: 5, ok: OkBody::Pong(_) })),
+        "{response:?}"
     );
     node.node.shutdown().await;
 }

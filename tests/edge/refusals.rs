@@ -1,4 +1,4 @@
-//! Who may do what: one table of every operation in every state of a user, tried on both interfaces. Its matches are
+//! Authorization: one table of every operation in every state of a user, tried on both interfaces. Its matches are
 //! exhaustive, so an operation or a state that it lacks does not compile.
 
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
@@ -10,7 +10,7 @@ use crate::support::{JsonClient, TestNode, code, eventually};
 
 macro_rules! states {
     ($($(#[$doc:meta])* $state:ident,)*) => {
-        /// What the user who asks is in a conversation of alice's.
+        /// The requesting user's state in alice's conversation.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         enum State { $($(#[$doc])* $state,)* }
 
@@ -30,7 +30,7 @@ states! {
     Blocked,
     /// Only admins write.
     ReadOnly,
-    /// The same under the policy `edits=writers`.
+    /// Like the previous state, under the policy `edits=writers`.
     Frozen,
     /// Only admins add members and change the conversation.
     Restricted,
@@ -44,7 +44,7 @@ states! {
     Owner,
 }
 
-/// What an operation needs.
+/// The permission that an operation requires.
 #[derive(Clone, Copy)]
 enum Needs {
     /// Nothing: it concerns the user alone.
@@ -53,7 +53,7 @@ enum Needs {
     Welcome,
     Membership,
     /// That the message is visible.
-    Sight,
+    Visible,
     Writing,
     /// To write, and that the message is visible.
     Replying,
@@ -64,7 +64,7 @@ enum Needs {
     Changing,
     /// To be the owner or an admin.
     Running,
-    /// The same, and to outrank the other member.
+    /// The previous requirement, and a higher role than the other member.
     Outranking,
     Owning,
     Leaving,
@@ -74,7 +74,7 @@ enum Needs {
     Reporting,
     /// To write, and a message that is streaming, which the first is not.
     Streaming,
-    /// That search is on, which it is not.
+    /// Search must be enabled, and here it is not.
     Index,
 }
 
@@ -101,8 +101,8 @@ fn operation(kind: Kind) -> (Value, Needs) {
         }
         Kind::SetNotifications => (json!({ "on": false }), Membership),
         Kind::Read => (json!({ "seq": 1 }), Membership),
-        Kind::Reactions | Kind::Readers => (json!({ "seq": 1 }), Sight),
-        Kind::Recall => (json!({ "seq": 1, "client_id": "r" }), Sight),
+        Kind::Reactions | Kind::Readers => (json!({ "seq": 1 }), Visible),
+        Kind::Recall => (json!({ "seq": 1, "client_id": "r" }), Visible),
         Kind::Send => (json!({ "client_id": "s", "body": "hi" }), Writing),
         Kind::Typing => (json!({}), Writing),
 
@@ -118,7 +118,7 @@ fn operation(kind: Kind) -> (Value, Needs) {
         Kind::Leave => (json!({}), Leaving),
         Kind::Join => (json!({}), Joining),
         Kind::Report => (json!({ "seq": 1 }), Reporting),
-        Kind::Partial => (json!({ "seq": 1 }), Sight),
+        Kind::Partial => (json!({ "seq": 1 }), Visible),
         Kind::Signal => (json!({ "type": "offer" }), Writing),
         Kind::Append => (json!({ "seq": 1, "offset": 0, "body": "" }), Streaming),
         Kind::Search => (json!({ "text": "hi" }), Index),
@@ -154,7 +154,7 @@ fn due(needs: Needs, state: State) -> &'static str {
         Needs::Nothing =>    [OK,  OK,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
         Needs::Welcome =>    [OK,  OK,  OK, OK, BLK, OK, OK, OK, OK,  OK, OK, OK],
         Needs::Membership => [OUT, OUT, OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
-        Needs::Sight =>      [OUT, OUT, OK, OK, OK,  OK, OK, OK, HID, OK, OK, OK],
+        Needs::Visible =>    [OUT, OUT, OK, OK, OK,  OK, OK, OK, HID, OK, OK, OK],
         Needs::Writing =>    [OUT, OUT, OK, NO, BLK, NO, NO, OK, OK,  OK, OK, OK],
         Needs::Replying =>   [OUT, OUT, OK, NO, BLK, NO, NO, OK, HID, OK, OK, OK],
         Needs::Editing =>    [OUT, OUT, OK, NO, BLK, OK, NO, OK, HID, OK, OK, OK],
@@ -164,7 +164,7 @@ fn due(needs: Needs, state: State) -> &'static str {
         Needs::Running =>    [OUT, OUT, NO, NO, BLK, NO, NO, NO, NO,  OK, OK, OK],
         Needs::Outranking => [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  OK, NO, OK],
         Needs::Owning =>     [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  NO, NO, OK],
-        // Who has left has what was asked for.
+        // Leaving again succeeds.
         Needs::Leaving =>    [OUT, OK,  OK, OK, NO,  OK, OK, OK, OK,  OK, OK, OK],
         Needs::Joining =>    [NO,  NO,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
         Needs::Streaming =>  [OUT, OUT, BAD, NO, BLK, NO, NO, BAD, HID, BAD, BAD, BAD],
@@ -200,17 +200,17 @@ fn operations() -> Vec<Kind> {
 /// Brings a user into a state; returns the conversation.
 async fn set_up(node: &TestNode, user: &str, state: State) -> String {
     let act = async |user: &str, kind: Kind, fields: Value| {
-        let answer = requested(node, user, kind, fields).await;
-        assert_eq!(outcome(&answer), "ok", "{kind:?} for {state:?}: {answer}");
-        answer
+        let response = requested(node, user, kind, fields).await;
+        assert_eq!(outcome(&response), "ok", "{kind:?} for {state:?}: {response}");
+        response
     };
     let (kind, members) = match state {
         State::Stranger => ("group", json!(["zoe"])),
         State::Blocked => ("direct", json!([user])),
         _ => ("group", json!([user, "zoe"])),
     };
-    let wanted = json!({ "kind": kind, "members": members, "client_id": user });
-    let id = act("alice", Kind::CreateConversation, wanted).await["conversation"].clone();
+    let request = json!({ "kind": kind, "members": members, "client_id": user });
+    let id = act("alice", Kind::CreateConversation, request).await["conversation"].clone();
     let here = async |user: &str, kind: Kind, mut fields: Value| {
         fields["conversation"] = id.clone();
         act(user, kind, fields).await
@@ -262,7 +262,7 @@ async fn set_up(node: &TestNode, user: &str, state: State) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_operation_refuses_who_may_not() {
     let node = TestNode::start().await;
-    // A young cluster takes a moment to put the newest rules in force.
+    // A new cluster takes a moment to activate the newest version.
     let mut alice = node.client("alice", "phone").await;
     assert_eq!(outcome(&ask(&mut alice, 200, "set_profile", json!({})).await), "ok");
     for by_http in [false, true] {
@@ -270,7 +270,7 @@ async fn every_operation_refuses_who_may_not() {
             let user = format!("{state:?}-{by_http}");
             let conversation = Box::pin(set_up(&node, &user, state)).await;
             let mut client = node.client(&user, "phone").await;
-            // No policy governs a back end.
+            // No policy governs a backend.
             let state = if by_http && state == State::Frozen { State::ReadOnly } else { state };
             let reply = json!({ "conversation": conversation, "client_id": "p", "body": "hi", "reply_to": 1 });
             let all = operations()
@@ -284,11 +284,11 @@ async fn every_operation_refuses_who_may_not() {
                     false => due(needs, state),
                 };
 
-                let answer = match by_http {
+                let response = match by_http {
                     true => requested(&node, &user, kind, fields).await,
                     false => client.ask(id, kind.as_str(), fields).await,
                 };
-                assert_eq!(outcome(&answer), due, "{kind:?} of {user}: {answer}");
+                assert_eq!(outcome(&response), due, "{kind:?} of {user}: {response}");
             }
         }
     }
@@ -297,7 +297,7 @@ async fn every_operation_refuses_who_may_not() {
 
 async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Value {
     let (path, request) = (format!("/v1/users/{user}/requests"), json!({ kind.as_str(): fields }));
-    node.http("POST", &path, Some(&node.back_end()), Some(request)).await.1
+    node.http("POST", &path, Some(&node.backend_token()), Some(request)).await.1
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -328,9 +328,9 @@ async fn nothing_is_done_for_a_token_that_has_ended() {
         let operations = operations.as_object().unwrap();
         let is_guarded = |one: &Value| one["security"].as_array().is_some_and(|by| !by.is_empty());
         for (method, _) in operations.iter().filter(|(_, one)| is_guarded(one)) {
-            let place = path.replace(['{', '}'], "").replace("seq", "1");
-            let answer = node.http(&method.to_uppercase(), &place, Some(&ended), None).await;
-            assert_eq!(answer.0, 401, "{method} {path}: {}", answer.1);
+            let location = path.replace(['{', '}'], "").replace("seq", "1");
+            let response = node.http(&method.to_uppercase(), &location, Some(&ended), None).await;
+            assert_eq!(response.0, 401, "{method} {path}: {}", response.1);
         }
     }
     node.node.shutdown().await;

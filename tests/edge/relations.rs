@@ -1,4 +1,4 @@
-//! Contacts and blocks, who may do what in a conversation, and where each member wants it.
+//! Contacts, blocks, conversation permissions and member preferences.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, bodies, code};
 
-/// What one user is to another, as the first one reads it.
+/// Reads the client's relation to a user.
 async fn relation(client: &mut JsonClient, user: &str) -> Value {
     let page = client.ask(90, "relations", json!({})).await["ok"].clone();
     let relations = page["relations"].as_array().unwrap_or_else(|| panic!("{page}"));
@@ -14,41 +14,41 @@ async fn relation(client: &mut JsonClient, user: &str) -> Value {
 }
 
 async fn group(client: &mut JsonClient, members: &[&str]) -> String {
-    let wanted = json!({ "kind": "group", "members": members, "client_id": "g" });
-    let made = client.ask(91, "create_conversation", wanted).await;
-    made["ok"]["conversation"].as_str().unwrap_or_else(|| panic!("{made}")).to_owned()
+    let request = json!({ "kind": "group", "members": members, "client_id": "g" });
+    let created = client.ask(91, "create_conversation", request).await;
+    created["ok"]["conversation"].as_str().unwrap_or_else(|| panic!("{created}")).to_owned()
 }
 
 async fn done(client: &mut JsonClient, id: u64, operation: &str, fields: Value) {
-    let answer = client.ask(id, operation, fields).await;
-    assert!(answer["ok"].is_object(), "{answer}");
+    let response = client.ask(id, operation, fields).await;
+    assert!(response["ok"].is_object(), "{response}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_asks_to_be_a_contact_and_the_other_says_yes() {
+async fn a_contact_request_is_sent_and_accepted() {
     let cluster = Cluster::start(3).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let mut bob = cluster.node(1).client("bob", "phone").await;
     let asked = json!({ "user": "bob", "contact": true, "text": "It's me" });
     assert!(ask(&mut alice, 100, "set_relation", asked).await["ok"].is_object());
-    let told = bob.items(1).await;
+    let items = bob.items(1).await;
     let due = json!({ "user": "alice", "contact": "asks", "text": "It's me" });
-    assert_eq!((&told[0]["kind"], &told[0]["relation"]), (&json!("relation"), &due));
+    assert_eq!((&items[0]["kind"], &items[0]["relation"]), (&json!("relation"), &due));
     done(&mut bob, 10, "set_relation", json!({ "user": "alice", "contact": true })).await;
     let remark = json!({ "user": "alice", "remark": "Al" });
     done(&mut bob, 11, "set_relation", remark).await;
     let due = json!({ "user": "alice", "contact": "yes", "remark": "Al" });
     assert_eq!(relation(&mut bob, "alice").await, due);
-    let told = alice.items(2).await;
-    assert_eq!(told[1]["relation"], json!({ "user": "bob", "contact": "yes" }));
+    let items = alice.items(2).await;
+    assert_eq!(items[1]["relation"], json!({ "user": "bob", "contact": "yes" }));
 
-    // A back end does it in a user's name, at any node.
+    // A backend does it in a user's name, at any node.
     let node = cluster.node(2);
     let end = json!({ "set_relation": { "user": "bob", "contact": false } });
     let path = "/v1/users/alice/requests";
-    assert_eq!(node.http("POST", path, Some(&node.back_end()), Some(end)).await.0, 200);
-    let told = alice.items(1).await;
-    assert_eq!(told[0]["relation"], json!({ "user": "bob" }));
+    assert_eq!(node.http("POST", path, Some(&node.backend_token()), Some(end)).await.0, 200);
+    let items = alice.items(1).await;
+    assert_eq!(items[0]["relation"], json!({ "user": "bob" }));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -106,7 +106,7 @@ async fn members_are_muted_and_banned_by_who_runs_a_group() {
     done(&mut alice, 13, "mute", bobs(json!({ "on": false }))).await;
     done(&mut bob, 14, "send", message("2")).await;
 
-    let (token, path) = (node.back_end(), format!("/v1/conversations/{group}"));
+    let (token, path) = (node.backend_token(), format!("/v1/conversations/{group}"));
     let call = async |method: &str, rest: &str, body: Option<Value>| {
         node.http(method, &format!("{path}/{rest}"), Some(&token), body).await.0
     };
@@ -180,8 +180,8 @@ async fn a_member_arranges_its_conversations_for_all_of_its_devices() {
     assert_eq!(alice.ask(10, "unread", json!({})).await["ok"]["unread"], 1);
     done(&mut alice, 11, "read", json!({ "conversation": group, "seq": 1 })).await;
     assert_eq!(alice.ask(12, "unread", json!({})).await["ok"]["unread"], 0);
-    let wanted = arrange(json!({ "pinned": true, "hidden": true, "unread": true }));
-    assert!(ask(&mut alice, 100, "arrange", wanted).await["ok"].is_object());
+    let request = arrange(json!({ "pinned": true, "hidden": true, "unread": true }));
+    assert!(ask(&mut alice, 100, "arrange", request).await["ok"].is_object());
     assert_eq!(laptop.items(2).await[1]["kind"], "conversation");
     let now = shown(&mut laptop).await;
     let flags = |now: &Value| ["pinned", "hidden", "marked_unread"].map(|one| now[one] == true);
@@ -209,21 +209,21 @@ async fn messages_are_pinned_and_one_sees_who_reacts() {
     let mut bob = node.client("bob", "phone").await;
     let sent = json!({ "to": "bob", "client_id": "1", "body": "hi" });
     let sent = ask(&mut alice, 100, "send", sent).await["ok"].clone();
-    let place = json!({ "conversation": sent["conversation"], "seq": 1 });
-    assert!(ask(&mut bob, 101, "pin", place.clone()).await["ok"].is_object());
+    let target = json!({ "conversation": sent["conversation"], "seq": 1 });
+    assert!(ask(&mut bob, 101, "pin", target.clone()).await["ok"].is_object());
     for (id, client) in [(10, &mut alice), (11, &mut bob)] {
-        let mut react = place.clone();
+        let mut react = target.clone();
         react["reaction"] = json!("+1");
         done(client, id, "react", react).await;
     }
-    let shown = alice.ask(12, "conversation", place.clone()).await["ok"]["conversation"].clone();
+    let shown = alice.ask(12, "conversation", target.clone()).await["ok"]["conversation"].clone();
     assert_eq!(shown["pins"], json!([1]));
-    let mut first = place.clone();
+    let mut first = target.clone();
     first["limit"] = json!(1);
     let page = alice.ask(13, "reactions", first).await["ok"].clone();
     assert_eq!(page["reactions"], json!([{ "user": "alice", "texts": ["+1"] }]));
     assert_eq!((&page["more"], &page["next"]), (&json!(true), &json!("alice")));
-    let mut rest = place;
+    let mut rest = target;
     rest["after"] = page["next"].clone();
     let page = alice.ask(14, "reactions", rest).await["ok"].clone();
     assert_eq!(page["reactions"], json!([{ "user": "bob", "texts": ["+1"] }]));

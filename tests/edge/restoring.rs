@@ -1,7 +1,7 @@
-//! Clients that are ahead of a cluster which was restored from a backup.
+//! Clients that are ahead of a cluster restored from a backup.
 //!
-//! Alice writes to bob, the node is stopped and its folder copied; both go on and are stopped; and the copy is
-//! started in the node's place. Whatever bob's devices were told after the backup is of a life that is gone.
+//! Alice writes to bob, and the stopped node's folder is copied. After more messages, the copy replaces the node.
+//! Everything that bob's devices received after the backup belongs to a lost epoch.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,7 +25,7 @@ use crate::support::{DEADLINE, TestNode, bodies, free_address, seqs};
 
 const TRANSPORTS: [Transport; 2] = [Transport::Quic, Transport::WebSocketJson];
 /// Far below the time that a request may wait for an index.
-const AT_ONCE: Duration = Duration::from_secs(5);
+const CONCURRENCY: Duration = Duration::from_secs(5);
 
 /// One node after the other at the same address.
 struct World {
@@ -59,7 +59,7 @@ impl World {
         Self { address, backup, node, mark }
     }
 
-    /// Puts the backup in the place of the node.
+    /// Replaces the node with its backup.
     async fn restore(self, marks: bool) -> TestNode {
         let (_, keys) = self.node.stop().await;
         let node = start(self.backup, keys, self.address).await;
@@ -100,8 +100,8 @@ async fn order(node: &TestNode, command: Command) {
 async fn write(node: &TestNode, what: &str, numbers: std::ops::RangeInclusive<u64>) {
     let mut alice = node.client("alice", "phone").await;
     for n in numbers {
-        let said = json!({ "to": "bob", "client_id": format!("{what} {n}"), "body": format!("{what} {n}") });
-        assert!(alice.ask(1 + n, "send", said).await.get("ok").is_some());
+        let message = json!({ "to": "bob", "client_id": format!("{what} {n}"), "body": format!("{what} {n}") });
+        assert!(alice.ask(1 + n, "send", message).await.get("ok").is_some());
     }
 }
 
@@ -113,7 +113,7 @@ fn options(node: &TestNode, transport: Transport) -> ConnectOptions {
 }
 
 async fn open(options: &ConnectOptions) -> (Connection, Pushes) {
-    timeout(AT_ONCE, Connection::open(options)).await.expect("nothing is waited for").unwrap()
+    timeout(CONCURRENCY, Connection::open(options)).await.expect("nothing is waited for").unwrap()
 }
 
 fn body(item: &Item) -> &str {
@@ -137,7 +137,7 @@ async fn pushed(pushes: &mut Pushes, count: usize) -> (Vec<Item>, ItemsPush) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_with_a_mark_starts_over_and_then_goes_on() {
+async fn a_client_with_a_mark_starts_over_and_then_continues() {
     for transport in TRANSPORTS {
         let world = World::new(true).await;
         write(&world.node, "lost", 6..=9).await;
@@ -152,14 +152,17 @@ async fn a_client_with_a_mark_starts_over_and_then_goes_on() {
         let node = world.restore(true).await;
         write(&node, "new", 6..=7).await;
         let (bob, mut pushes) = open(&ahead).await;
-        let told = bob.connected();
-        assert_eq!((told.resumed, told.restored, told.head, told.tail), (false, true, 1, 7));
+        let notice = bob.connected();
+        assert_eq!(
+            (notice.resumed, notice.restored, notice.head, notice.tail),
+            (false, true, 1, 7)
+        );
         let (items, push) = pushed(&mut pushes, 7).await;
         assert!(items.iter().map(|item| item.seq).eq(1..=7), "{transport:?}");
         assert_eq!((body(&items[4]), body(&items[5])), ("before 5", "new 6"));
         drop(bob);
 
-        // What came with the new items is this cluster's: nothing comes twice.
+        // The new items' resume token belongs to this cluster, so nothing is redelivered.
         write(&node, "new", 8..=8).await;
         (ahead.after, ahead.mark) = (Some(7), push.mark);
         let (bob, mut pushes) = open(&ahead).await;
@@ -170,7 +173,7 @@ async fn a_client_with_a_mark_starts_over_and_then_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_mark_of_the_time_before_the_backup_goes_on_as_if_nothing_had_been() {
+async fn a_mark_of_the_time_before_the_backup_continues_as_if_nothing_had_been() {
     let world = World::new(true).await;
     let mark = world.mark.clone().expect("it gives marks");
     let node = world.restore(true).await;
@@ -183,8 +186,7 @@ async fn a_mark_of_the_time_before_the_backup_goes_on_as_if_nothing_had_been() {
     node.node.shutdown().await;
 }
 
-/// What a client of the first release does: it takes an item only as the next one after the newest that it
-/// knows, and jumps only upwards, to a head that it is told of.
+/// Mimics a client of the first release: it accepts only consecutive items, and jumps only forward, to a reported head.
 struct Released {
     newest: u64,
     got: Vec<String>,
@@ -195,9 +197,9 @@ impl Released {
         let mut options = options(node, transport);
         (options.after, options.applied) = (Some(self.newest), Some(applied));
         let (bob, mut pushes) = open(&options).await;
-        let told = bob.connected();
-        if !told.resumed && told.head - 1 > self.newest {
-            self.newest = told.head - 1;
+        let notice = bob.connected();
+        if !notice.resumed && notice.head - 1 > self.newest {
+            self.newest = notice.head - 1;
         }
         for item in pushed(&mut pushes, count).await.0 {
             assert!(item.seq <= self.newest + 1, "a gap");
@@ -242,11 +244,11 @@ async fn a_client_without_marks_gets_what_is_new_in_order_and_once() {
 async fn lasting_clients_live_through_a_restore() {
     let world = World::new(true).await;
     let mut clients = Vec::new();
-    for (place, transport) in TRANSPORTS.into_iter().enumerate() {
+    for (index, transport) in TRANSPORTS.into_iter().enumerate() {
         let endpoints = vec![Endpoint::from(world.address)];
         let token = world.node.token("bob");
         let mut options =
-            ClientOptions::new(endpoints, Trust::Insecure, token, &format!("device {place}"));
+            ClientOptions::new(endpoints, Trust::Insecure, token, &format!("device {index}"));
         options.transport = transport;
         options.max_backoff = Duration::from_millis(200);
         clients.push(Client::connect(options).await.unwrap());
@@ -258,17 +260,17 @@ async fn lasting_clients_live_through_a_restore() {
     let node = world.restore(true).await;
     write(&node, "new", 6..=6).await;
     for (client, items) in &mut clients {
-        let told = timeout(DEADLINE, items.next()).await.expect("news in time");
-        assert_eq!(told, Some(Delivery::Skipped { after: 9, head: 1 }));
+        let notice = timeout(DEADLINE, items.next()).await.expect("news in time");
+        assert_eq!(notice, Some(Delivery::Skipped { after: 9, head: 1 }));
         assert_eq!(next(items, 6).await[4..], ["before 5", "new 6"]);
-        let said = SendMessage {
+        let message = SendMessage {
             target: Target::User("bob".into()),
             client_id: "1".into(),
             body: "live".into(),
             content_type: None,
             ttl_ms: None,
         };
-        assert!(client.send(said).await.is_ok());
+        assert!(client.send(message).await.is_ok());
         assert_eq!(next(items, 1).await, ["live"]);
     }
     node.node.shutdown().await;
@@ -303,7 +305,7 @@ async fn what_is_asked_with_a_position_of_before_is_answered_at_once() {
         let all = Conversations { applied, ..Conversations::default() };
         assert_eq!(bob.conversations(all).await.unwrap().conversations.len(), 1);
     };
-    timeout(AT_ONCE, asked).await.expect("nothing is waited for");
+    timeout(CONCURRENCY, asked).await.expect("nothing is waited for");
 
     for (mark, expected) in [(mark.as_str(), &[1, 2, 3, 4, 5][..]), ("", &[1, 2, 3, 4, 5])] {
         let path = format!("/v1/users/bob/queue?after=4&mark={mark}");

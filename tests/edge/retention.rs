@@ -1,4 +1,4 @@
-//! How long conversations keep their messages, and what goes first where a disk is nearly full.
+//! Message retention, and eviction on a nearly full disk.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use crate::cluster::Cluster;
 use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, bodies, code, eventually};
 
-/// What a member is still shown of a conversation.
+/// The messages that a member can still see.
 async fn shown(client: &mut JsonClient, id: u64, conversation: &Value) -> Vec<String> {
     let page = client.ask(id, "history", json!({ "conversation": conversation })).await;
     let messages = page["ok"]["messages"].as_array().unwrap();
@@ -19,11 +19,11 @@ async fn what_all_devices_have_is_gone() {
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let mut phone = cluster.node(1).client("bob", "phone").await;
     let mut tablet = cluster.node(2).client("bob", "tablet").await;
-    let wanted = json!({
+    let request = json!({
         "kind": "group", "members": ["bob"], "client_id": "g", "retention": "until_delivered",
     });
-    let made = ask(&mut alice, 10, "create_conversation", wanted).await["ok"].clone();
-    let group = made["conversation"].clone();
+    let created = ask(&mut alice, 10, "create_conversation", request).await["ok"].clone();
+    let group = created["conversation"].clone();
     let message = json!({ "conversation": group, "client_id": "1", "body": "for a moment" });
     assert!(alice.ask(100, "send", message).await["ok"].is_object());
     for (id, client) in [(20, &mut alice), (21, &mut phone)] {
@@ -33,9 +33,9 @@ async fn what_all_devices_have_is_gone() {
     assert_eq!(bodies(&tablet.items(2).await[1..]), ["for a moment"]);
     // Two other messages are released one after the other, so a whole search has run in between.
     let mut carol = cluster.node(0).client("carol", "phone").await;
-    let wanted =
+    let request =
         json!({ "kind": "group", "members": [], "client_id": "g", "retention": "until_delivered" });
-    let other = carol.ask(2, "create_conversation", wanted).await["ok"]["conversation"].take();
+    let other = carol.ask(2, "create_conversation", request).await["ok"]["conversation"].take();
     for seq in [2, 3] {
         // A silent client is disconnected.
         for client in [&mut alice, &mut phone, &mut tablet] {
@@ -55,13 +55,13 @@ async fn what_all_devices_have_is_gone() {
     eventually("it is released", async || shown(&mut alice, 200, &group).await.is_empty()).await;
     let listed = phone.ask(30, "conversations", json!({})).await["ok"]["conversations"][0].clone();
     assert_eq!((&listed["retention"], &listed["unread"]), (&json!("until_delivered"), &json!(0)));
-    // Somebody who comes later finds its place.
+    // A device that connects later still gets the item.
     let mut late = cluster.node(0).client("bob", "laptop").await;
     assert_eq!(late.items(2).await[1]["kind"], "expired");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn another_lifetime_is_said_over_both_interfaces() {
+async fn the_lifetime_can_be_changed_over_both_interfaces() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
@@ -79,10 +79,10 @@ async fn another_lifetime_is_said_over_both_interfaces() {
     let path = format!("/v1/conversations/{}", direct.as_str().unwrap());
     let put = async |body: Value| {
         let path = format!("{path}/retention");
-        node.http("PUT", &path, Some(&node.back_end()), Some(body)).await
+        node.http("PUT", &path, Some(&node.backend_token()), Some(body)).await
     };
     assert_eq!(put(json!({ "retention": "forever" })).await.0, 200);
-    let found = node.http("GET", &path, Some(&node.back_end()), None).await.1;
+    let found = node.http("GET", &path, Some(&node.backend_token()), None).await.1;
     assert_eq!(found["retention"], "forever");
     assert_eq!(shown(&mut alice, 15, &direct).await, [""; 0], "it does not come back");
     let (status, why) = put(json!({ "retention": "for_ever" })).await;
@@ -91,7 +91,7 @@ async fn another_lifetime_is_said_over_both_interfaces() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_oldest_goes_only_where_somebody_said_so() {
+async fn eviction_happens_only_if_it_is_enabled() {
     let node = TestNode::start().await;
     let disk = async |method: &str, body: Option<Value>| {
         node.http(method, "/v1/disk", Some(&node.admin()), body).await
@@ -104,5 +104,5 @@ async fn the_oldest_goes_only_where_somebody_said_so() {
     .await;
     assert_eq!(disk("GET", None).await.1["when_full"], "let_go");
     assert_eq!(disk("PUT", Some(json!({ "when_full": "explode" }))).await.0, 400);
-    assert_eq!(node.http("GET", "/v1/disk", Some(&node.back_end()), None).await.0, 403);
+    assert_eq!(node.http("GET", "/v1/disk", Some(&node.backend_token()), None).await.0, 403);
 }

@@ -8,14 +8,14 @@ use crate::support::{JsonClient, TestNode, code};
 
 /// A request that must succeed; its `ok`.
 async fn done(client: &mut JsonClient, operation: &str, fields: Value) -> Value {
-    let answer = ask(client, 500, operation, fields).await;
-    assert!(answer["ok"].is_object(), "{operation}: {answer}");
-    answer["ok"].clone()
+    let response = ask(client, 500, operation, fields).await;
+    assert!(response["ok"].is_object(), "{operation}: {response}");
+    response["ok"].clone()
 }
 
 async fn group(owner: &mut JsonClient, members: &[&str]) -> Value {
-    let wanted = json!({ "kind": "group", "members": members, "client_id": members.join("-") });
-    done(owner, "create_conversation", wanted).await["conversation"].clone()
+    let request = json!({ "kind": "group", "members": members, "client_id": members.join("-") });
+    done(owner, "create_conversation", request).await["conversation"].clone()
 }
 
 fn contact(user: &str, on: bool) -> Value {
@@ -81,13 +81,13 @@ async fn policies_hold_at_a_follower_in_the_order_of_a_connections_requests() {
         let name = format!("bob{n}");
         let mut bob = follower.client(&name, "phone").await;
         done(&mut alice, "set_relation", contact(&name, true)).await;
-        // None of them waits for the answer to the one before.
+        // The requests are pipelined.
         let first = json!({ "to": "alice", "client_id": "1", "body": "hi" });
-        let made = |id: &str| json!({ "kind": "group", "members": ["alice"], "client_id": id });
+        let created = |id: &str| json!({ "kind": "group", "members": ["alice"], "client_id": id });
         bob.request(10, "send", first.clone()).await;
         bob.request(11, "set_relation", contact("alice", true)).await;
         bob.request(12, "send", first).await;
-        bob.request(13, "create_conversation", made("g")).await;
+        bob.request(13, "create_conversation", created("g")).await;
         let mut codes = ["", "", "", ""].map(str::to_owned);
         while codes.iter().any(String::is_empty) {
             let envelope = bob.next().await.unwrap();
@@ -99,7 +99,7 @@ async fn policies_hold_at_a_follower_in_the_order_of_a_connections_requests() {
         let seen = done(&mut bob, "presence", json!({ "users": ["alice"] })).await;
         assert_eq!(seen["alice"][0]["device"], "phone");
         bob.request(14, "set_relation", contact("alice", false)).await;
-        bob.request(15, "create_conversation", made("h")).await;
+        bob.request(15, "create_conversation", created("h")).await;
         let refused = loop {
             let envelope = bob.next().await.unwrap();
             if envelope["id"] == 15 {
@@ -107,7 +107,7 @@ async fn policies_hold_at_a_follower_in_the_order_of_a_connections_requests() {
             }
         };
         assert_eq!(code(&refused), "forbidden");
-        assert_eq!(done(&mut bob, "create_conversation", made("g")).await["duplicate"], true);
+        assert_eq!(done(&mut bob, "create_conversation", created("g")).await["duplicate"], true);
     }
 }
 
@@ -131,7 +131,7 @@ async fn a_strict_block_hides_typing_and_read_marks_at_every_node() {
     done(&mut alice, "read", read(&direct, 1)).await;
     let node = cluster.node(2);
     let request = Some(json!({ "read": read(&group, 2) }));
-    node.http("POST", "/v1/users/alice/requests", Some(&node.back_end()), request).await;
+    node.http("POST", "/v1/users/alice/requests", Some(&node.backend_token()), request).await;
     for conversation in [&direct, &group] {
         done(&mut alice, "typing", json!({ "conversation": conversation })).await;
     }
@@ -168,7 +168,7 @@ async fn read_marks_do_not_use_up_the_rate_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_back_end_recalls_a_message_that_its_sender_has_cleared() {
+async fn a_backend_recalls_a_message_that_its_sender_has_cleared() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let id = group(&mut alice, &["bob"]).await;

@@ -8,9 +8,9 @@ use crate::support::{JsonClient, TestNode, bodies, code};
 
 async fn connect(node: &TestNode, token: &str, device: &str) -> Option<JsonClient> {
     let mut client = node.websocket().await;
-    let answer = client.connect(token, device, json!({})).await;
-    assert!(answer["ok"].is_object() || code(&answer) == "unauthorized", "{answer}");
-    answer["ok"].is_object().then_some(client)
+    let response = client.connect(token, device, json!({})).await;
+    assert!(response["ok"].is_object() || code(&response) == "unauthorized", "{response}");
+    response["ok"].is_object().then_some(client)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -51,12 +51,12 @@ async fn a_sign_out_ends_connections_and_old_tokens_at_every_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_suspended_user_writes_nothing_at_a_node_that_lags() {
     let cluster = Cluster::start(3).await;
-    let place = cluster.follower();
-    let (node, lagging) = (cluster.node((place + 1) % 3), cluster.node(place));
+    let index = cluster.follower();
+    let (node, lagging) = (cluster.node((index + 1) % 3), cluster.node(index));
     upgraded(node).await;
     let (token, path) = (node.token("ann"), "/v1/users/ann/suspension");
     let mut phone = connect(lagging, &token, "phone").await.unwrap();
-    let paused = cluster.pause(place).await;
+    let paused = cluster.pause(index).await;
     assert_eq!(node.administer("PUT", path, None).await["suspended"], true);
     phone.request(2, "send", json!({ "to": "bob", "client_id": "1", "body": "late" })).await;
     drop(paused);

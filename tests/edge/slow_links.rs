@@ -31,7 +31,8 @@ async fn bob(node: &TestNode, window: u64) -> JsonClient {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(16 * 1024).unwrap();
     let stream = MaybeTlsStream::Plain(socket.connect(node.address()).await.unwrap());
-    let mut bob = JsonClient::over(client_async(node.handshake(&[]), stream).await.unwrap().0);
+    let mut bob =
+        JsonClient::from_socket(client_async(node.handshake(&[]), stream).await.unwrap().0);
     let connected = bob.connect(&node.token("bob"), "phone", json!({ "window": window })).await;
     assert!(connected["ok"].is_object(), "{connected}");
     bob

@@ -1,5 +1,4 @@
-//! One node in the test's own process, and clients that say exactly what a test wants said, right
-//! or wrong.
+//! An in-process node, and raw clients that can send both valid and invalid requests.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -178,8 +177,8 @@ impl TestNode {
         self.mint("root", None, true)
     }
 
-    /// A token of the application's back end.
-    pub(crate) fn back_end(&self) -> String {
+    /// A token of the application's backend.
+    pub(crate) fn backend_token(&self) -> String {
         let (user, rights) = (UserId::new("shop").unwrap(), Rights::Backend);
         self.sign(&Grant { user, device: None, rights, ttl_s: 3_600 })
     }
@@ -246,9 +245,9 @@ impl TestNode {
 
     /// An administrator's HTTP request that must succeed; its body.
     pub(crate) async fn administer(&self, method: &str, path: &str, body: Option<Value>) -> Value {
-        let (status, answer) = self.http(method, path, Some(&self.admin()), body).await;
-        assert!(status < 300, "{method} {path}: {status} {answer}");
-        answer
+        let (status, response) = self.http(method, path, Some(&self.admin()), body).await;
+        assert!(status < 300, "{method} {path}: {status} {response}");
+        response
     }
 
     /// A WebSocket handshake with these headers.
@@ -264,7 +263,10 @@ impl TestNode {
     /// A WebSocket with JSON.
     pub(crate) async fn websocket(&self) -> JsonClient {
         let (socket, _) = connect_async(self.handshake(&[])).await.unwrap();
-        JsonClient { applied: self.applied.clone().unwrap_or_default(), ..JsonClient::over(socket) }
+        JsonClient {
+            applied: self.applied.clone().unwrap_or_default(),
+            ..JsonClient::from_socket(socket)
+        }
     }
 
     /// A connected client.
@@ -306,15 +308,15 @@ impl TestNode {
 /// A client that speaks JSON over a WebSocket.
 pub(crate) struct JsonClient {
     pub(crate) socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
-    /// Pushes that came while a reply was waited for.
+    /// Pushes received while awaiting a reply.
     pushed: Vec<Value>,
-    /// Answers that came before those that were waited for.
+    /// Responses that arrived before they were awaited.
     early: HashMap<u64, Value>,
     applied: Applied,
 }
 
 impl JsonClient {
-    pub(crate) fn over(socket: WebSocketStream<MaybeTlsStream<TcpStream>>) -> Self {
+    pub(crate) fn from_socket(socket: WebSocketStream<MaybeTlsStream<TcpStream>>) -> Self {
         Self { socket, pushed: Vec::new(), early: HashMap::new(), applied: Applied::default() }
     }
 
@@ -389,7 +391,7 @@ impl JsonClient {
         }
     }
 
-    /// How many pushes of this kind came while answers were waited for.
+    /// The number of pushes of this kind received while awaiting responses.
     pub(crate) fn pushed(&self, kind: &str) -> usize {
         self.pushed.iter().filter(|push| push.get(kind).is_some()).count()
     }

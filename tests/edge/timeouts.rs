@@ -12,10 +12,10 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
 use crate::support::{DEADLINE, NEVER, TestNode, code, eventually};
 
-/// More questions than the system keeps answers to.
+/// Enough requests for the responses to overflow the socket buffers.
 const MANY_REQUESTS: usize = 2_000;
 
-/// A connection that says what it is told to, and reads when it is told to.
+/// A raw TCP client with explicit writes and reads.
 struct RawClient(TcpStream);
 
 impl RawClient {
@@ -29,7 +29,7 @@ impl RawClient {
         self.0.write_all(text.as_bytes()).await.unwrap();
     }
 
-    /// Asks for more than it will ever read.
+    /// Sends requests without reading the responses.
     async fn ask_without_reading(node: &TestNode) -> Self {
         let mut client = Self::connect(node).await;
         let asking = async {
@@ -40,7 +40,7 @@ impl RawClient {
                 }
             }
         };
-        // The node stops reading where nobody takes its answers.
+        // The node stops reading when its responses are not consumed.
         let _ = timeout(Duration::from_millis(100), asking).await;
         client
     }
@@ -119,14 +119,14 @@ async fn a_request_comes_in_time_or_the_connection_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_idle_connection_stays_until_another_client_needs_its_place() {
+async fn an_idle_connection_stays_until_another_client_needs_its_slot() {
     let node = TestNode::start_with(|edge| {
         edge.max_http_connections = 1;
         edge.connect_timeout = Duration::from_millis(200);
         (edge.http_idle_timeout, edge.write_timeout) = (NEVER, NEVER);
     })
     .await;
-    // Whoever asked last whether the node is ready may not have left the only place yet.
+    // The last readiness probe may still hold the only slot.
     let placed = async {
         loop {
             let mut client = RawClient::connect(&node).await;
@@ -155,7 +155,7 @@ async fn an_idle_connection_stays_until_another_client_needs_its_place() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_stands_at_the_door_and_says_nothing_makes_room() {
+async fn a_silent_new_connection_gives_up_its_slot() {
     let node = TestNode::start_with(|edge| {
         edge.max_arrivals = 2;
         (edge.connect_timeout, edge.http_idle_timeout) = (NEVER, NEVER);

@@ -1,4 +1,4 @@
-//! TLS on the port where plain HTTP is, too.
+//! TLS and plain HTTP on one port.
 
 use std::sync::Arc;
 
@@ -39,10 +39,10 @@ async fn https_websockets_in_tls_and_plain_ones_share_a_port() {
     let url = format!("wss://{}{WEBSOCKET_PATH}", node.address());
     let connector = Some(Connector::Rustls(Arc::new(config)));
     let (socket, _) = client_async_tls_with_config(url, stream, None, connector).await.unwrap();
-    let mut alice = JsonClient::over(socket);
+    let mut alice = JsonClient::from_socket(socket);
     alice.connect(&node.token("alice"), "phone", json!({})).await;
     let mut bob = node.client("bob", "laptop").await;
-    // Longer than a record of TLS, and than what the operating system takes at once.
+    // Longer than a TLS record and a single socket write.
     let long = "x".repeat(60_000);
     for n in 0..40 {
         let message = json!({ "to": "bob", "client_id": n.to_string(), "body": long });
@@ -55,7 +55,7 @@ async fn https_websockets_in_tls_and_plain_ones_share_a_port() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_asks_for_the_name_of_the_own_certificate_gets_that_one() {
+async fn the_server_name_selects_the_configured_certificate() {
     let folder = tempfile::tempdir().unwrap();
     let own = rcgen::generate_simple_self_signed(["chat.example".to_owned()]).unwrap();
     let file = folder.path().join("chat.pem");

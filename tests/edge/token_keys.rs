@@ -10,7 +10,7 @@ use crate::support::{TestNode, code, eventually};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_nodes_key_stays_valid_until_its_retirement_is_asked_for() {
     let cluster = Cluster::start(3).await;
-    let tokens = join_all([0, 1, 2].map(|place| own_token(cluster.node(place)))).await;
+    let tokens = join_all([0, 1, 2].map(|index| own_token(cluster.node(index)))).await;
     let (node, (token, kid)) = (cluster.node(0), &tokens[2]);
     let removed = node.administer("DELETE", "/v1/cluster/nodes/3", None).await;
     assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": false }]));

@@ -1,4 +1,4 @@
-//! The protocol over a WebSocket, against a node: what works, and what is refused how.
+//! The client protocol over WebSocket: accepted requests and error codes.
 
 use crate::support::{DEADLINE, TestNode, bodies, code, seqs};
 use futures_util::StreamExt as _;
@@ -100,10 +100,10 @@ async fn reads_show_what_was_done() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_window_has_a_bound_and_the_reply_says_which() {
     let node = TestNode::start().await;
-    for (wanted, given) in [(MAX_WINDOW, MAX_WINDOW), (MAX_WINDOW + 1, MAX_WINDOW), (7, 7)] {
+    for (request, given) in [(MAX_WINDOW, MAX_WINDOW), (MAX_WINDOW + 1, MAX_WINDOW), (7, 7)] {
         let mut alice = node.websocket().await;
-        let wanted = json!({ "window": wanted });
-        let connected = alice.connect(&node.token("alice"), "phone", wanted).await;
+        let request = json!({ "window": request });
+        let connected = alice.connect(&node.token("alice"), "phone", request).await;
         assert_eq!(connected["ok"]["limits"]["window"], given);
     }
     node.node.shutdown().await;
@@ -136,7 +136,7 @@ async fn a_device_gets_what_it_missed_within_its_window_then_what_comes() {
     bob.ask(2, "ack", json!({ "seq": 10 })).await;
     drop(bob);
 
-    // One that has lost everything begins anew, with the same window.
+    // A client that lost its state starts over, with the same window.
     let mut bob = node.websocket().await;
     bob.connect(&node.token("bob"), "phone", json!({ "after": 0, "window": 4 })).await;
     assert_eq!(seqs(&bob.items(4).await), [1, 2, 3, 4]);
@@ -167,7 +167,7 @@ async fn sends_of_one_connection_take_effect_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn refusals_have_their_codes_and_the_connection_goes_on() {
+async fn refusals_have_their_codes_and_the_connection_continues() {
     let node = TestNode::start().await;
     let mut client = node.websocket().await;
     assert_eq!(code(&client.ask(7, "ping", json!({})).await), "not_connected");
@@ -193,9 +193,9 @@ async fn refusals_have_their_codes_and_the_connection_goes_on() {
         ),
     ];
     for (id, (operation, fields, expected)) in cases.into_iter().enumerate() {
-        let answer = client.ask(100 + id as u64, operation, fields).await;
-        assert_eq!(code(&answer), expected, "{operation}");
-        assert_eq!(answer["error"]["retry"], false);
+        let response = client.ask(100 + id as u64, operation, fields).await;
+        assert_eq!(code(&response), expected, "{operation}");
+        assert_eq!(response["error"]["retry"], false);
     }
     let mut alice = node.client("alice", "phone").await;
     let group = json!({ "kind": "group", "members": ["bob"], "client_id": "1" });

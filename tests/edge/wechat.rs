@@ -92,7 +92,7 @@ async fn say(node: &TestNode, to: &str, body: &str) -> Value {
     ask(node, "shop", "send", json!({ "to": to, "client_id": body, "body": body })).await
 }
 
-/// What the account's user got, as `sender: text`.
+/// The messages that the account's user received, as `sender: text`.
 async fn received(node: &TestNode) -> Vec<String> {
     let queue = node.administer("GET", "/v1/users/shop/queue?after=0", None).await;
     let messages = queue["items"].as_array().unwrap().iter().filter_map(|item| {
@@ -114,10 +114,10 @@ async fn until_follower(node: &TestNode, field: &str, value: Value) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn callbacks_are_stored_once_and_replies_wait_for_an_allowance_whoever_leads() {
     let mut cluster = Cluster::start(3).await;
-    let place = cluster.follower();
-    let api = Api::bridged(cluster.node(place)).await;
+    let index = cluster.follower();
+    let api = Api::bridged(cluster.node(index)).await;
     join_all((0..3).map(|n| write(cluster.node(n), 1, "你好"))).await;
-    let node = cluster.node(place);
+    let node = cluster.node(index);
     assert_eq!(received(node).await, ["wx-shop-o1: 你好"]);
 
     let mut sent = Vec::new();

@@ -1,4 +1,4 @@
-//! Which names a piece of code uses.
+//! Extracts identifiers and crate names from source code.
 
 /// Whether code names the crate: as the head of a path, or in a `use` of its own.
 pub(crate) fn names_crate(code: &str, krate: &str) -> bool {
@@ -16,8 +16,7 @@ pub(crate) fn names_crate(code: &str, krate: &str) -> bool {
     })
 }
 
-/// Whether what stands before a word makes it an inner segment of a path. A leading `::`, with no
-/// word before it, makes it a crate's name all the more.
+/// Whether the preceding text makes a word an inner path segment. After a leading `::`, it is a crate name.
 fn is_inner_segment(before: &str) -> bool {
     before
         .strip_suffix("::")

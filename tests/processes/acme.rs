@@ -1,4 +1,4 @@
-//! A cluster that gets its own certificate, from Debian's `pebble`: an authority for tests, which asks as real ones do.
+//! A cluster obtains a certificate from Debian's `pebble`, a test ACME server that performs real validation.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -23,7 +23,7 @@ impl Helpers {
     }
 }
 
-/// Has nodes trust the authority as they do others: by the system's list.
+/// Makes nodes trust the authority through the system's trust store.
 fn trusting(folder: &Path, certificate: &Path) -> std::path::PathBuf {
     let script = folder.join("roost");
     let program = roost().get_program().display().to_string();

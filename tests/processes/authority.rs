@@ -5,15 +5,16 @@ use std::fs;
 use roost_client::{ConnectOptions, Connection, Transport, Trust};
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, Sender, connected, eventually, roost, said};
+use crate::harness::{Cluster, Sender, connected, eventually, output_text, roost};
 
 /// Three nodes with key folders of their own. Only the first has `ca.key`.
 fn start() -> Cluster {
     let cluster = Cluster::stopped(3, &[]);
     let nodes = "1=127.0.0.1:1,2=127.0.0.1:2,3=127.0.0.1:3";
     let mut init = roost();
-    let made = init.args(["keys", "init", "--nodes", nodes, "--out"]).arg(cluster.keys()).output();
-    assert!(made.unwrap().status.success());
+    let created =
+        init.args(["keys", "init", "--nodes", nodes, "--out"]).arg(cluster.keys()).output();
+    assert!(created.unwrap().status.success());
     for node in 0..3 {
         let own = cluster.data(node).join("keys");
         fs::create_dir_all(&own).unwrap();
@@ -38,8 +39,8 @@ fn await_all(cluster: &Cluster, name: &str, content: &str) {
 
 fn rotate(cluster: &Cluster, action: &str) -> String {
     let output = cluster.command(&format!("keys rotate-ca {action}")).output().unwrap();
-    assert!(output.status.success(), "{}", said(&output));
-    said(&output)
+    assert!(output.status.success(), "{}", output_text(&output));
+    output_text(&output)
 }
 
 fn ask(cluster: &Cluster, method: &str, path: &str) -> Value {
@@ -71,14 +72,14 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     cluster.kill(0);
     let mut invite = roost();
     let invited = invite.args(["node", "replace", "1", "--data"]).arg(cluster.data(2)).output();
-    assert!(said(&invited.unwrap()).contains("roost join "));
+    assert!(output_text(&invited.unwrap()).contains("roost join "));
     let both = ask(&cluster, "POST", "/rotation")["certificates"].as_str().unwrap().to_owned();
     let new = both.strip_prefix(&old).unwrap();
     ask(&cluster, "POST", "/rotation/finish");
     eventually("only node 1 is waited for", || {
         (ask(&cluster, "GET", "")["rotation"]["waiting_for"] == json!([1])).then_some(())
     });
-    let status = said(&cluster.command("status").output().unwrap());
+    let status = output_text(&cluster.command("status").output().unwrap());
     assert!(status.contains("waiting for node 1 to trust it"), "{status}");
     Sender::new(&cluster, "alice").send(&cluster, "bob", "with the old CA");
     let options = pinning(&cluster, 1, &both);
@@ -98,7 +99,7 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
         let https = format!("https://{}", cluster.address(node));
         status.args(["keys", "rotate-ca", "status", "--addr", &https, "--data"]);
         let status = status.arg(cluster.data(node)).output().unwrap();
-        assert!(status.status.success(), "{}", said(&status));
+        assert!(status.status.success(), "{}", output_text(&status));
     }
 
     // A node with the old keys is refused; with the new ones it is back.
@@ -125,16 +126,16 @@ fn keys_without_the_authority_restore_to_a_node_that_takes_old_tokens_until_they
     for name in ["ca.key", "node-1.crt", "node-1.key"] {
         fs::remove_file(cluster.keys().join(name)).unwrap();
     }
-    let place = cluster.folder().join("backups");
-    let saved = cluster.command("backup --encrypt --with-keys").arg(&place).output().unwrap();
-    assert!(saved.status.success(), "{}", said(&saved));
+    let location = cluster.folder().join("backups");
+    let saved = cluster.command("backup --encrypt --with-keys").arg(&location).output().unwrap();
+    assert!(saved.status.success(), "{}", output_text(&saved));
     cluster.kill(0);
     fs::remove_dir_all(cluster.data(0)).unwrap();
 
     let mut restore = roost();
-    restore.arg("restore").arg(&place).arg("--with-keys").arg("--data").arg(cluster.data(0));
+    restore.arg("restore").arg(&location).arg("--with-keys").arg("--data").arg(cluster.data(0));
     let restored = restore.arg("--backup-key").arg(cluster.keys().join("backup.key")).output();
-    let restored = said(&restored.unwrap());
+    let restored = output_text(&restored.unwrap());
     assert!(restored.contains("the cluster has a new CA"), "{restored}");
     cluster.restart(0);
     cluster.await_ready(0);

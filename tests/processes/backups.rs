@@ -1,4 +1,4 @@
-//! Folders of one backup among those of another one, as a hurried restore leaves them; and a restored cluster that grows.
+//! Restores with folders mixed from different backups, and adding nodes to a restored cluster.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, Sender, eventually, roost, said};
+use crate::harness::{Cluster, Sender, eventually, output_text, roost};
 
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
@@ -21,7 +21,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn a_node_from_a_later_backup_refuses_its_neighbours_and_keeps_its_messages() {
+fn a_node_from_a_later_backup_refuses_its_peers_and_keeps_its_messages() {
     let mut cluster = Cluster::start(3, &[]);
     let folder = |cluster: &Cluster, node: usize| cluster.folder().join(format!("node-{node}"));
     let mut alice = Sender::new(&cluster, "alice");
@@ -73,7 +73,7 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
     let mut cluster = Cluster::start(3, &[]);
     let succeeds = |command: &mut Command| {
         let output = command.output().unwrap();
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
     };
     let at = |cluster: &Cluster, node: usize, words: &str| {
         let mut command = roost();
@@ -117,7 +117,7 @@ fn what_a_lost_history_handed_out_leads_nowhere_however_often_a_backup_is_restor
     let mut cluster = Cluster::start(1, &[]);
     let succeeds = |command: &mut Command| {
         let output = command.output().unwrap();
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
     };
     let hook = json!({ "url": "http://127.0.0.1:1/", "paused": true });
     cluster.administer(0, "PUT", "/v1/webhooks/archive", &hook);
@@ -137,8 +137,8 @@ fn what_a_lost_history_handed_out_leads_nowhere_however_often_a_backup_is_restor
             json!({ "report": { "user": customer, "reason": "rude" } }),
         );
         for (method, path, body) in &lost {
-            let (status, answer) = cluster.ask(0, method, path, body).unwrap();
-            assert_eq!(status, 404, "{method} {path}: {answer}");
+            let (status, response) = cluster.ask(0, method, path, body).unwrap();
+            assert_eq!(status, 404, "{method} {path}: {response}");
         }
         let (reports, events) =
             (ask("GET", "/v1/reports", Value::Null), ask("GET", "/v1/events", Value::Null));

@@ -1,4 +1,4 @@
-//! A node that was away for longer than the log reaches back.
+//! A node catches up after the entries that it needs were purged.
 
 use roost_client::Calls as _;
 

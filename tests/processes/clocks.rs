@@ -24,10 +24,10 @@ fn skew(cluster: &mut Cluster, ahead_s: i64) {
     cluster.restart_program(WRONG, Some(&script));
     // From its first answer on, it has the cluster's time.
     eventually("it serves", || {
-        let (status, answer) =
+        let (status, response) =
             cluster.ask(WRONG, "POST", "/v1/tokens", &json!({ "user": "bob", "ttl_s": 1 }))?;
-        assert!(status < 300 || status == 503, "{ahead_s} s ahead: {answer}");
-        let off_ms = answer["expires_at_ms"].as_u64()?.abs_diff(roost_cluster::host::unix_ms());
+        assert!(status < 300 || status == 503, "{ahead_s} s ahead: {response}");
+        let off_ms = response["expires_at_ms"].as_u64()?.abs_diff(roost_cluster::host::unix_ms());
         assert!(off_ms < 20_000, "{ahead_s} s ahead: off by {off_ms} ms");
         Some(())
     });

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use roost_storage::engine::fjall::testing::visit_contents;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, eventually, said};
+use crate::harness::{Cluster, eventually, output_text};
 
 // The search index shares the beginnings and endings of words, so these have none in common.
 const KEPT: &str = "kqzvwxjkeptm";
@@ -31,7 +31,7 @@ fn erasure(cluster: &Cluster, node: usize, arguments: &[&str]) -> (Option<i32>, 
     let mut command = crate::harness::roost();
     command.arg("erasure").args(arguments).arg("--data").arg(cluster.data(node));
     let output = command.output().unwrap();
-    (output.status.code(), said(&output))
+    (output.status.code(), output_text(&output))
 }
 
 #[test]

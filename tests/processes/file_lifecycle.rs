@@ -7,14 +7,14 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt as _;
 use reqwest::Method;
-use roost_backups::{Name, Place, Scratch, Source, Unsaved, save_files};
+use roost_backups::{Location, Name, Scratch, Source, Unsaved, save_files};
 use serde_json::{Value, json};
 
 use crate::files::{
     MIB, at, await_on_disk, below, content, header, id_in, parts, recall, request, send_file,
     start, succeeds,
 };
-use crate::harness::{Cluster, eventually, roost, said, within_deadline};
+use crate::harness::{Cluster, eventually, output_text, roost, within_deadline};
 
 fn offline(cluster: &Cluster, words: &str, saved: &Path) -> Command {
     let mut command = roost();
@@ -155,9 +155,9 @@ fn a_backup_is_whole_or_fails() {
     {
         let output = command.output().unwrap();
         assert!(
-            !output.status.success() && said(&output).contains(id_in(&lost)),
+            !output.status.success() && output_text(&output).contains(id_in(&lost)),
             "{}",
-            said(&output)
+            output_text(&output)
         );
     }
     succeeds(at(&cluster, 0, "file remove").arg(id_in(&lost)));
@@ -205,10 +205,14 @@ fn backups_and_restores_move_several_parts_at_once() {
         (&Name::parse(path.rsplit('/').next().unwrap()).unwrap(), &Scratch::new(&copy).unwrap());
     let all_asked = &tokio::sync::Barrier::new(3);
     let read = |_, _| all_asked.wait().map(|_| Ok(Some("same".into()))).boxed();
-    let (place, never) =
-        (Place::parse(copy.to_str().unwrap()).unwrap(), std::pin::pin!(std::future::pending()));
-    let save =
-        save_files(&place, Unsaved { file: file.clone(), name, key: None, scratch }, &read, never);
+    let (location, never) =
+        (Location::parse(copy.to_str().unwrap()).unwrap(), std::pin::pin!(std::future::pending()));
+    let save = save_files(
+        &location,
+        Unsaved { file: file.clone(), name, key: None, scratch },
+        &read,
+        never,
+    );
     assert!(cluster.run(within_deadline("three parts at once", save)).unwrap().is_empty());
 
     let config =

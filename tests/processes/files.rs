@@ -8,16 +8,18 @@ use std::process::Command;
 
 use reqwest::{Method, RequestBuilder};
 use roost_storage::parts::FOLDER;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, DEADLINE, eventually, roost, said};
+use crate::harness::{Cluster, DEADLINE, eventually, output_text, roost};
 
 pub(crate) const MIB: usize = 1 << 20;
 
 pub(crate) fn start(nodes: usize, settings: &[&str]) -> Cluster {
     let cluster = Cluster::start(nodes, settings);
-    eventually("the newest rules", || (cluster.status(0)?["rules"] == NEWEST_RULES).then_some(()));
+    eventually("the newest rules", || {
+        (cluster.status(0)?["rules"] == NEWEST_VERSION).then_some(())
+    });
     cluster
 }
 
@@ -27,7 +29,7 @@ pub(crate) fn content(len: usize) -> Vec<u8> {
 
 pub(crate) fn succeeds(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", output_text(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -69,7 +71,7 @@ pub(crate) fn download(cluster: &Cluster, node: usize, id: &str) -> Option<Vec<u
         .map(Vec::from)
 }
 
-/// Has alice send bob a file with `roost send`; the message.
+/// Sends a file from alice to bob with `roost send`. Returns the message.
 pub(crate) fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
     let path = cluster.folder().join("计划 1.pdf");
     fs::write(&path, bytes).unwrap();
@@ -120,7 +122,7 @@ pub(crate) fn await_on_disk(cluster: &Cluster, node: usize, bytes: &[u8]) {
 }
 
 #[test]
-fn an_upload_goes_on_at_another_node_after_its_own_was_killed() {
+fn an_upload_continues_at_another_node_after_its_own_was_killed() {
     let (mut cluster, bytes) = (start(3, &[]), content(9 * MIB + 5));
     let create =
         request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", bytes.len());
@@ -200,7 +202,11 @@ fn a_file_survives_corruption_and_the_replacement_of_every_node() {
     (3..6).for_each(|node| fs::write(&parts(&cluster, node)[0], vec![0; MIB]).unwrap());
     assert_eq!(download(&cluster, 4, id_in(&message)), None);
     let check = at(&cluster, 4, "check").output().unwrap();
-    assert!(!check.status.success() && said(&check).contains("intact copy"), "{}", said(&check));
+    assert!(
+        !check.status.success() && output_text(&check).contains("intact copy"),
+        "{}",
+        output_text(&check)
+    );
     recall(&cluster, 3, &message);
     (3..6).for_each(|node| await_on_disk(&cluster, node, &[]));
 }
@@ -265,8 +271,8 @@ fn backups_and_exports_have_the_files() {
     fs::write(copy, "corrupt").unwrap();
     let verified = offline("backup verify").output().unwrap();
     assert!(
-        !verified.status.success() && said(&verified).contains(id_in(&early)),
+        !verified.status.success() && output_text(&verified).contains(id_in(&early)),
         "{}",
-        said(&verified)
+        output_text(&verified)
     );
 }

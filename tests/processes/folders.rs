@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::harness::{Cluster, Sender, eventually, roost, said};
+use crate::harness::{Cluster, Sender, eventually, output_text, roost};
 use crate::repair::{await_voters, await_words};
 
 #[test]
@@ -39,7 +39,11 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
     await_words(&cluster, 2, "Requesting a new node ID");
     assert_ne!(cluster.status(1).unwrap()["role"], "leader");
     let status = cluster.command("status").output().unwrap();
-    assert!(said(&status).contains("node 3 runs on an older copy"), "{}", said(&status));
+    assert!(
+        output_text(&status).contains("node 3 runs on an older copy"),
+        "{}",
+        output_text(&status)
+    );
 
     cluster.restart(0);
     await_voters(&cluster, 2, ["1", "2", "4"]);
@@ -59,7 +63,11 @@ fn a_node_that_lost_its_volume_founds_nothing_and_rejoins_each_time() {
     let mut serve = roost();
     serve.arg("serve").arg("--data").arg(&empty).arg("--keys").arg(cluster.keys());
     let refused = serve.args(["--listen", &cluster.address(0).to_string()]).output().unwrap();
-    assert!(said(&refused).contains("will not bootstrap a second one"), "{}", said(&refused));
+    assert!(
+        output_text(&refused).contains("will not bootstrap a second one"),
+        "{}",
+        output_text(&refused)
+    );
     assert!(!refused.status.success() && !empty.exists());
 
     for (node, voters) in [(0, ["2", "3", "4"]), (1, ["3", "4", "5"]), (0, ["3", "5", "6"])] {

@@ -10,13 +10,13 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{Cluster, said};
+use crate::harness::{Cluster, output_text};
 use crate::programs::{restored, succeeds};
 use crate::trace::{self, Shape};
 
 /// Kills during each trace.
 const KILLS: u64 = 6;
-/// The time between two looks at the progress.
+/// Progress poll interval.
 const POLL: Duration = Duration::from_millis(10);
 
 /// The first messages of a trace.
@@ -73,7 +73,7 @@ fn survives(parts: &[Part]) {
         let in_time = kill_in_turn(&mut cluster, &mut playing, stored, part.messages);
         let mut output = playing.wait_with_output().unwrap();
         output.stderr = fs::read(log).unwrap();
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
         check_report("under kills", &String::from_utf8(output.stdout).unwrap(), part);
         assert!(in_time >= 3, "only {in_time} kills came before the last message");
         stored += part.messages;

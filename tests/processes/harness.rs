@@ -1,8 +1,7 @@
-//! A cluster of real `roost serve` processes for a test: started, killed, started again, looked at.
+//! A test cluster of real `roost serve` processes.
 //!
-//! Ports are free ones of this machine and data is in a folder that goes with the test. When a test
-//! fails, the end of every node's log is printed. Waiting is polling with a deadline; nothing here
-//! sleeps for a fixed time and hopes.
+//! It uses free ports and a temporary folder. When a test fails, the end of every node's log is printed. All waits poll
+//! with a deadline.
 
 mod layout;
 
@@ -44,7 +43,7 @@ struct Node {
     peer: SocketAddr,
     /// Where its peers reach it, if that is a relay.
     relay: Option<SocketAddr>,
-    /// What it runs, if that is not the binary under test.
+    /// Its program, if that is not the binary under test.
     program: Option<PathBuf>,
     process: Option<Process>,
 }
@@ -86,14 +85,14 @@ impl Cluster {
         self
     }
 
-    /// Starts a node that does not belong to the cluster yet, under the next number; gives its place.
+    /// Starts a non-member node with the next ID. Returns its index.
     pub(crate) fn start_another(&mut self) -> usize {
         let node = self.add_stopped();
         self.restart(node);
         node
     }
 
-    /// Addresses for one more node, which does not run yet; gives its place.
+    /// Allocates addresses for a new, stopped node. Returns its index.
     pub(crate) fn add_stopped(&mut self) -> usize {
         let new = free_addresses(1);
         self.nodes.extend(new);
@@ -176,7 +175,7 @@ impl Cluster {
             .unwrap();
     }
 
-    /// Waits until a node ends by itself; gives all that it printed.
+    /// Waits for a node to exit. Returns its output.
     pub(crate) fn await_end(&mut self, node: usize) -> String {
         self.nodes[node].process.take().expect("only a started node ends").await_exit();
         fs::read_to_string(self.log(node)).unwrap()
@@ -193,16 +192,16 @@ impl Cluster {
         self.run(async {
             let url = format!("http://{}{path}", self.nodes[node].client);
             let request = self.http.request(method.parse().unwrap(), url).bearer_auth(&self.admin);
-            let answer = request.json(body).send().await.ok()?;
-            Some((answer.status().as_u16(), answer.json().await.ok()?))
+            let response = request.json(body).send().await.ok()?;
+            Some((response.status().as_u16(), response.json().await.ok()?))
         })
     }
 
     /// Makes an admin request that must succeed, and returns the response.
     pub(crate) fn administer(&self, node: usize, method: &str, path: &str, body: &Value) -> Value {
-        let (status, answer) = self.ask(node, method, path, body).expect("the node answers");
-        assert!(status < 300, "{method} {path}: {status} {answer}");
-        answer
+        let (status, response) = self.ask(node, method, path, body).expect("the node answers");
+        assert!(status < 300, "{method} {path}: {status} {response}");
+        response
     }
 
     /// Where peers reach a node.
@@ -220,16 +219,16 @@ impl Cluster {
         fs::read_to_string(self.log(node)).unwrap_or_default()
     }
 
-    /// What a node says of the cluster; `None` if it does not answer.
+    /// A node's cluster status; `None` if it does not respond.
     pub(crate) fn status(&self, node: usize) -> Option<Value> {
         self.run(async {
             let url = format!("http://{}/v1/cluster", self.nodes[node].client);
-            let answer = self.http.get(url).bearer_auth(&self.admin).send().await.ok()?;
-            answer.error_for_status().ok()?.json().await.ok()
+            let response = self.http.get(url).bearer_auth(&self.admin).send().await.ok()?;
+            response.error_for_status().ok()?.json().await.ok()
         })
     }
 
-    /// Waits for a leader that a running node knows; gives its place.
+    /// Waits until a running node reports a leader. Returns the leader's index.
     pub(crate) fn leader(&self) -> usize {
         eventually("a leader", || {
             let mut up = (0..self.len()).filter(|&node| self.nodes[node].process.is_some());
@@ -237,8 +236,8 @@ impl Cluster {
         })
     }
 
-    /// Waits until every node stands at the same entry; that their states are then the same. Gives
-    /// what the first says of itself.
+    /// Waits until all nodes have the same applied index, and asserts that their states match. Returns the first node's
+    /// status.
     pub(crate) fn await_equal_states(&self) -> Value {
         eventually("all nodes stand at the same entry", || {
             let statuses: Option<Vec<Value>> = (0..self.len()).map(|n| self.status(n)).collect();
@@ -261,7 +260,7 @@ impl Cluster {
         let mut command = roost();
         command.arg("token").args(arguments).arg("--keys").arg(self.keys());
         let output = command.output().unwrap();
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
         let text = String::from_utf8(output.stdout).unwrap();
         text.trim().lines().last().expect("roost token prints a line").to_owned()
     }
@@ -382,10 +381,10 @@ impl Sender {
     }
 }
 
-/// Ends what goes on beside a test, however that ends.
-pub(crate) struct Ends<'a>(pub(crate) &'a AtomicBool);
+/// Stops a test's background work on drop.
+pub(crate) struct StopGuard<'a>(pub(crate) &'a AtomicBool);
 
-impl Drop for Ends<'_> {
+impl Drop for StopGuard<'_> {
     fn drop(&mut self) {
         self.0.store(false, Ordering::Relaxed);
     }
@@ -399,7 +398,7 @@ pub(crate) fn body_of(item: &Item) -> Option<String> {
     }
 }
 
-/// What comes before the deadline.
+/// Awaits a future, and panics at the deadline.
 pub(crate) async fn within_deadline<T>(what: &str, future: impl Future<Output = T>) -> T {
     match tokio::time::timeout(DEADLINE, future).await {
         Ok(done) => done,
@@ -422,7 +421,7 @@ pub(crate) async fn connected(options: &ConnectOptions) -> (Connection, Pushes) 
 }
 
 /// What a command printed, for a failure's message.
-pub(crate) fn said(output: &Output) -> String {
+pub(crate) fn output_text(output: &Output) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     format!("{}\n{}{}", output.status, text(&output.stdout), text(&output.stderr))
 }

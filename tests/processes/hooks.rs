@@ -1,4 +1,4 @@
-//! A back end that is called hears of everything, whoever is killed, and though it fails itself.
+//! A webhook receives every event, despite node crashes and its own failures.
 
 use std::collections::HashSet;
 use std::net::SocketAddr;
@@ -16,15 +16,15 @@ use crate::harness::{Cluster, Sender, eventually};
 
 const MESSAGES: usize = 240;
 
-/// What a receiver was told, in the order of its calls, and how often it was called.
+/// A receiver's events in order, and its call count.
 #[derive(Default)]
-struct Heard {
+struct Received {
     events: Vec<Value>,
     calls: usize,
 }
 
-impl Heard {
-    /// The messages' texts, each once: a repetition has the id of what it repeats.
+impl Received {
+    /// The messages' texts, deduplicated by event ID.
     fn bodies(&self) -> Vec<&str> {
         let mut known = HashSet::new();
         let first = self.events.iter().filter(|event| known.insert(event["id"].as_str()));
@@ -32,35 +32,35 @@ impl Heard {
     }
 }
 
-/// Listens until the process ends. Each third call fails: some before it is heard, some after.
-fn listen(heard: &Arc<Mutex<Heard>>) -> SocketAddr {
-    let heard = Arc::clone(heard);
-    let answer = move |Json(call): Json<Value>| async move {
-        let mut heard = heard.lock();
-        heard.calls += 1;
-        if heard.calls % 6 == 2 {
+/// Listens until the process ends. Each third call fails: some before it is recorded, some after.
+fn listen(received: &Arc<Mutex<Received>>) -> SocketAddr {
+    let received = Arc::clone(received);
+    let response = move |Json(call): Json<Value>| async move {
+        let mut received = received.lock();
+        received.calls += 1;
+        if received.calls % 6 == 2 {
             return StatusCode::SERVICE_UNAVAILABLE;
         }
-        heard.events.extend(call["events"].as_array().unwrap().iter().cloned());
-        if heard.calls % 6 == 5 { StatusCode::BAD_GATEWAY } else { StatusCode::NO_CONTENT }
+        received.events.extend(call["events"].as_array().unwrap().iter().cloned());
+        if received.calls % 6 == 5 { StatusCode::BAD_GATEWAY } else { StatusCode::NO_CONTENT }
     };
-    let (tell, address) = std::sync::mpsc::channel();
+    let (sender, address) = std::sync::mpsc::channel();
     thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            tell.send(listener.local_addr().unwrap()).unwrap();
-            axum::serve(listener, Router::new().route("/", post(answer))).await.unwrap();
+            sender.send(listener.local_addr().unwrap()).unwrap();
+            axum::serve(listener, Router::new().route("/", post(response))).await.unwrap();
         });
     });
     address.recv().unwrap()
 }
 
 #[test]
-fn a_back_end_hears_of_everything_whoever_is_killed() {
+fn a_backend_receives_everything_whoever_is_killed() {
     let mut cluster = Cluster::start(3, &[]);
-    let heard = Arc::default();
-    let webhook = json!({ "url": format!("http://{}/", listen(&heard)), "kinds": ["message"] });
+    let received = Arc::default();
+    let webhook = json!({ "url": format!("http://{}/", listen(&received)), "kinds": ["message"] });
     eventually("the cluster knows webhooks", || {
         let (status, _) = cluster.ask(0, "PUT", "/v1/webhooks/shop", &webhook)?;
         (status == 201).then_some(())
@@ -84,6 +84,6 @@ fn a_back_end_hears_of_everything_whoever_is_killed() {
             }
         }
     }
-    eventually("everything came", || (heard.lock().bodies().len() >= MESSAGES).then_some(()));
-    assert_eq!(heard.lock().bodies(), sent);
+    eventually("everything came", || (received.lock().bodies().len() >= MESSAGES).then_some(()));
+    assert_eq!(received.lock().bodies(), sent);
 }

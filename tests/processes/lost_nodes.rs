@@ -1,4 +1,4 @@
-//! Nodes that are gone for good: one that is left goes on alone, and who was given up or removed stays out.
+//! Permanently lost nodes: a survivor recovers alone, and abandoned or removed nodes cannot rejoin.
 
 use std::fs;
 use std::process::Output;
@@ -8,7 +8,7 @@ use roost_client::protocol::CloseCode;
 use roost_cluster::SubmitError;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, Sender, body_of, connected, eventually, roost, said};
+use crate::harness::{Cluster, Sender, body_of, connected, eventually, output_text, roost};
 
 fn recover(cluster: &Cluster, node: usize, arguments: &[&str]) -> Output {
     let mut command = roost();
@@ -27,7 +27,7 @@ fn bobs_messages(cluster: &Cluster, node: usize) -> Vec<String> {
     })
 }
 
-/// Waits until a node says that it was removed; it serves nobody then.
+/// Waits until a node reports its removal, and so stops serving.
 fn await_removed(cluster: &Cluster, node: usize) {
     eventually("the node knows that it was removed", || {
         cluster.status(node)?["removed"].as_str().map(drop)
@@ -44,7 +44,7 @@ fn await_removed(cluster: &Cluster, node: usize) {
 }
 
 #[test]
-fn the_one_node_that_is_left_goes_on_with_all_it_has() {
+fn the_one_node_that_is_left_continues_with_all_it_has() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     let mut sent: Vec<String> = (0..20).map(|n| format!("before {n}")).collect();
@@ -53,7 +53,7 @@ fn the_one_node_that_is_left_goes_on_with_all_it_has() {
     }
     cluster.await_equal_states();
     let running = recover(&cluster, 0, &["--yes"]);
-    assert!(!running.status.success() && said(&running).contains("another node runs"));
+    assert!(!running.status.success() && output_text(&running).contains("another node runs"));
     for node in 0..3 {
         cluster.kill(node);
     }
@@ -61,13 +61,17 @@ fn the_one_node_that_is_left_goes_on_with_all_it_has() {
     fs::remove_dir_all(cluster.data(2)).unwrap();
 
     let unasked = recover(&cluster, 0, &[]);
-    assert!(!unasked.status.success() && said(&unasked).contains("nothing was changed"));
-    assert!(said(&unasked).contains("its newest message is from"), "{}", said(&unasked));
+    assert!(!unasked.status.success() && output_text(&unasked).contains("nothing was changed"));
+    assert!(
+        output_text(&unasked).contains("its newest message is from"),
+        "{}",
+        output_text(&unasked)
+    );
     for _ in 0..2 {
-        // As after a crash that nobody knows the moment of.
+        // As after a crash at an unknown time.
         let done = recover(&cluster, 0, &["--yes"]);
-        assert!(done.status.success(), "{}", said(&done));
-        assert!(said(&done).contains("may be missing"), "{}", said(&done));
+        assert!(done.status.success(), "{}", output_text(&done));
+        assert!(output_text(&done).contains("may be missing"), "{}", output_text(&done));
     }
 
     // Its settings name the lost nodes still.

@@ -1,8 +1,7 @@
-//! What only real processes show: clusters of `roost serve` on this machine, killed and started
-//! again, as a user's would be.
+//! Tests with real `roost serve` processes, which are killed and restarted.
 //!
-//! One binary, so that the harness is compiled and linked once. Each test has its own cluster, and
-//! only a few run at a time.
+//! One binary, so that the harness is compiled and linked once. Each test has its own cluster, and only a few run at a
+//! time.
 
 #![allow(
     clippy::unwrap_used,

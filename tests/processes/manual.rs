@@ -1,5 +1,4 @@
-//! `docs/operations/`, followed word by word: its commands are run as they stand there, on machines that are folders
-//! of this one with loopback addresses of their own.
+//! Runs the commands in `docs/operations/` verbatim. Each machine is a local folder with its own loopback address.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,7 @@ use std::thread;
 use roost_launcher::{Load, Process, free_ports, long_timeouts, take_turn};
 use tempfile::TempDir;
 
-use crate::harness::{Ends, eventually, roost, said};
+use crate::harness::{StopGuard, eventually, output_text, roost};
 
 const PAGE: &str = concat!(
     include_str!("../../docs/operations/start.md"),
@@ -68,8 +67,8 @@ impl Machines {
         let home = self.path(machine, "home");
         fs::create_dir_all(&home).unwrap();
         let mut shell = roost_launcher::command("sh");
-        // What a node by itself has unless it is told otherwise, on free ports.
-        // One that joins takes the address by which it reaches the others, and remembers that.
+        // A single node's defaults, on free ports. A joining node detects and remembers the address from which it
+        // reaches the others.
         let host = if command.starts_with("roost join") { machine + 1 } else { 1 };
         if !self.path(machine, "data/joined.toml").exists() {
             shell.env("ROOST_LISTEN", format!("127.0.0.{host}:{}", self.client_port));
@@ -82,21 +81,21 @@ impl Machines {
     /// Runs a command that ends; it must succeed.
     fn run(&self, machine: usize, command: &str) {
         let output = self.shell(machine, command).output().unwrap();
-        assert!(output.status.success(), "{command}\n{}", said(&output));
+        assert!(output.status.success(), "{command}\n{}", output_text(&output));
     }
 
-    /// What an invitation on one machine, by a command of the page, makes of its command for the next one.
+    /// Runs the manual's invitation command on one machine. Returns the join command for the next.
     fn invite(&self, machine: usize, by: &str, flags: &str) -> String {
         let section = if by == "roost node replace" { "Replace a node" } else { "Add a node" };
         let output =
             self.shell(machine, &format!("{} {flags}", command(section, by))).output().unwrap();
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
         let text = String::from_utf8(output.stdout).unwrap();
         let invitation = text.trim().strip_prefix("roost join ").expect("a command for the others");
         command("Add a node", "roost join").replace("$INVITATION", invitation)
     }
 
-    /// Has a new node join, which is broken off wherever it is; then again, as the page says.
+    /// Interrupts a new node's join, then repeats it as the manual describes.
     fn join(&self, machine: usize, join: &str) {
         self.serve(machine, join);
         let joined = self.path(machine, "data/joined.toml");
@@ -104,8 +103,8 @@ impl Machines {
         self.stop(machine);
         self.serve(machine, join);
         eventually("a place among the others", || {
-            let told = fs::read_to_string(&joined).unwrap();
-            (!told.contains("invitation")).then_some(())
+            let output = fs::read_to_string(&joined).unwrap();
+            (!output.contains("invitation")).then_some(())
         });
     }
 
@@ -118,8 +117,8 @@ impl Machines {
 
     fn stop(&self, machine: usize) {
         let mut nodes = self.nodes.lock().unwrap();
-        let place = nodes.iter().position(|(on, _)| *on == machine).expect("it runs");
-        nodes.swap_remove(place);
+        let index = nodes.iter().position(|(on, _)| *on == machine).expect("it runs");
+        nodes.swap_remove(index);
     }
 
     /// Waits until a machine's node is up, though it may belong to no cluster yet.
@@ -182,10 +181,10 @@ fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
     let machines = Machines::new();
     // Keys are made in the home of a sixth machine, and stay there with the authority's.
     machines.run(6, command("Three nodes", "roost keys init"));
-    let office = machines.path(6, "home/keys");
+    let inviter = machines.path(6, "home/keys");
     let first = command("Three nodes", "roost serve --keys");
     for machine in 1..=3 {
-        machines.copy_keys_without_authority(&office, machine);
+        machines.copy_keys_without_authority(&inviter, machine);
         let own = first
             .replace("--node-id 1", &format!("--node-id {machine}"))
             .replace("listen 10.0.0.1:", &format!("listen 10.0.0.{machine}:"));
@@ -207,7 +206,7 @@ fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
     machines.stop(5);
     machines.run(1, command("Remove a node", "roost node remove"));
     machines.run(6, command(section, "roost keys init"));
-    machines.copy_keys_without_authority(&office, 4);
+    machines.copy_keys_without_authority(&inviter, 4);
     machines.serve(4, command(section, "roost serve"));
     machines.await_up(4);
     machines.run(2, command(section, "roost node add"));
@@ -215,17 +214,17 @@ fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
     machines.run(4, "roost health");
 }
 
-/// Sends through machine 1 as long as it is told to; how much was acknowledged.
-fn send_on(machines: &Machines, goes_on: &AtomicBool) -> usize {
+/// Sends through machine 1 while `continues` is set. Returns the number of acknowledged sends.
+fn send_on(machines: &Machines, continues: &AtomicBool) -> usize {
     for number in 0.. {
-        if !goes_on.load(Ordering::Relaxed) {
+        if !continues.load(Ordering::Relaxed) {
             return number;
         }
         let send =
             format!("roost send --as alice --to ben --client-id c{number} 'message {number}'");
         // It repeats for half a minute what has no clear outcome.
         let output = machines.shell(1, &send).output().unwrap();
-        assert!(output.status.success(), "{}", said(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
     }
     unreachable!("numbers have no end")
 }
@@ -239,17 +238,17 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
     machines.serve(1, command("Grow a single node", "roost serve --listen"));
     machines.await_sends(1);
 
-    let goes_on = AtomicBool::new(true);
+    let continues = AtomicBool::new(true);
     let sent = thread::scope(|scope| {
-        let sender = scope.spawn(|| send_on(&machines, &goes_on));
-        let ends = Ends(&goes_on);
+        let sender = scope.spawn(|| send_on(&machines, &continues));
+        let ends = StopGuard(&continues);
         for machine in 2..=5 {
             let join = machines.invite(1, "roost node invite", "");
             machines.join(machine, &join);
             let again = machines.shell(6, &join).output().unwrap();
-            assert!(said(&again).contains("not valid"), "{}", said(&again));
+            assert!(output_text(&again).contains("not valid"), "{}", output_text(&again));
         }
-        // Machine 6 takes the place of machine 3, and two more leave.
+        // Machine 6 replaces machine 3, and two more leave.
         let join = machines.invite(1, "roost node replace", "--retire-keys");
         machines.join(6, &join);
         let remove = command("Remove a node", "roost node remove");
@@ -259,14 +258,14 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
         for (node, was_valid) in [(3, false), (4, true)] {
             let retire = format!("roost node remove {node} --retire-keys");
             let output = machines.shell(2, &retire).output().unwrap();
-            assert!(output.status.success(), "{}", said(&output));
+            assert!(output.status.success(), "{}", output_text(&output));
             let retired = String::from_utf8_lossy(&output.stdout).contains("refused from now on");
             assert_eq!(retired, was_valid, "node {node}");
         }
         for gone in [3, 4, 5] {
             eventually("it knows that it was removed", || {
                 let status = machines.shell(gone, "roost status").output().unwrap();
-                said(&status).contains("it was removed").then_some(())
+                output_text(&status).contains("it was removed").then_some(())
             });
             machines.stop(gone);
         }

@@ -43,7 +43,7 @@ impl Nginx {
         nginx
     }
 
-    /// Opens a WebSocket as a browser does whose page came from here; how the answer begins.
+    /// Opens a WebSocket like a same-origin browser page. Returns the start of the response.
     fn web_page(&self) -> String {
         let mut stream = TcpStream::connect(self.address).unwrap();
         stream.set_read_timeout(Some(DEADLINE)).unwrap();
@@ -67,7 +67,7 @@ fn a_web_page_connects_through_nginx() {
     let nginx = Nginx::start(cluster.address(0), str::to_owned);
     assert_eq!(nginx.web_page(), "HTTP/1.1 101");
 
-    // What the page says of the line for the host is true, and the log says what is to be done.
+    // The manual is right about the `Host` line, and the log names the fix.
     let without_host = |site: &str| site.replace("proxy_set_header Host $http_host;", "");
     let nginx = Nginx::start(cluster.address(0), without_host);
     assert_eq!(nginx.web_page(), "HTTP/1.1 403");
@@ -113,9 +113,9 @@ fn a_resumable_upload_stays_under_a_path_prefix() {
             .replace("http://roost;", &format!("http://roost/v1/; {redirect}"))
     });
     let (client, token) = (reqwest::Client::new(), cluster.token(&["alice"]));
-    let tus = |request: RequestBuilder, wanted| {
+    let tus = |request: RequestBuilder, requested| {
         let request = request.bearer_auth(&token).header("tus-resumable", "1.0.0");
-        files::header(&cluster, request, wanted).unwrap()
+        files::header(&cluster, request, requested).unwrap()
     };
     let endpoint = Url::parse(&format!("http://{}/chat/v1/uploads", nginx.address)).unwrap();
     let location = tus(client.post(endpoint.clone()).header("upload-length", 3), "location");

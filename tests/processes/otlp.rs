@@ -1,4 +1,4 @@
-//! A collector hears from all nodes what they did for a request.
+//! A collector receives every node's spans for a request.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -33,13 +33,13 @@ fn attribute(all: &[KeyValue], key: &str) -> Option<Value> {
 impl Collector {
     fn answering(status: StatusCode) -> Self {
         let spans = Arc::new(Mutex::new(Vec::new()));
-        let heard = Arc::clone(&spans);
+        let received = Arc::clone(&spans);
         let take = move |body: Bytes| async move {
             for of_node in ExportTraceServiceRequest::decode(body).unwrap().resource_spans {
                 let node = attribute(&of_node.resource.unwrap().attributes, "service.instance.id");
                 let Some(Value::StringValue(node)) = node else { panic!("spans of nobody") };
                 let spans = of_node.scope_spans.into_iter().flat_map(|scope| scope.spans);
-                heard.lock().extend(spans.map(|span| (node.clone(), span)));
+                received.lock().extend(spans.map(|span| (node.clone(), span)));
             }
             status
         };
@@ -95,7 +95,7 @@ fn a_send_is_one_trace_across_all_nodes() {
     let cluster = Cluster::start(3, &[&collector.setting()]);
     Sender::new(&cluster, "alice").send(&cluster, "bob", "a secret");
 
-    // A back end's traces, of which it wants the second one.
+    // Two backend traces, of which only the second is sampled.
     let follower = cluster.address((cluster.leader() + 1) % 3);
     for (trace, flags) in [("22", "00"), ("11", "01")] {
         let call = reqwest::Client::new()

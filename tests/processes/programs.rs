@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::harness::{Cluster, roost, said};
+use crate::harness::{Cluster, output_text, roost};
 
 /// Runs a command that must succeed; gives its standard output.
 pub(crate) fn succeeds(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    assert!(output.status.success(), "{command:?}: {}", said(&output));
+    assert!(output.status.success(), "{command:?}: {}", output_text(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 

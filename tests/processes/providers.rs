@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
-use crate::harness::{Cluster, eventually, said, within_deadline};
+use crate::harness::{Cluster, eventually, output_text, within_deadline};
 
 const ISSUER: &str = "https://id.example/ours";
 
@@ -57,8 +57,8 @@ impl Provider {
 fn administer(cluster: &Cluster, token: &str) -> (u16, Value) {
     cluster.run(async {
         let url = format!("http://{}/v1/cluster", cluster.address(0));
-        let answer = reqwest::Client::new().get(url).bearer_auth(token).send().await.unwrap();
-        (answer.status().as_u16(), answer.json::<Value>().await.unwrap()["error"].take())
+        let response = reqwest::Client::new().get(url).bearer_auth(token).send().await.unwrap();
+        (response.status().as_u16(), response.json::<Value>().await.unwrap()["error"].take())
     })
 }
 
@@ -74,8 +74,8 @@ fn without_an_issuer_tokens_do_what_they_did_and_the_operator_is_warned() {
     let cluster = Cluster::start(1, &["--token-jwks", &provider.url]);
     await_status(&cluster, &provider.token("one", "another tenant"), 200);
     let status = cluster.command("status").output().unwrap();
-    assert!(status.status.success(), "{}", said(&status));
-    for text in [cluster.printed(0), said(&status)] {
+    assert!(status.status.success(), "{}", output_text(&status));
+    for text in [cluster.printed(0), output_text(&status)] {
         assert!(
             text.contains("token_issuers") && text.contains("download every message"),
             "{text}"
@@ -106,9 +106,9 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
     assert_eq!(administer(&cluster, &theirs).0, 401);
     let status = cluster.command("status").output().unwrap();
     assert!(
-        status.status.code() == Some(7) && said(&status).contains("returned 503"),
+        status.status.code() == Some(7) && output_text(&status).contains("returned 503"),
         "{}",
-        said(&status)
+        output_text(&status)
     );
 
     let trust = cluster.options(0, "nobody", "none").trust;
@@ -119,10 +119,10 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
             let mut options = ClientOptions::new(nodes, trust.clone(), ours.clone(), device);
             options.transport = transport;
             let (client, items) = Client::start(options).unwrap();
-            let is_told = |link: &Link| {
+            let is_notified = |link: &Link| {
                 matches!(link, Link::Connecting(Some(why)) if why.code() == Some(ErrorCode::NotAvailable))
             };
-            within_deadline("the refusal", client.link().wait_for(is_told)).await.unwrap();
+            within_deadline("the refusal", client.link().wait_for(is_notified)).await.unwrap();
             clients.push((client, items));
         }
         provider.is_down.store(false, Ordering::Relaxed);

@@ -30,10 +30,10 @@ fn lines() -> Vec<&'static str> {
     blocks.flat_map(|block| block.split("```").next().unwrap().lines()).collect()
 }
 
-/// Somebody with a fresh clone, and terminals in it.
+/// Simulates a README reader with a fresh clone.
 struct Reader {
     clone: TempDir,
-    /// What stands for the default port.
+    /// The substitute for the default port.
     port: u16,
     running: Vec<Process>,
 }

@@ -1,4 +1,4 @@
-//! A device that goes away and comes back, to whichever node is there.
+//! A device disconnects and resumes at any available node.
 
 use roost_client::protocol::Push;
 use roost_client::{Calls as _, Pushes};
@@ -43,7 +43,7 @@ fn a_device_gets_what_it_missed_then_what_comes_on_another_node_after_the_leader
         let (bob, mut pushes) = connected(&options).await;
         let mut seq = 0;
         assert_eq!(next_bodies(&mut pushes, &mut seq, 20).await, texts(1..=20));
-        // It has seen all, and acknowledges less: what it may have lost comes again.
+        // It acknowledges less than it received, so the rest is redelivered.
         let acknowledged = seq - 8;
         assert_eq!(bob.ack(acknowledged).await.unwrap().cursor, acknowledged);
         acknowledged

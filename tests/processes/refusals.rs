@@ -1,7 +1,6 @@
-//! What a node refuses, with which code; the connection or the node goes on.
+//! Error codes for invalid requests, which the connection or the node must survive.
 //!
-//! Over every transport for requests. What is below a request, bytes that are no envelope, comes
-//! over sockets of the test's own: our client would not send it.
+//! Requests use every transport. Malformed frames use raw sockets, since the client library would not send them.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -29,7 +28,7 @@ fn message(target: Target, client_id: &str, body: Vec<u8>) -> Operation {
 }
 
 #[test]
-fn refused_requests_get_their_code_and_the_connection_goes_on() {
+fn refused_requests_get_their_code_and_the_connection_continues() {
     let cluster = Cluster::start(1, &[]);
     for (n, transport) in TRANSPORTS.into_iter().enumerate() {
         let options = |user: &str| {
@@ -104,7 +103,7 @@ fn refused_requests_get_their_code_and_the_connection_goes_on() {
 }
 
 #[test]
-fn a_bad_token_and_a_device_that_is_replaced_end_the_connection_for_good() {
+fn a_bad_token_and_a_device_that_is_replaced_end_the_connection_permanently() {
     let cluster = Cluster::start(1, &[]);
     for transport in TRANSPORTS {
         let mut options = cluster.options(0, "alice", "phone");
@@ -117,9 +116,9 @@ fn a_bad_token_and_a_device_that_is_replaced_end_the_connection_for_good() {
                 ClientError::Closed(reason) | ClientError::Lost(reason) => reason.code,
                 _ => None,
             };
-            let told = error.code() == Some(ErrorCode::Unauthorized)
+            let reported = error.code() == Some(ErrorCode::Unauthorized)
                 || closed == Some(CloseCode::Unauthorized);
-            assert!(told && !error.retry(), "{error}");
+            assert!(reported && !error.retry(), "{error}");
 
             let (first, _pushes) = connected(&options).await;
             let (second, _pushes) = connected(&options).await;
@@ -132,7 +131,7 @@ fn a_bad_token_and_a_device_that_is_replaced_end_the_connection_for_good() {
 }
 
 #[test]
-fn frames_that_are_no_envelopes_close_the_connection_and_the_node_goes_on() {
+fn frames_that_are_no_envelopes_close_the_connection_and_the_node_continues() {
     let cluster = Cluster::start(1, &[]);
     let address = cluster.address(0);
     let nonsense: [(&str, u8, Vec<u8>); 4] = [
@@ -142,14 +141,14 @@ fn frames_that_are_no_envelopes_close_the_connection_and_the_node_goes_on() {
         ("roost.v1.msgpack", BINARY, Vec::new()),
     ];
     for (subprotocol, kind, payload) in nonsense {
-        let said = raw_websocket(address, subprotocol, kind, payload.len(), &payload);
-        assert!(contains(&said, b"bad_frame"), "{subprotocol}: {}", shown(&said));
-        assert!(contains(&said, &4003_u16.to_be_bytes()), "{subprotocol}: {}", shown(&said));
+        let output = raw_websocket(address, subprotocol, kind, payload.len(), &payload);
+        assert!(contains(&output, b"bad_frame"), "{subprotocol}: {}", shown(&output));
+        assert!(contains(&output, &4003_u16.to_be_bytes()), "{subprotocol}: {}", shown(&output));
     }
-    // The length alone must do: what it promises never comes.
-    let said = raw_websocket(address, "roost.v1.json", TEXT, limits::MAX_FRAME_BYTES + 1, b"{");
-    assert!(contains(&said, b"frame_too_large"), "{}", shown(&said));
-    assert!(contains(&said, &4003_u16.to_be_bytes()), "{}", shown(&said));
+    // The declared length alone must cause the error: the payload is never sent.
+    let output = raw_websocket(address, "roost.v1.json", TEXT, limits::MAX_FRAME_BYTES + 1, b"{");
+    assert!(contains(&output, b"frame_too_large"), "{}", shown(&output));
+    assert!(contains(&output, &4003_u16.to_be_bytes()), "{}", shown(&output));
 
     let not_connected =
         raw_websocket(address, "roost.v1.json", TEXT, 19, br#"{"id":1,"ping":{}} "#);
@@ -160,7 +159,7 @@ fn frames_that_are_no_envelopes_close_the_connection_and_the_node_goes_on() {
         stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
         stream.write_all(garbage).unwrap();
         stream.shutdown(std::net::Shutdown::Write).unwrap();
-        // Whatever it says to that, it closes.
+        // The node closes the connection, with or without a response.
         let _ = stream.read_to_end(&mut Vec::new());
         let datagrams = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         datagrams.send_to(&garbage[..garbage.len().min(1_200)], address).unwrap();
@@ -175,8 +174,8 @@ fn frames_that_are_no_envelopes_close_the_connection_and_the_node_goes_on() {
 const TEXT: u8 = 0x1;
 const BINARY: u8 = 0x2;
 
-/// Opens a WebSocket by hand, writes one frame that says it is `len` bytes long, and gives all that
-/// the node says until it closes, or until its answer to a request is there.
+/// Opens a raw WebSocket and writes one frame with the declared length `len`. Returns the node's output up to its close
+/// or response.
 fn raw_websocket(
     address: SocketAddr,
     subprotocol: &str,
@@ -198,15 +197,15 @@ fn raw_websocket(
     frame.extend([0; 4]);
     frame.extend(payload);
     stream.write_all(&frame).unwrap();
-    let mut said = Vec::new();
+    let mut output = Vec::new();
     let mut piece = [0; 4_096];
-    while !contains(&said, b"not_connected") {
+    while !contains(&output, b"not_connected") {
         match stream.read(&mut piece) {
             Ok(0) | Err(_) => break,
-            Ok(read) => said.extend(&piece[..read]),
+            Ok(read) => output.extend(&piece[..read]),
         }
     }
-    said
+    output
 }
 
 fn contains(haystack: &[u8], needle: &[u8]) -> bool {

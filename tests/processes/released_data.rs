@@ -1,5 +1,5 @@
-//! What release ffa86b3 stored opens whole, on both engines, although it cut message segments without
-//! counting `data`. `tests/released/record.py` had it write the archives, and says what they hold.
+//! Stores of release ffa86b3 open intact on both engines, although it split message segments without counting `data`.
+//! `tests/released/record.py` recorded the archives and describes their contents.
 
 use std::fs;
 use std::path::Path;
@@ -75,7 +75,7 @@ fn assert_whole(cluster: &Cluster, sent: &[(&str, u64)]) {
     succeeds(&mut cluster.command("check"));
 }
 
-/// Has every node write a checkpoint, and start from it.
+/// Checkpoints and restarts every node.
 pub(crate) fn restart_all(cluster: &mut Cluster) {
     (0..cluster.len()).for_each(|node| cluster.stop(node));
     (0..cluster.len()).for_each(|node| cluster.restart(node));

@@ -10,7 +10,7 @@ use axum::Router;
 use axum::http::{Method, StatusCode, Uri};
 use axum::routing::get;
 use roost_storage::limits::REPORT_KEPT_MS;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -85,7 +85,7 @@ fn remove_expired_reports(response: &mut Value, now_ms: u64) {
 /// Repeats the recorded reads under the newest state machine version, and downloads the files.
 fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
     eventually("the newest version", || {
-        (cluster.status(0)?["rules"] == NEWEST_RULES).then_some(())
+        (cluster.status(0)?["rules"] == NEWEST_VERSION).then_some(())
     });
     let now_ms = UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000;
     let reads: Vec<Value> = serde_json::from_slice(&fs::read(recording).unwrap()).unwrap();

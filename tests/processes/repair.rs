@@ -1,5 +1,4 @@
-//! A node whose store is damaged takes a peer's state, one whose log is damaged a new number, and both go on by
-//! themselves.
+//! Self-repair: a node with a corrupt store installs a peer's state, and one with a corrupt log rejoins under a new ID.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,7 +9,7 @@ use serde_json::Value;
 
 use crate::harness::{Cluster, Sender, eventually};
 
-/// Few entries behind a checkpoint, and the smallest bound there is: the log soon reaches back to no beginning.
+/// Minimal log retention and dirty memory, so that the log's start is soon purged.
 const SETTINGS: [&str; 4] = ["--log-keep-entries", "50", "--dirty-bytes", "16MiB"];
 const BODY_BYTES: usize = 60 * 1024;
 
@@ -57,7 +56,7 @@ fn repair_count(cluster: &Cluster, node: usize) -> usize {
     cluster.printed(node).matches("this node's store has been repaired").count()
 }
 
-/// Has a node read all that it holds, until it finds nothing wrong.
+/// Repeats a node's integrity check until it passes.
 fn await_whole(cluster: &Cluster, node: usize) {
     eventually("the node finds its store whole", || {
         let (status, found) = cluster.ask(node, "GET", "/v1/check", &Value::Null)?;
@@ -99,7 +98,7 @@ fn a_damaged_store_is_replaced_by_a_peers() {
 
 /// After `STOPPING=1`, systemd kills a service that has not ended in time, whatever it says later.
 #[test]
-fn systemd_is_told_of_a_stop_only_when_the_process_ends() {
+fn systemd_is_notified_of_a_stop_only_when_the_process_ends() {
     use std::os::unix::fs::PermissionsExt as _;
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
@@ -120,7 +119,7 @@ fn systemd_is_told_of_a_stop_only_when_the_process_ends() {
     let (socket, program) = (socket.display(), env!("CARGO_BIN_EXE_roost"));
     fs::write(&unit, format!("#!/bin/sh\nNOTIFY_SOCKET={socket} exec {program} \"$@\"\n")).unwrap();
     fs::set_permissions(&unit, fs::Permissions::from_mode(0o755)).unwrap();
-    let heard = || {
+    let received = || {
         let (mut all, mut buffer) = (String::new(), [0; 256]);
         while let Ok(length) = systemd.recv(&mut buffer) {
             all.push_str(&String::from_utf8_lossy(&buffer[..length]));
@@ -131,13 +130,13 @@ fn systemd_is_told_of_a_stop_only_when_the_process_ends() {
     cluster.await_ready(hurt);
     await_whole(&cluster, hurt);
     cluster.await_ready(hurt);
-    let during_repair = heard();
+    let during_repair = received();
     assert!(
         during_repair.contains("recovering") && !during_repair.contains("STOPPING"),
         "{during_repair}"
     );
     cluster.stop(hurt);
-    assert!(heard().contains("STOPPING=1"));
+    assert!(received().contains("STOPPING=1"));
 }
 
 /// Seed 1 of `roost-jepsen run --faults damage` had a node end at each start.
@@ -160,7 +159,7 @@ fn damage_that_is_met_while_the_log_is_replayed_is_repaired() {
     let table = files.iter().find(|file| file.parent().unwrap().ends_with("tables")).unwrap();
     let mut bytes = fs::read(table).unwrap();
     // Not at its ends, which are read when it is opened.
-    (bytes.len() / 4..bytes.len() * 3 / 4).step_by(512).for_each(|place| bytes[place] ^= 1);
+    (bytes.len() / 4..bytes.len() * 3 / 4).step_by(512).for_each(|index| bytes[index] ^= 1);
     fs::write(table, bytes).unwrap();
     cluster.restart(hurt);
     await_words(&cluster, hurt, "found corruption while replaying its log");
@@ -192,8 +191,8 @@ fn a_repair_keeps_the_corrupt_store_and_is_not_repeated_for_the_same_fault() {
     fs::write(engine.join("ENGINE"), "again").unwrap();
     for starts in 1..=2 {
         cluster.restart(2);
-        let said = cluster.await_end(2);
-        assert!(said.contains("names no engine") && said.contains("repairs.toml"), "{said}");
+        let output = cluster.await_end(2);
+        assert!(output.contains("names no engine") && output.contains("repairs.toml"), "{output}");
         assert_eq!(cluster.printed(2).matches("the same fault came back").count(), starts);
         assert_eq!(fs::read_to_string(engine.join("ENGINE")).unwrap(), "again");
     }
@@ -234,7 +233,7 @@ fn repairs_that_another_build_began_on_every_node_hold_up_none() {
     }
 }
 
-/// Kills a node that has noted whom it belongs to; gives the folder of its log.
+/// Kills a node once it has recorded its peers. Returns its log folder.
 fn log_of_killed(cluster: &mut Cluster, node: usize) -> PathBuf {
     let data = cluster.data(node);
     eventually("it knows its peers", || data.join("neighbours.toml").exists().then_some(()));
@@ -257,7 +256,7 @@ pub(crate) fn await_words(cluster: &Cluster, node: usize, words: &str) {
 }
 
 #[test]
-fn a_node_without_a_whole_log_goes_on_under_a_new_number() {
+fn a_node_without_a_whole_log_rejoins_under_a_new_id() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     alice.send(&cluster, "bob", "before");

@@ -11,17 +11,17 @@ use std::time::{Duration, Instant};
 use flate2::read::GzDecoder;
 use roost_launcher::{Signal, signal};
 
-use crate::harness::{Cluster, said};
+use crate::harness::{Cluster, output_text};
 use crate::trace::{self, Shape};
 
 /// The time between two kills.
-const KILL_EVERY: Duration = Duration::from_secs(2);
+const KILL_INTERVAL: Duration = Duration::from_secs(2);
 /// This many kills may hit nodes that are still starting. Later ones wait until all are ready: on a slow machine, a
-/// start with a long log takes more than [`KILL_EVERY`], and the replay would never progress.
+/// start with a long log takes more than [`KILL_INTERVAL`], and the replay would never progress.
 const HASTY_KILLS: usize = 10;
 /// The least time that the made-up trace takes, so that a fast machine has time for the kills too.
-const AT_LEAST: Duration = Duration::from_secs(14);
-/// How long a replay may take, with all that is done to it.
+const MIN_DURATION: Duration = Duration::from_secs(14);
+/// Timeout of a replay, including faults.
 const REPLAY_DEADLINE: Duration = Duration::from_secs(20 * 60);
 /// The environment variable with the folder of the real trace, which is no part of the project.
 const TRACE_FOLDER: &str = "ROOST_TRACE_DIR";
@@ -35,7 +35,7 @@ fn a_made_up_trace_arrives_whole_while_nodes_are_killed() {
     let cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);
     let file = cluster.folder().join("trace.tsv");
     fs::write(&file, text).unwrap();
-    let speed = (trace::MINUTES * 60 / AT_LEAST.as_secs()).to_string();
+    let speed = (trace::MINUTES * 60 / MIN_DURATION.as_secs()).to_string();
     replay_under_kills(cluster, &file, messages, &["--speed", &speed, "--verify-nodes", "all"]);
 }
 
@@ -53,7 +53,7 @@ fn the_real_trace_arrives_whole_while_nodes_are_killed() {
     replay_under_kills(cluster, &file, messages, &[]);
 }
 
-/// Plays the file, kills as it goes, and requires what is promised.
+/// Replays the file while killing nodes, and verifies the result.
 fn replay_under_kills(mut cluster: Cluster, file: &Path, messages: u64, how: &[&str]) {
     let mut command = cluster.command("replay");
     command.arg(file).args(how).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -73,17 +73,17 @@ fn replay_under_kills(mut cluster: Cluster, file: &Path, messages: u64, how: &[&
 
 /// Kills in turn until the replay has ended: each node, the leader, all at once, and again.
 fn kill_until_done(cluster: &mut Cluster, replay: &mut Child) -> Vec<String> {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut kills = Vec::new();
     loop {
-        let next_kill = Instant::now() + KILL_EVERY;
+        let next_kill = Instant::now() + KILL_INTERVAL;
         while Instant::now() < next_kill {
             if replay.try_wait().unwrap().is_some() {
                 return kills;
             }
             thread::sleep(Duration::from_millis(20));
         }
-        if began.elapsed() > REPLAY_DEADLINE {
+        if started.elapsed() > REPLAY_DEADLINE {
             signal(replay.id(), Signal::KILL).unwrap();
             panic!("the replay did not end; killed: {}", kills.join(", "));
         }
@@ -110,7 +110,7 @@ fn kill(cluster: &mut Cluster, number: usize) -> String {
 }
 
 fn check_report(output: &Output, messages: u64) {
-    let shown = said(output);
+    let shown = output_text(output);
     assert!(output.status.success(), "{shown}");
     let report = String::from_utf8_lossy(&output.stdout).replace([',', '_'], "");
     for finding in ["lost 0", "duplicated 0", "out of order 0"] {

@@ -10,17 +10,17 @@ use roost_launcher::command;
 use serde_json::Value;
 
 use crate::harness::{
-    Cluster, Sender, body_of, connected, eventually, roost, said, within_deadline,
+    Cluster, Sender, body_of, connected, eventually, output_text, roost, within_deadline,
 };
 
-/// What a command printed that must succeed.
+/// Runs a command that must succeed, and returns its output.
 fn run(cluster: &Cluster, command: &str) -> String {
     let output = cluster.command(command).output().unwrap();
-    assert!(output.status.success(), "{command}: {}", said(&output));
-    said(&output)
+    assert!(output.status.success(), "{command}: {}", output_text(&output));
+    output_text(&output)
 }
 
-/// Has a new machine join with the invitation that a command prints; gives its place.
+/// Joins a new machine with the invitation that a command prints. Returns its index.
 fn join(cluster: &mut Cluster, invite: &str, flags: &[&str]) -> usize {
     join_program(cluster, None, invite, flags)
 }
@@ -40,7 +40,7 @@ pub(crate) fn join_program(
     command.arg(format!("--listen={}", cluster.address(node)));
     let output = command.arg(format!("--peer-listen={}", cluster.peer_address(node))).output();
     let output = output.unwrap();
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", output_text(&output));
     cluster.restart_program(node, program);
     cluster.await_ready(node);
     eventually("it has joined", || {
@@ -118,7 +118,7 @@ fn a_role_outlasts_repair_and_replacement_and_changes_on_request() {
     let mut cluster = Cluster::start(1, &[]);
     let first = join(&mut cluster, "node invite", &["--replica"]);
     let refused = cluster.command("node demote 1").output().unwrap();
-    assert!(!refused.status.success() && said(&refused).contains("only voting node"));
+    assert!(!refused.status.success() && output_text(&refused).contains("only voting node"));
 
     let second = join(&mut cluster, "node replace 2", &[]);
     cluster.kill(first);
@@ -160,8 +160,8 @@ fn a_replica_that_cannot_follow_turns_its_clients_away_and_delays_no_ca_rotation
     fs::write(cluster.data(replica).join("roost.toml"), "min_free = \"1000000GiB\"\n").unwrap();
     cluster.restart(replica);
     eventually("it says why it is not ready", || {
-        let (status, answer) = cluster.ask(replica, "GET", "/readyz", &Value::Null)?;
-        (status == 503 && answer.to_string().contains("disk is full")).then_some(())
+        let (status, response) = cluster.ask(replica, "GET", "/readyz", &Value::Null)?;
+        (status == 503 && response.to_string().contains("disk is full")).then_some(())
     });
     let refusal = cluster.run(Connection::open(&options)).err().unwrap();
     assert_eq!(refusal.code(), Some(ErrorCode::NotAvailable));

@@ -1,4 +1,4 @@
-//! Nodes at several sites: all that they say to each other crosses one [`NarrowLink`].
+//! Nodes at several sites, with all peer traffic crossing one [`NarrowLink`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -10,11 +10,11 @@ use rand::rngs::StdRng;
 use roost_launcher::NarrowLink;
 use serde_json::Value;
 
-use crate::harness::{Cluster, Ends, Sender, eventually, roost, said};
+use crate::harness::{Cluster, Sender, StopGuard, eventually, output_text, roost};
 
 const BODY_BYTES: usize = 60 * 1024;
 /// How long a transfer may take.
-const TRANSFER: Duration = Duration::from_secs(600);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Three nodes that do not run yet.
 fn sites(link: &NarrowLink, settings: &[&str]) -> Cluster {
@@ -28,10 +28,10 @@ fn put_behind(cluster: &mut Cluster, node: usize, link: &NarrowLink) {
     cluster.reach_at(node, relay);
 }
 
-/// What a command that must succeed prints.
+/// Runs a command that must succeed, and returns its output.
 fn run(command: &mut std::process::Command) -> String {
     let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", said(&output));
+    assert!(output.status.success(), "{}", output_text(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -40,7 +40,7 @@ fn transfer(cluster: &Cluster, what: &str, mut is_done: impl FnMut() -> bool) {
     let messages = || cluster.status(0).unwrap()["counts"]["messages"].as_u64().unwrap();
     let (before, began) = (messages(), Instant::now());
     while !is_done() {
-        assert!(began.elapsed() < TRANSFER, "{what} does not complete");
+        assert!(began.elapsed() < TRANSFER_TIMEOUT, "{what} does not complete");
         thread::sleep(Duration::from_millis(100));
     }
     let stored = messages() - before;
@@ -69,22 +69,22 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
     let narrow = |link: &NarrowLink| link.set(Duration::from_millis(100), 20);
     narrow(&link);
 
-    let (goes_on, runtime) = (AtomicBool::new(true), tokio::runtime::Runtime::new().unwrap());
+    let (continues, runtime) = (AtomicBool::new(true), tokio::runtime::Runtime::new().unwrap());
     let mut carol = Sender::new(&cluster, "carol");
     thread::scope(|scope| {
         scope.spawn(|| {
-            while goes_on.load(Ordering::Relaxed) {
+            while continues.load(Ordering::Relaxed) {
                 runtime.block_on(carol.send_now("bob", "meanwhile"));
             }
         });
-        let _ends = Ends(&goes_on);
+        let _ends = StopGuard(&continues);
         cluster.restart(away);
         transfer(&cluster, "the snapshot", || of(&cluster, away, "applied") >= stored);
 
         // Commands come from a site of their own.
-        let office = NarrowLink::default();
-        narrow(&office);
-        let remote = office.to(cluster.address(leader)).to_string();
+        let inviter = NarrowLink::default();
+        narrow(&inviter);
+        let remote = inviter.to(cluster.address(leader)).to_string();
         let new = join(&mut cluster, &link, leader, &remote);
         transfer(&cluster, "the join", || {
             cluster.status(new).is_some_and(|status| status["nodes"]["4"]["voter"] == true)
@@ -101,7 +101,7 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
     assert_eq!(cluster.await_equal_states()["term"].as_u64(), term, "there was an election");
 }
 
-/// Starts a fourth node behind the link, which asks the leader at `remote` for its place.
+/// Starts a fourth node behind the link, which joins through the leader at `remote`.
 fn join(cluster: &mut Cluster, link: &NarrowLink, leader: usize, remote: &str) -> usize {
     let printed = run(roost()
         .args(["node", "invite", "--data"])
@@ -140,7 +140,7 @@ fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
     for node in 0..3 {
         assert!(eventually("a warning in the log", || named(&cluster.printed(node))) > 400);
     }
-    let status = said(&cluster.command("status").output().unwrap());
+    let status = output_text(&cluster.command("status").output().unwrap());
     assert!(status.contains("knows no leader") && status.contains("round trip to"), "{status}");
     let value = named(&status).unwrap_or_else(|| panic!("{status}"));
 
@@ -168,9 +168,9 @@ fn nodes_that_disagree_say_so_and_a_founder_that_avoids_leading_hands_over() {
     let status = eventually("a warning from each node, and another leader", || {
         let output = cluster.command("status --json").output().unwrap();
         let nodes: Vec<Value> = serde_json::from_slice(&output.stdout).ok()?;
-        let is_told = |node: &Value| node["latency"]["recommended_ms"] == 300;
+        let is_notified = |node: &Value| node["latency"]["recommended_ms"] == 300;
         let is_led = |node: &Value| node["leader"].as_u64() > Some(1);
-        nodes.iter().all(|node| is_told(node) && is_led(node)).then(|| said(&output))
+        nodes.iter().all(|node| is_notified(node) && is_led(node)).then(|| output_text(&output))
     });
     assert!(status.contains("nodes disagree") && status.contains("300ms on node 1"), "{status}");
     let url = format!("http://{}/metrics", cluster.address(1));

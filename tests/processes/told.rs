@@ -14,7 +14,7 @@ fn await_line(cluster: &Cluster, node: usize, text: &str) {
 }
 
 #[test]
-fn the_log_tells_what_changed_in_the_cluster_once() {
+fn each_cluster_change_is_logged_once() {
     let mut cluster = Cluster::start(3, &["--log", "info,openraft=error"]);
     let leader = cluster.leader();
     let others: Vec<_> = (0..3).filter(|node| *node != leader).collect();
@@ -49,10 +49,13 @@ fn variables_that_are_empty_are_not_set_and_unknown_ones_are_named() {
         .envs([("ROOST_NODE_ID", ""), ("ROOST_LOG", ""), ("ROOST_KEYS", " ")])
         .envs([("ROOST_PORT", "tcp://10.0.0.1:7070"), ("ROOST_LISTN", "127.0.0.1:1")]);
     let _node = Process::start_logged(&mut command, &log).unwrap();
-    let said = eventually("the node is ready", || {
-        let said = fs::read_to_string(&log).unwrap();
-        said.contains("is ready: node 1").then_some(said)
+    let output = eventually("the node is ready", || {
+        let output = fs::read_to_string(&log).unwrap();
+        output.contains("is ready: node 1").then_some(output)
     });
-    assert!(said.contains("unknown environment variables: ROOST_LISTN, ROOST_PORT\n"), "{said}");
+    assert!(
+        output.contains("unknown environment variables: ROOST_LISTN, ROOST_PORT\n"),
+        "{output}"
+    );
     assert!(folder.path().join("data/keys/token.key").exists());
 }

@@ -1,4 +1,4 @@
-//! A made-up chat trace, the same for the same size, in the five columns that `roost replay` reads.
+//! A deterministic synthetic chat trace, in the format of `roost replay`.
 
 use std::fmt::Write as _;
 
@@ -17,7 +17,7 @@ pub(crate) struct Shape {
 
 /// The trace's text. Lengths, speakers and events look like chat; nothing is drawn from a clock.
 pub(crate) fn generate(shape: &Shape) -> String {
-    let mut draw = Draw(0x9E37_79B9_7F4A_7C15);
+    let mut draw = Xorshift(0x9E37_79B9_7F4A_7C15);
     let mut text = String::new();
     for day in 1..=shape.days {
         for number in 0..shape.messages_per_day {
@@ -41,7 +41,7 @@ pub(crate) fn messages(text: &str) -> u64 {
     text.lines().filter(|line| line.split('\t').nth(2) == Some("say")).count() as u64
 }
 
-fn words(draw: &mut Draw, number: u64) -> String {
+fn words(draw: &mut Xorshift, number: u64) -> String {
     const WORDS: [&str; 8] =
         ["ok", "how many", "grüße", "🙂", "\"quoted\"", "a\\b", "try it", "..."];
     // Some say the same thing twice: equal bodies are different messages.
@@ -53,10 +53,10 @@ fn words(draw: &mut Draw, number: u64) -> String {
     format!("{number} {}", picked.collect::<Vec<_>>().join(" "))
 }
 
-/// Numbers that look drawn (xorshift).
-struct Draw(u64);
+/// A xorshift random number generator.
+struct Xorshift(u64);
 
-impl Draw {
+impl Xorshift {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;

@@ -1,5 +1,4 @@
-//! A release beside today's build: nodes are upgraded one after the other while people talk, and go back as long
-//! as one of the others is old.
+//! Rolling upgrade from a release under traffic, and rollback while any node is still old.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -8,17 +7,19 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use roost_client::Calls as _;
-use roost_storage::store::NEWEST_RULES;
+use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::files::content;
-use crate::harness::{Cluster, DEADLINE, Ends, Sender, body_of, connected, eventually, said};
+use crate::harness::{
+    Cluster, DEADLINE, Sender, StopGuard, body_of, connected, eventually, output_text,
+};
 use crate::programs::succeeds;
 use crate::released_data::messages;
 use crate::replicas::{await_roles, join_program};
 
-/// How long `upgrade check` is asked again with one node upgraded.
+/// How long `upgrade check` is repeated with one node upgraded.
 const OPERATOR_TAKES: Duration = Duration::from_secs(7);
 
 /// The program of the release.
@@ -37,14 +38,18 @@ fn await_next(cluster: &Cluster) -> String {
     loop {
         let output = check(cluster);
         if output.status.success() {
-            return said(&output);
+            return output_text(&output);
         }
-        assert!(Instant::now() < deadline, "no other node may be stopped: {}", said(&output));
+        assert!(
+            Instant::now() < deadline,
+            "no other node may be stopped: {}",
+            output_text(&output)
+        );
     }
 }
 
-/// Has a node run another build; `sent` counts acknowledged messages.
-fn exchange(cluster: &mut Cluster, node: usize, program: Option<&Path>, sent: &AtomicUsize) {
+/// Restarts a node with another build. `sent` counts acknowledged messages.
+fn restart_with(cluster: &mut Cluster, node: usize, program: Option<&Path>, sent: &AtomicUsize) {
     cluster.stop(node);
     let before = sent.load(Ordering::Relaxed);
     // The second of them began while the node was down.
@@ -57,12 +62,12 @@ fn exchange(cluster: &mut Cluster, node: usize, program: Option<&Path>, sent: &A
 
 fn await_newest_version(cluster: &Cluster) {
     eventually("the newest state machine version is active everywhere", || {
-        let is_active = |node| cluster.status(node).is_some_and(|it| it["rules"] == NEWEST_RULES);
+        let is_active = |node| cluster.status(node).is_some_and(|it| it["rules"] == NEWEST_VERSION);
         (0..cluster.len()).all(is_active).then_some(())
     });
 }
 
-/// All that bob got, as one node has it.
+/// Bob's messages, read from one node.
 async fn bobs_messages(options: &roost_client::ConnectOptions) -> Vec<String> {
     let (bob, _pushes) = connected(options).await;
     let (mut after, mut all) = (0, Vec::new());
@@ -82,28 +87,28 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
     let old = released();
     let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(Some(&old));
     let mut alice = Sender::new(&cluster, "alice");
-    let (goes_on, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
+    let (continues, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
     let runtime = Runtime::new().unwrap();
     let mut times = Vec::new();
     std::thread::scope(|scope| {
         let talk = scope.spawn(|| {
             runtime.block_on(async {
                 let mut times = Vec::new();
-                while goes_on.load(Ordering::Relaxed) {
-                    let began = Instant::now();
+                while continues.load(Ordering::Relaxed) {
+                    let started = Instant::now();
                     alice.send_now("bob", &times.len().to_string()).await;
-                    times.push(began.elapsed());
+                    times.push(started.elapsed());
                     sent.fetch_add(1, Ordering::Relaxed);
                 }
                 times
             })
         });
-        let ends = Ends(&goes_on);
+        let ends = StopGuard(&continues);
         let leader = cluster.leader();
         let followers: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
-        // There, back, and there again.
+        // Upgrade, roll back, and upgrade again.
         for program in [None, Some(old.as_path()), None] {
-            exchange(&mut cluster, followers[0], program, &sent);
+            restart_with(&mut cluster, followers[0], program, &sent);
             await_next(&cluster);
         }
         // An operator takes longer than a node needs to count a silent peer as lost.
@@ -111,10 +116,10 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         while since.elapsed() < OPERATOR_TAKES {
             await_next(&cluster);
         }
-        exchange(&mut cluster, followers[1], None, &sent);
+        restart_with(&mut cluster, followers[1], None, &sent);
         let advice = await_next(&cluster);
         assert!(advice.contains(&format!("Next is node {}", leader + 1)), "{advice}");
-        exchange(&mut cluster, leader, None, &sent);
+        restart_with(&mut cluster, leader, None, &sent);
         await_newest_version(&cluster);
         let advice = await_next(&cluster);
         assert!(advice.contains("can no longer join"), "{advice}");
@@ -224,17 +229,17 @@ fn voters_and_a_replica_are_upgraded_under_uploads() {
     let replica = join_program(&mut cluster, Some(&old), "node invite", &["--replica"]);
     backend.nodes.push(cluster.address(replica));
 
-    let (goes_on, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
+    let (continues, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
     let mut under_uploads = |steps: &mut dyn FnMut()| {
-        goes_on.store(true, Ordering::Relaxed);
+        continues.store(true, Ordering::Relaxed);
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                while goes_on.load(Ordering::Relaxed) {
+                while continues.load(Ordering::Relaxed) {
                     backend.send_file(&group, sent.load(Ordering::Relaxed));
                     sent.fetch_add(1, Ordering::Relaxed);
                 }
             });
-            let _ends = Ends(&goes_on);
+            let _ends = StopGuard(&continues);
             steps();
         });
     };
@@ -244,13 +249,13 @@ fn voters_and_a_replica_are_upgraded_under_uploads() {
     let steps = [(replica, None), (one, None), (replica, back), (replica, None), (other, None)];
     under_uploads(&mut || {
         for (node, program) in steps {
-            exchange(&mut cluster, node, program, &sent);
+            restart_with(&mut cluster, node, program, &sent);
             await_next(&cluster);
         }
     });
     cluster.await_equal_states();
     under_uploads(&mut || {
-        exchange(&mut cluster, leader, None, &sent);
+        restart_with(&mut cluster, leader, None, &sent);
         await_newest_version(&cluster);
     });
 

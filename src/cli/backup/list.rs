@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use roost_backups::{NO_CLUSTER, Place, Span};
+use roost_backups::{Location, NO_CLUSTER, Span};
 use roost_tools::output::{aligned, note, pretty_json, say, time};
 use roost_tools::target::Target;
 
@@ -35,11 +35,11 @@ impl List {
                 scheduled.with_context(|| format!("no backups are scheduled; {hint}"))?
             }
         };
-        let place = Place::parse(&address)?;
-        if place.folder().is_some_and(|folder| !folder.is_dir()) {
+        let location = Location::parse(&address)?;
+        if location.folder().is_some_and(|folder| !folder.is_dir()) {
             bail!("there is no directory {address} on this machine");
         }
-        let catalog = place.catalog().await?;
+        let catalog = location.catalog().await?;
         let spans = catalog.spans();
         match (self.json, spans.is_empty()) {
             (true, _) => pretty_json(&spans)?,

@@ -13,7 +13,7 @@ use roost_api::backups::{
 };
 use roost_api::file_store::{FILE_STORE_PATH, FileStore};
 use roost_backups::{
-    Completion, Fetched, Key, Name, NewBackup, Origin, Place, Scratch, Source, Stop, Unsaved,
+    Completion, Fetched, Key, Location, Name, NewBackup, Origin, Scratch, Source, Stop, Unsaved,
     Writer, check_backup, check_distinct, check_part, is_cluster_id, name_files, name_of_keys,
     seal_keys, while_holding,
 };
@@ -32,7 +32,7 @@ use tokio::time::Instant;
 use super::{Backup, ask, ask_schedule, interruption};
 use crate::cli::restore::chosen::fetch;
 
-/// Words that are never taken for a folder, wherever they stand.
+/// Subcommand names, which are never parsed as a folder.
 const COMMANDS: [&str; 4] = ["list", "verify", "schedule", "help"];
 const HOLD_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -40,7 +40,7 @@ const HOLD_TIMEOUT: Duration = Duration::from_secs(10);
 struct Run<'a> {
     args: &'a Backup,
     api: Api,
-    place: Place,
+    location: Location,
     cluster: Option<String>,
     /// The file that a log part would continue.
     last: Option<Name>,
@@ -94,9 +94,9 @@ impl Backup {
     }
 
     async fn prepare(&self, to: &str) -> anyhow::Result<Run<'_>> {
-        let (mut place, folders) = (Place::parse(to)?, &self.target.folders);
+        let (mut location, folders) = (Location::parse(to)?, &self.target.folders);
         if let Ok(data) = folders.data() {
-            place = place.beside_node(
+            location = location.beside_node(
                 &data,
                 DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure(),
             );
@@ -108,7 +108,7 @@ impl Backup {
         };
         check_distinct(to, &files.to)?;
         // Also finds an unusable bucket before the backup is taken.
-        let catalog = place.catalog().await?;
+        let catalog = location.catalog().await?;
         let last =
             cluster.as_ref().filter(|_| self.since_last).and_then(|id| catalog.newest(id)?.last());
         let are_encrypted = files.encrypt && (files.bucket_files > 0 || files.to != "disk");
@@ -117,7 +117,7 @@ impl Backup {
         } else if last.is_some_and(|last| last.is_sealed) {
             // An encrypted chain stays encrypted.
             Some(Key::read(&folders.backup_key()?)?)
-        } else if are_encrypted && place.folder().is_none() {
+        } else if are_encrypted && location.folder().is_none() {
             bail!(
                 "the files in the bucket are encrypted, and this backup would store their key in plaintext; add --encrypt"
             );
@@ -126,12 +126,12 @@ impl Backup {
         };
         let last = last.filter(|last| last.is_sealed == key.is_some()).cloned();
         let scratch =
-            Scratch::new(&place.folder().map_or_else(std::env::temp_dir, Path::to_owned))?;
+            Scratch::new(&location.folder().map_or_else(std::env::temp_dir, Path::to_owned))?;
         Ok(Run {
             args: self,
-            files_key: Key::for_files(key.as_ref(), &place, are_encrypted)?,
+            files_key: Key::for_files(key.as_ref(), &location, are_encrypted)?,
             api: self.target.api()?,
-            place,
+            location,
             cluster,
             last,
             key,
@@ -147,12 +147,12 @@ impl Run<'_> {
             Some(name) => {
                 let draft = self.scratch.file("draft");
                 let bytes = draft.metadata()?.len();
-                self.place.put(&draft, &name.text, &mut stop).await?;
+                self.location.put(&draft, &name.text, &mut stop).await?;
                 (name, bytes)
             }
             None => self.save_state(stop.as_mut()).await?,
         };
-        say!("{} ({} bytes)", self.place.address(&name.text), number(bytes));
+        say!("{} ({} bytes)", self.location.address(&name.text), number(bytes));
         unless(stop, self.copy_files(&name)).await
     }
 
@@ -165,10 +165,10 @@ impl Run<'_> {
         if let Some(key) = self.key.as_ref().filter(|_| self.args.with_keys) {
             let sealed = self.scratch.file("keys");
             seal_keys(&self.args.target.folders.keys_folder()?, key, &sealed)?;
-            self.place.put(&sealed, &name_of_keys(&name.text), &mut stop).await?;
+            self.location.put(&sealed, &name_of_keys(&name.text), &mut stop).await?;
         }
         let saved = Box::pin(backup.save(
-            &self.place,
+            &self.location,
             &name,
             [self.key.as_ref(), self.files_key.as_ref()],
             &self.scratch,
@@ -186,7 +186,7 @@ impl Run<'_> {
             mark,
             start,
         });
-        Ok(self.place.catalog().await?.next_name(unix_ms(), origin, self.key.is_some()))
+        Ok(self.location.catalog().await?.next_name(unix_ms(), origin, self.key.is_some()))
     }
 
     /// Writes the log since the last file, if that is wanted and the cluster can continue it.
@@ -194,7 +194,8 @@ impl Run<'_> {
         let Some(last) = &self.last else { return Ok(None) };
         let (key, mut download) = (|| self.args.target.folders.backup_key(), None);
         let file =
-            fetch(&self.place, &last.text, &key, &mut download, &self.scratch.file("last")).await?;
+            fetch(&self.location, &last.text, &key, &mut download, &self.scratch.file("last"))
+                .await?;
         let since = lineage(file, last.is_part)
             .await
             .inspect_err(|why| note!("{why:#}; writing a full backup instead"));
@@ -222,17 +223,22 @@ impl Run<'_> {
         };
         let name = self.name(&part, Some(last.end())).await?;
         Unsaved { file, name: &name, key: self.files_key.as_ref(), scratch: &self.scratch }
-            .announce_files(&self.place)
+            .announce_files(&self.location)
             .await?;
         Ok(Some(name))
     }
 
     /// Completes the new backup, and those whose run was interrupted.
     async fn copy_files(&self, new: &Name) -> anyhow::Result<()> {
-        let (api, place, scratch) = (&self.api, &self.place, &self.scratch);
+        let (api, location, scratch) = (&self.api, &self.location, &self.scratch);
         let fetch = &|name, part, after| fetch_part(api, name, part, after).boxed();
-        let completion =
-            Completion { place, key: self.key.as_ref(), scratch, fetch, rereads: self.args.repair };
+        let completion = Completion {
+            place: location,
+            key: self.key.as_ref(),
+            scratch,
+            fetch,
+            rereads: self.args.repair,
+        };
         for (name, gaps) in completion.run(&|it| it.cluster() == new.cluster()).await? {
             let why = format!(
                 "{} lacks files that were deleted before they were copied: {}",
@@ -272,7 +278,7 @@ async fn fetch_part(
 
 /// Reads a file to its end, and gives its lineage if it names one.
 async fn lineage(file: Source, is_part: bool) -> anyhow::Result<Option<Lineage>> {
-    host::apart(move || match is_part {
+    host::run_blocking(move || match is_part {
         true => check_part(&file).map(|(_, lineage)| lineage),
         false => check_backup(&file).map(Some),
     })

@@ -103,7 +103,7 @@ fn totals() -> String {
 fn attachments() -> String {
     let size = format!("The setting `max_file_size`, up to {}", bytes(config::MAX_UPLOAD_BYTES as usize));
     let quota = format!("The setting `file_quota`. Each file counts {} more than its length", bytes(store::FILE_OVERHEAD_BYTES as usize));
-    let pace = format!("{} in {} s", bytes(service::MIN_TRANSFER_BYTES), service::TRANSFER_PATIENCE.as_secs());
+    let pace = format!("{} in {} s", bytes(service::MIN_TRANSFER_BYTES), service::TRANSFER_TIMEOUT.as_secs());
     section("Attachments", &[
         ("Uploaded file", bytes(config::DEFAULT_FILE_BYTES as usize), &size),
         ("All files of one user", bytes(config::DEFAULT_FILE_QUOTA_BYTES as usize), &quota),

@@ -1,10 +1,10 @@
-//! The files that an address stands for, and restoring them: for `roost restore` and `roost backup verify` alike.
+//! Resolves an address to backup files and restores them, for `roost restore` and `roost backup verify`.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use roost_backups::{
-    Chain, Key, NO_CLUSTER, Name, Place, SavedFiles, Scratch, Source, is_cluster_id, up_to,
+    Chain, Key, Location, NO_CLUSTER, Name, SavedFiles, Scratch, Source, is_cluster_id, up_to,
 };
 use roost_cluster::host;
 use roost_config::Settings;
@@ -18,7 +18,7 @@ pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;
 /// A full backup, and the log parts to apply to it.
 #[derive(Debug)]
 pub(in crate::cli) struct Chosen {
-    pub(in crate::cli) place: Place,
+    pub(in crate::cli) location: Location,
     pub(in crate::cli) backup: String,
     /// The oldest first.
     pub(in crate::cli) log: Vec<String>,
@@ -42,7 +42,7 @@ impl Fetched {
     ) -> anyhow::Result<T> {
         // The downloads stay here, so that a signal removes them.
         let (Self { saved, files, key, near, _downloads }, runtime) = (self, Handle::current());
-        host::apart(move || {
+        host::run_blocking(move || {
             let restored = restore(&saved, &|parts| {
                 let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
                 runtime.block_on(futures_util::future::try_join_all(reads))
@@ -64,9 +64,14 @@ pub(in crate::cli) fn cluster(text: &str) -> Result<String, String> {
 
 impl Chosen {
     /// All of a chain.
-    pub(in crate::cli) fn of(place: &Place, chain: &Chain<'_>) -> Self {
+    pub(in crate::cli) fn of(location: &Location, chain: &Chain<'_>) -> Self {
         let log = chain.parts.iter().map(|part| part.text.clone()).collect();
-        Self { place: place.clone(), backup: chain.full.text.clone(), log, until_ms: u64::MAX }
+        Self {
+            location: location.clone(),
+            backup: chain.full.text.clone(),
+            log,
+            until_ms: u64::MAX,
+        }
     }
 
     /// A folder stands for its newest chain, a log part for its chain up to there, and a full backup for itself. With
@@ -88,21 +93,21 @@ impl Chosen {
             false => !Path::new(address).is_dir(),
         };
         if !is_file {
-            let place = Place::parse(address)?;
-            let catalog = place.catalog().await?;
+            let location = Location::parse(address)?;
+            let catalog = location.catalog().await?;
             let chain = catalog.choose(cluster, limit_ms).with_context(failed)?;
             until_ms.map_or(Ok(()), |ms| catalog.check_reach(&chain, ms)).with_context(failed)?;
-            return Ok(Self { until_ms: limit_ms, ..Self::of(&place, &chain) });
+            return Ok(Self { until_ms: limit_ms, ..Self::of(&location, &chain) });
         }
-        let (place, file) = Place::of_file(address)?;
+        let (location, file) = Location::of_file(address)?;
         let Some(name) = Name::parse(&file).filter(|name| name.is_part || until_ms.is_some())
         else {
             if until_ms.is_some() {
                 bail!("--until needs the backup's original name, to find the log after it");
             }
-            return Ok(Self { place, backup: file, log: Vec::new(), until_ms: limit_ms });
+            return Ok(Self { location, backup: file, log: Vec::new(), until_ms: limit_ms });
         };
-        let catalog = place.catalog().await?;
+        let catalog = location.catalog().await?;
         let chain = if name.is_part {
             let mut chains = catalog.fulls().rev().map(|full| catalog.chain(full));
             let found = chains.find_map(|mut chain| {
@@ -118,7 +123,7 @@ impl Chosen {
             catalog.chain(&name)
         };
         until_ms.map_or(Ok(()), |ms| catalog.check_reach(&chain, ms)).with_context(failed)?;
-        Ok(Self { until_ms: limit_ms, ..Self::of(&place, &up_to(chain, limit_ms)) })
+        Ok(Self { until_ms: limit_ms, ..Self::of(&location, &up_to(chain, limit_ms)) })
     }
 
     /// The time up to which it has all changes, if the names tell.
@@ -134,14 +139,14 @@ impl Chosen {
         near: &Path,
     ) -> anyhow::Result<Fetched> {
         let mut downloads = None;
-        let file = fetch(&self.place, &self.backup, key, &mut downloads, near).await?;
+        let file = fetch(&self.location, &self.backup, key, &mut downloads, near).await?;
         let mut log = Vec::new();
         for part in &self.log {
-            log.push(fetch(&self.place, part, key, &mut downloads, near).await?);
+            log.push(fetch(&self.location, part, key, &mut downloads, near).await?);
         }
         let saved = Saved { file, log, until_ms: self.until_ms };
         let names: Vec<&str> = self.log.iter().chain([&self.backup]).map(String::as_str).collect();
-        let files = SavedFiles::beside(&self.place, &names, near).await?;
+        let files = SavedFiles::beside(&self.location, &names, near).await?;
         let key = files.is_sealed().then(|| Key::read(&key()?)).transpose()?;
         Ok(Fetched { saved, files, key, near: near.to_owned(), _downloads: downloads })
     }
@@ -161,9 +166,9 @@ impl Chosen {
     }
 }
 
-/// Makes one file of a place readable, as [`Place::fetch`] does.
+/// Makes one file of a location readable, as [`Location::fetch`] does.
 pub(in crate::cli) async fn fetch(
-    place: &Place,
+    location: &Location,
     name: &str,
     key: KeyFile<'_>,
     downloads: &mut Option<Scratch>,
@@ -172,6 +177,6 @@ pub(in crate::cli) async fn fetch(
     // A missing key is reported before a long download.
     let early = Name::parse(name).filter(|name| name.is_sealed).map(|_| Key::read(&key()?));
     let early = early.transpose()?;
-    let file = place.fetch(name, downloads, near).await?;
-    Source::new(&place.address(name), &file, || early.map_or_else(|| Key::read(&key()?), Ok))
+    let file = location.fetch(name, downloads, near).await?;
+    Source::new(&location.address(name), &file, || early.map_or_else(|| Key::read(&key()?), Ok))
 }

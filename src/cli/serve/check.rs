@@ -75,16 +75,16 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
 
 /// Refuses a `max_connections` for which the process cannot open enough files.
 pub(super) fn connection_limit(config: &NodeConfig) -> Result<(), Failure> {
-    let Some(wanted) = config.max_connections else { return Ok(()) };
+    let Some(requested) = config.max_connections else { return Ok(()) };
     let files = open_files::raise_limit();
     let possible = roost_edge::EdgeOptions::from(config).max_websockets;
-    if possible >= wanted {
+    if possible >= requested {
         return Ok(());
     }
     let message = format!(
-        "max-connections: the open file limit of {files} allows {possible}; for {wanted}, raise it to {} \
+        "max-connections: the open file limit of {files} allows {possible}; for {requested}, raise it to {} \
          (LimitNOFILE= or ulimit -n)",
-        wanted + open_files::MOST_RESERVED
+        requested + open_files::MOST_RESERVED
     );
     Err(Failure::new(Cause::Settings, message))
 }

@@ -108,8 +108,8 @@ pub(crate) fn fill(node: &Node, messages: usize, prefix: &str) {
     for n in 0..messages {
         let (body, id) = (format!("{prefix}{}{}", &block[n..], &block[..n]), rand::random::<u64>());
         let send = json!({ "send": { "to": "bob", "client_id": id.to_string(), "body": body } });
-        let answer = http(node, "POST /v1/users/alice/requests", &token, &send.to_string());
-        assert!(answer.contains(" 200 "), "{answer}");
+        let response = http(node, "POST /v1/users/alice/requests", &token, &send.to_string());
+        assert!(response.contains(" 200 "), "{response}");
     }
 }
 
@@ -128,8 +128,8 @@ fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
         ("partNumber=2", Fault::Hang),
         ("?uploadId", Fault::LoseAnswer),
     ]);
-    let said = server.stdout(here, &["backup", "s3://chat/p"]);
-    assert!(said.starts_with("s3://chat/p/roost-"), "{said}");
+    let output = server.stdout(here, &["backup", "s3://chat/p"]);
+    assert!(output.starts_with("s3://chat/p/roost-"), "{output}");
     assert_eq!(server.unfinished_uploads(), 0);
 
     // Only a download that resumes gets past all of these.
@@ -164,9 +164,9 @@ fn a_schedule_sees_only_its_own_prefix_and_wrong_settings_are_named() {
     let (server, folder) = (Server::start(), TempDir::new().unwrap());
     let node = Node::start_by(server.roost(folder.path()), folder, &[]);
     let here = node.folder.path();
-    let count = |place| server.stdout(here, &["backup", "list", place]).lines().count() - 1;
-    for place in ["p", "p", "p/staging", "p/staging", "p2"] {
-        server.stdout(here, &["backup", &format!("s3://chat/{place}")]);
+    let count = |location| server.stdout(here, &["backup", "list", location]).lines().count() - 1;
+    for location in ["p", "p", "p/staging", "p/staging", "p2"] {
+        server.stdout(here, &["backup", &format!("s3://chat/{location}")]);
     }
     next_file(&node, "last: ", &["to=s3://chat/p", "keep=2", "log=1h", "encrypt=yes"]);
     next_file(&node, "last log: ", &["log=2h"]);

@@ -1,4 +1,4 @@
-//! A slow relay in front of an S3 server, which breaks what it is told to.
+//! A slow, fault-injecting proxy for an S3 server.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -11,7 +11,7 @@ const STEP: (usize, Duration) = (32 * 1024, Duration::from_millis(10));
 /// A connection is broken after this many bytes in one direction.
 const BREAK_AFTER: usize = 2_000_000;
 
-/// What happens to a request.
+/// A fault injected into a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// The connection is closed in the middle of the transfer.

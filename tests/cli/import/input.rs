@@ -1,4 +1,4 @@
-//! Input as people have it: other spellings read the same, and mistakes are refused by line and field.
+//! Import input: variant formats are accepted, and errors name the line and field.
 
 use std::fs::File;
 
@@ -89,16 +89,17 @@ fn every_problem_is_reported_and_nothing_is_imported() {
         (r#"{"message":{"conv"#.into(), "invalid JSON"),
     ];
     let input = cases.iter().fold(HISTORY.to_owned(), |text, (line, _)| text + line + "\n");
-    let said = import(&node, &input, &[]).unwrap_err();
+    let output = import(&node, &input, &[]).unwrap_err();
     for (number, (_, cause)) in (HISTORY.lines().count() + 1..).zip(&cases) {
         has(
-            said.lines()
+            output
+                .lines()
                 .find(|line| line.starts_with(&format!("line {number}: ")))
                 .unwrap_or_default(),
             cause,
         );
     }
-    has(&said, &format!("found {} problems", cases.len()));
+    has(&output, &format!("found {} problems", cases.len()));
     has(&import(&node, "[\n{}\n]", &[]).unwrap_err(), "line 1: this is a JSON array");
     has(
         &import(&node, HISTORY.replace("cy joined", "base64:type252:aGk="), &["--check"]).unwrap(),

@@ -27,13 +27,13 @@ fn start(settings: &[&str]) -> Node {
 fn import(node: &Node, input: impl AsRef<[u8]>, flags: &[&str]) -> Result<String, String> {
     fs::write(node.folder.path().join("in.jsonl"), input).unwrap();
     let output = node.run(&[&["import", "in.jsonl"], flags].concat());
-    let said = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
-    if output.status.success() { Ok(said) } else { Err(said) }
+    let text = String::from_utf8([output.stderr, output.stdout].concat()).unwrap();
+    if output.status.success() { Ok(text) } else { Err(text) }
 }
 
 #[track_caller]
-fn has(said: &str, part: &str) {
-    assert!(said.contains(part), "{part:?} is not in:\n{said}");
+fn has(output: &str, part: &str) {
+    assert!(output.contains(part), "{part:?} is not in:\n{output}");
 }
 
 /// An operation in a user's name.
@@ -103,7 +103,7 @@ fn history_keeps_its_times_and_positions_and_a_repeat_changes_nothing() {
     has(&import(&node, HISTORY, &[]).unwrap(), "2 conversations were there already");
     assert_eq!(node.lines(&["export"]), before);
     fs::write(node.folder.path().join("a/cat.png"), "woof").unwrap();
-    let said = import(&node, HISTORY.replace("noodles", "rice"), &["--verify"]).unwrap_err();
+    let output = import(&node, HISTORY.replace("noodles", "rice"), &["--verify"]).unwrap_err();
     for part in [
         "1: `name`",
         "2: `blocked`",
@@ -112,7 +112,7 @@ fn history_keeps_its_times_and_positions_and_a_repeat_changes_nothing() {
         "8: `files`",
         "12: this member is",
     ] {
-        has(&said, part);
+        has(&output, part);
     }
 }
 
@@ -218,8 +218,8 @@ fn quotas_disk_space_and_retention_are_checked_beforehand() {
     let node = start(&["--file-quota", "1MiB", "--max-file-size", "1GiB", "--max-disk", "1GiB"]);
     let cat = fs::File::create(node.folder.path().join("a/cat.png")).unwrap();
     cat.set_len(1 << 29).unwrap();
-    let said = import(&node, HISTORY, &["--skip-invalid"]).unwrap_err();
-    has(&said, "raise the setting file_quota");
+    let output = import(&node, HISTORY, &["--skip-invalid"]).unwrap_err();
+    has(&output, "raise the setting file_quota");
     crate::process::eventually("the node has measured its disk", || {
         import(&node, HISTORY, &["--check"]).unwrap_err().contains("lacks the disk space")
     });
@@ -254,7 +254,7 @@ fn a_partial_dump_does_not_replace_what_is_held() {
     let first = |lines| String::from_iter(HISTORY.split_inclusive('\n').take(lines));
     has(&import(&node, first(6), &["--reload"]).unwrap_err(), "--allow-loss");
     import(&node, HISTORY, &["--hold", "--verify"]).unwrap();
-    let said = import(&node, first(7), &["--reload"]).unwrap_err();
-    has(&said, "to reload: 7, with 2 messages in place of 4");
-    has(&said, "still unfinished");
+    let output = import(&node, first(7), &["--reload"]).unwrap_err();
+    has(&output, "to reload: 7, with 2 messages in place of 4");
+    has(&output, "still unfinished");
 }

@@ -10,7 +10,7 @@ use super::{column, has, history, list, start};
 
 fn export() -> Value {
     let (root, created) = ("1600000000.000100", 1_599_000_000);
-    let said =
+    let output =
         |user: &str, ts: &str| json!([{ "type": "message", "user": user, "ts": ts, "text": "hi" }]);
     let broadcast = json!({ "subtype": "thread_broadcast", "user": "U2", "ts": "1600000000.000200", "thread_ts": root, "text": "yes" });
     json!({
@@ -34,10 +34,10 @@ fn export() -> Value {
             { "subtype": "channel_leave", "user": "U3", "ts": "1600090002.000000", "text": "<@U3> has left" },
         ],
         // As macOS zips it.
-        "secre\u{300}te/2020-09-13.json": said("U1", "1600000001.000000"),
+        "secre\u{300}te/2020-09-13.json": output("U1", "1600000001.000000"),
         "__MACOSX/secre\u{300}te/._2020-09-13.json": "attributes",
-        "mpdm-ann--bob--cy-1/2020-09-13.json": said("U3", "1600000002.000000"),
-        "D1/2020-09-13.json": said("U2", "1600000003.000000"),
+        "mpdm-ann--bob--cy-1/2020-09-13.json": output("U3", "1600000002.000000"),
+        "D1/2020-09-13.json": output("U2", "1600000003.000000"),
     })
 }
 
@@ -52,11 +52,11 @@ fn every_entry_is_imported_or_accounted_for() {
     zip.finish().unwrap();
     has(&node.failure(&["import", "slack.zip"]), "roost import slack");
     has(&node.failure(&["import", "slack", "a"]), "is a directory");
-    let said = node.lines(&["import", "slack", "slack.zip"]).join("\n");
+    let output = node.lines(&["import", "slack", "slack.zip"]).join("\n");
     for part in
         ["entries: 10", "are messages: 7", "system messages: 1", "deletion: 1", "repetitions: 1"]
     {
-        has(&said, part);
+        has(&output, part);
     }
     let printed = node.lines(&["import", "slack", "slack.zip", "--print"]).join("\n");
     super::import(&node, printed, &["--verify"]).unwrap();

@@ -1,4 +1,4 @@
-//! An ACME server on loopback that validates nothing, counts what it is asked, and misbehaves on request.
+//! A mock ACME server that validates nothing, counts requests and injects faults.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use rcgen::{
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-/// What it does wrong.
+/// A fault that the mock CA injects.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Fault {
     #[default]

@@ -5,7 +5,8 @@ use roost_protocol::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_PROFILES};
 use serde_json::{Value, json};
 
 use super::{
-    about, cluster, delete_user, each, group, history, node, refusal, refused, say, unique, with,
+    cluster, delete_user, each, group, history, message_fields, node, refusal, refused, say,
+    unique, with,
 };
 use crate::bots::ask;
 use crate::support::{TestNode, eventually};
@@ -17,11 +18,11 @@ async fn a_key_names_one_conversation_at_every_node_until_that_is_deleted() {
         "kind": "group", "key": "订单/17", "name": "Order 17", "owner": "shop", "members": ["ann"],
         "data": { "order": "17" }, "terms": { "add": "admins" },
     });
-    let create = async |place: usize, fields: Value| {
-        let node = cluster.node(place % 3);
-        node.http("POST", "/v1/conversations", Some(&node.back_end()), Some(fields)).await
+    let create = async |index: usize, fields: Value| {
+        let node = cluster.node(index % 3);
+        node.http("POST", "/v1/conversations", Some(&node.backend_token()), Some(fields)).await
     };
-    let mut answers = join_all((0..6).map(|place| create(place, order.clone()))).await;
+    let mut answers = join_all((0..6).map(|index| create(index, order.clone()))).await;
     answers
         .push(create(0, with(order.clone(), json!({ "name": "Other", "members": ["eve"] }))).await);
     let id = answers[0].1["conversation"].as_str().unwrap().to_owned();
@@ -29,8 +30,8 @@ async fn a_key_names_one_conversation_at_every_node_until_that_is_deleted() {
     assert_eq!(answers.iter().filter(|(status, _)| *status == 201).count(), 1, "{answers:?}");
 
     let find = "/v1/conversations?key=%E8%AE%A2%E5%8D%95%2F17";
-    for place in 0..3 {
-        let found = cluster.node(place).administer("GET", find, None).await;
+    for index in 0..3 {
+        let found = cluster.node(index).administer("GET", find, None).await;
         let shown = ["id", "name", "data", "member_count"].map(|it| &found["conversations"][0][it]);
         assert_eq!(json!(shown), json!([id, "Order 17", { "order": "17" }, 2]));
     }
@@ -83,11 +84,11 @@ async fn a_system_message_needs_no_member_and_is_unread_only_if_it_notifies() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn data_is_replaced_by_the_sender_or_a_back_end_without_marking_an_edit() {
+async fn data_is_replaced_by_the_sender_or_a_backend_without_marking_an_edit() {
     let node = node().await;
     let id = group(&node, &["ann", "bob"], json!({})).await;
     let seq = say(&node, "ann", &id, json!({ "data": { "offer": "open", "price": "5" } })).await;
-    let edit = |data| about(&id, seq, json!({ "client_id": unique(), "data": data }));
+    let edit = |data| message_fields(&id, seq, json!({ "client_id": unique(), "data": data }));
     let shown = async || history(&node, "bob", &id, json!({})).await.remove(0);
 
     ask(&node, "ann", "edit", edit(json!({ "offer": "accepted" }))).await;
@@ -106,7 +107,7 @@ async fn data_is_replaced_by_the_sender_or_a_back_end_without_marking_an_edit() 
     let queue = node.administer("GET", "/v1/users/bob/queue", None).await;
     assert_eq!(each(&queue["items"], "kind"), json!(["member", "message", "edit", "edit"]));
 
-    let nothing = about(&id, seq, json!({ "client_id": "nothing" }));
+    let nothing = message_fields(&id, seq, json!({ "client_id": "nothing" }));
     assert_eq!(refused(&node, "ann", "edit", nothing).await, "bad_request");
     assert_eq!(refusal(&node, "PATCH", &path, Some(json!({}))).await, "bad_request");
     node.administer("DELETE", &path, None).await;
@@ -152,7 +153,7 @@ async fn a_follower_finds_names_in_any_case_and_spelling_while_search_is_off() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lists_follow_new_names_and_deletions_and_are_for_back_ends_only() {
+async fn lists_follow_new_names_and_deletions_and_are_for_backends_only() {
     let node = node().await;
     let names = [("u1", "anna"), ("u2", "Andy"), ("u3", "ANNA"), ("u30", "安娜"), ("v1", "Bob")];
     for (user, name) in names {

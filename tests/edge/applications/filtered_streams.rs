@@ -1,4 +1,4 @@
-//! Streamed replies under a filter: what members saw has passed it, and is what moderators get.
+//! Filtered streaming replies: members see only approved text, and moderators get that same text.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::stops::{edit, newest, stop};
 use super::streaming::{begin, piece};
-use super::{about, cluster, group, history, message, node, say, unique};
+use super::{cluster, group, history, message, message_fields, node, say, unique};
 use crate::bots::ask;
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, TestNode, code, eventually};
@@ -36,7 +36,7 @@ fn text(value: &Value) -> String {
 async fn set_filter(node: &TestNode) -> Passed {
     let (passed, pair) = (Passed::default(), Arc::new(Barrier::new(2)));
     let record = Arc::clone(&passed);
-    let judge = move |Json(asked): Json<Value>| async move {
+    let filter = move |Json(asked): Json<Value>| async move {
         let (body, is_streaming) = (text(&asked["body"]), asked["streaming"] == true);
         if let Ok(status) = body.parse::<StatusCode>() {
             return Err(status);
@@ -52,7 +52,7 @@ async fn set_filter(node: &TestNode) -> Passed {
         record.lock().insert((text(&asked["conversation"]), clean.clone(), is_streaming));
         Ok(Json(if clean == body { json!({}) } else { json!({ "body": clean }) }))
     };
-    serve_filter(node, Router::new().route("/", post(judge))).await;
+    serve_filter(node, Router::new().route("/", post(filter))).await;
     passed
 }
 
@@ -98,19 +98,22 @@ async fn two_connections_form_no_text_that_the_filter_has_not_seen() {
     let id = group(node, &["ann", "bot"], json!({})).await;
     set_filter(node).await;
     let mut first = node.client("bot", "first").await;
-    for place in [near, far, leader] {
-        let mut second = cluster.node(place).client("bot", &unique()).await;
+    for index in [near, far, leader] {
+        let mut second = cluster.node(index).client("bot", &unique()).await;
         let seq = begin(node, &id, "").await;
         tokio::join!(
             first.ask(2, "append", piece(&id, seq, 0, "+xxxxbad")),
             second.ask(2, "append", piece(&id, seq, 0, "+xxxxxxxword")),
         );
         let partial = async |at| {
-            text(&ask(cluster.node(at), "ann", "partial", about(&id, seq, json!({}))).await["body"])
+            text(
+                &ask(cluster.node(at), "ann", "partial", message_fields(&id, seq, json!({}))).await
+                    ["body"],
+            )
         };
         let shown = partial(near).await;
         assert!(["+xxxxbad", "+xxxxxxxword"].contains(&shown.as_str()), "{shown}");
-        assert_eq!(partial(place).await, shown);
+        assert_eq!(partial(index).await, shown);
     }
 }
 
@@ -121,12 +124,12 @@ async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
     let seq = begin(&node, &id, "").await;
     let gate = Arc::new(Barrier::new(2));
     let waiting = Arc::clone(&gate);
-    let judge = move || async move {
+    let filter = move || async move {
         waiting.wait().await;
         waiting.wait().await;
         Json(json!({}))
     };
-    serve_filter(&node, Router::new().route("/", post(judge))).await;
+    serve_filter(&node, Router::new().route("/", post(filter))).await;
     let mut bot = node.client("bot", "server").await;
     let mute = async {
         gate.wait().await;
@@ -135,7 +138,10 @@ async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
     };
     let (answer, ()) = tokio::join!(bot.ask(2, "append", piece(&id, seq, 0, "late")), mute);
     assert_eq!(code(&answer), "forbidden");
-    assert_eq!(text(&ask(&node, "ann", "partial", about(&id, seq, json!({}))).await["body"]), "");
+    assert_eq!(
+        text(&ask(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await["body"]),
+        ""
+    );
     node.node.shutdown().await;
 }
 
@@ -150,11 +156,12 @@ async fn write(mut client: JsonClient, id: &str, mut rng: StdRng) {
         pause(&mut rng, 80).await;
         let word =
             *["bad", "word", "xxxword", "da", "mn", "é ", "la", "te"].choose(&mut rng).unwrap();
-        let answer = client.ask(2, "append", piece(id, 1, offset, word)).await;
-        offset = answer["ok"]["offset"].as_u64().map_or(offset, |it| it as usize);
+        let response = client.ask(2, "append", piece(id, 1, offset, word)).await;
+        offset = response["ok"]["offset"].as_u64().map_or(offset, |it| it as usize);
         if rng.random_bool(0.07) {
-            let so_far =
-                text(&client.ask(3, "partial", about(id, 1, json!({}))).await["ok"]["body"]);
+            let so_far = text(
+                &client.ask(3, "partial", message_fields(id, 1, json!({}))).await["ok"]["body"],
+            );
             let ends = [
                 json!({ "body": so_far + word }),
                 json!({ "body": word }),
@@ -186,10 +193,10 @@ async fn watch(mut client: JsonClient) -> Vec<String> {
 
 /// Reports the message and checks the copy. It may then stop the message, and returns what that left.
 async fn moderate(node: &TestNode, user: &str, id: &str, mut rng: StdRng) -> Option<Value> {
-    let partial = async || ask(node, user, "partial", about(id, 1, json!({}))).await;
+    let partial = async || ask(node, user, "partial", message_fields(id, 1, json!({}))).await;
     pause(&mut rng, 600).await;
     let seen = text(&partial().await["body"]);
-    ask(node, user, "report", about(id, 1, json!({}))).await;
+    ask(node, user, "report", message_fields(id, 1, json!({}))).await;
     let is_streaming = partial().await["streaming"] == true;
     let all = node.administer("GET", "/v1/reports?limit=500", None).await;
     let copy = &all["reports"]
@@ -207,7 +214,12 @@ async fn moderate(node: &TestNode, user: &str, id: &str, mut rng: StdRng) -> Opt
     }
     let request = json!({ "edit": edit(id, 1, stop()) });
     let (status, _) = node
-        .http("POST", &format!("/v1/users/{user}/requests"), Some(&node.back_end()), Some(request))
+        .http(
+            "POST",
+            &format!("/v1/users/{user}/requests"),
+            Some(&node.backend_token()),
+            Some(request),
+        )
         .await;
     (status == 200).then_some(newest(node, id).await)
 }
@@ -217,7 +229,7 @@ async fn interleave(cluster: &Cluster, passed: &Passed, seed: u64) -> usize {
     let (node, mut rng) = (cluster.node(seed as usize % 3), StdRng::seed_from_u64(seed));
     let id = group(node, &[&reader, &sender, "ann"], json!({})).await;
     let (mut writers, mut watchers) = (Vec::new(), Vec::new());
-    for node in (0..3).map(|place| cluster.node(place)) {
+    for node in (0..3).map(|index| cluster.node(index)) {
         writers.push(write(node.client(&sender, &unique()).await, &id, StdRng::from_rng(&mut rng)));
         watchers.push(watch(node.client(&reader, &unique()).await));
     }

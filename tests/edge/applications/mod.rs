@@ -1,4 +1,4 @@
-//! What an application needs so that it keeps no data of its own: all of `docs/applications.md`.
+//! Tests of the application features in `docs/applications.md`.
 
 mod back_ends;
 mod conversations;
@@ -20,15 +20,15 @@ pub(crate) async fn node() -> TestNode {
     node
 }
 
-/// Three nodes, and their places: the leader's first.
+/// Three nodes and their indexes, the leader's first.
 pub(crate) async fn cluster() -> (Cluster, [usize; 3]) {
     let cluster = Cluster::start(3).await;
-    for place in 0..3 {
-        upgraded(cluster.node(place)).await;
+    for index in 0..3 {
+        upgraded(cluster.node(index)).await;
     }
-    let mut places = [0, 1, 2];
-    places.sort_by_key(|place| cluster.node(*place).node.cluster().status().role != "leader");
-    (cluster, places)
+    let mut indexes = [0, 1, 2];
+    indexes.sort_by_key(|index| cluster.node(*index).node.cluster().status().role != "leader");
+    (cluster, indexes)
 }
 
 pub(crate) fn with(mut fields: Value, more: Value) -> Value {
@@ -54,7 +54,7 @@ pub(crate) fn message(id: &str, more: Value) -> Value {
 }
 
 /// The fields of an operation on one message.
-pub(crate) fn about(id: &str, seq: u64, more: Value) -> Value {
+pub(crate) fn message_fields(id: &str, seq: u64, more: Value) -> Value {
     with(json!({ "conversation": id, "seq": seq }), more)
 }
 
@@ -63,7 +63,7 @@ pub(crate) async fn say(node: &TestNode, user: &str, id: &str, more: Value) -> u
 }
 
 pub(crate) async fn recall(node: &TestNode, user: &str, id: &str, seq: u64) {
-    ask(node, user, "recall", about(id, seq, json!({ "client_id": unique() }))).await;
+    ask(node, user, "recall", message_fields(id, seq, json!({ "client_id": unique() }))).await;
 }
 
 pub(crate) async fn history(node: &TestNode, user: &str, id: &str, more: Value) -> Vec<Value> {
@@ -73,7 +73,7 @@ pub(crate) async fn history(node: &TestNode, user: &str, id: &str, more: Value) 
 
 /// The error code of an HTTP request.
 async fn refusal(node: &TestNode, method: &str, path: &str, body: Option<Value>) -> String {
-    code(&node.http(method, path, Some(&node.back_end()), body).await.1).to_owned()
+    code(&node.http(method, path, Some(&node.backend_token()), body).await.1).to_owned()
 }
 
 /// The error code of an operation in a user's name.

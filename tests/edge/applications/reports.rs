@@ -1,11 +1,11 @@
-//! Users report messages and users; moderators hear of it, and close the reports.
+//! Users report messages and users; moderators are notified, and close the reports.
 
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES};
 use serde_json::{Value, json};
 
 use super::streaming::{begin, piece};
 use super::{
-    about, delete_user, each, group, history, node, recall, refusal, refused, say, unique,
+    delete_user, each, group, history, message_fields, node, recall, refusal, refused, say, unique,
 };
 use crate::bots::{Hook, ask};
 use crate::events::until_taken;
@@ -24,7 +24,7 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_its_reporter_is_delet
     let id =
         group(&node, &["ann", "bob", "eve"], json!({ "terms": { "history": "joined" } })).await;
     let seq = say(&node, "eve", &id, json!({ "body": "buy <b>now</b>" })).await;
-    let spam = about(&id, seq, json!({ "reason": "spam" }));
+    let spam = message_fields(&id, seq, json!({ "reason": "spam" }));
     for user in ["ann", "ann", "bob"] {
         ask(&node, user, "report", spam.clone()).await;
     }
@@ -62,7 +62,7 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_its_reporter_is_delet
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reports_are_bounded_and_closing_one_makes_room() {
+async fn reports_are_bounded_and_closing_one_allows_another() {
     let node = node().await;
     let users: Vec<_> = (0..=MAX_OPEN_REPORTS).map(|n| format!("u{n}")).collect();
     group(&node, &Vec::from_iter(users.iter().map(String::as_str)), json!({})).await;
@@ -76,8 +76,8 @@ async fn reports_are_bounded_and_closing_one_makes_room() {
     }
     let mut ann = node.client("ann", "phone").await;
     for user in &users[1..] {
-        let made = ann.ask(2, "report", report(user, MAX_REASON_BYTES)).await;
-        assert!(made["ok"].is_object(), "{made}");
+        let created = ann.ask(2, "report", report(user, MAX_REASON_BYTES)).await;
+        assert!(created["ok"].is_object(), "{created}");
     }
     assert_eq!(refused(&node, "ann", "report", report("u0", 0)).await, "too_large");
     node.administer("DELETE", &format!("/v1/reports/{}", open(&node).await[0]["id"]), None).await;
@@ -89,10 +89,15 @@ async fn reports_are_bounded_and_closing_one_makes_room() {
 async fn no_edit_ban_or_deletion_prevents_or_erases_a_report() {
     let node = node().await;
     let id = group(&node, &["ann", "bob", "bot"], json!({})).await;
-    let report = async |seq| ask(&node, "bob", "report", about(&id, seq, json!({}))).await;
+    let report = async |seq| ask(&node, "bob", "report", message_fields(&id, seq, json!({}))).await;
     let edit = async |seq, body| {
-        ask(&node, "bot", "edit", about(&id, seq, json!({ "client_id": unique(), "body": body })))
-            .await
+        ask(
+            &node,
+            "bot",
+            "edit",
+            message_fields(&id, seq, json!({ "client_id": unique(), "body": body })),
+        )
+        .await
     };
     let streamed = begin(&node, &id, "").await;
     ask(&node, "bot", "append", piece(&id, streamed, 0, "shown")).await;
@@ -107,7 +112,10 @@ async fn no_edit_ban_or_deletion_prevents_or_erases_a_report() {
     report(received).await;
     report(replaced).await;
     let later = say(&node, "bot", &id, json!({})).await;
-    assert_eq!(refused(&node, "bob", "report", about(&id, later, json!({}))).await, "not_a_member");
+    assert_eq!(
+        refused(&node, "bob", "report", message_fields(&id, later, json!({}))).await,
+        "not_a_member"
+    );
 
     node.administer("DELETE", "/v1/users/bot?messages=keep", None).await;
     let is_done =
@@ -126,11 +134,17 @@ async fn no_edit_ban_or_deletion_prevents_or_erases_a_report() {
 async fn a_change_just_before_a_report_leaves_the_text_that_the_reporter_saw() {
     let node = node().await;
     let id = group(&node, &["ann", "eve"], json!({})).await;
-    let seen = |seq, text: &str| about(&id, seq, json!({ "text": text }));
+    let seen = |seq, text: &str| message_fields(&id, seq, json!({ "text": text }));
     for _ in 0..4 {
         say(&node, "eve", &id, json!({ "body": "threat" })).await;
     }
-    ask(&node, "eve", "edit", about(&id, 1, json!({ "client_id": unique(), "body": "hi" }))).await;
+    ask(
+        &node,
+        "eve",
+        "edit",
+        message_fields(&id, 1, json!({ "client_id": unique(), "body": "hi" })),
+    )
+    .await;
     recall(&node, "eve", &id, 2).await;
     let reports = [seen(1, "threat"), seen(2, "threat"), seen(3, "threat"), seen(4, "invented")];
     for report in &reports {

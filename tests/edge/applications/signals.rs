@@ -76,9 +76,9 @@ async fn a_signal_is_refused_like_a_message_and_past_its_limits() {
 
     let (mut bob, mut taken) = (node.client("bob", "phone").await, 0);
     let limited = loop {
-        let answer = bob.ask(2, "signal", signal(&id, "x", json!({}))).await;
-        if answer["ok"].is_null() {
-            break answer;
+        let response = bob.ask(2, "signal", signal(&id, "x", json!({}))).await;
+        if response["ok"].is_null() {
+            break response;
         }
         taken += 1;
         assert!(taken < SIGNALS_PER_MINUTE, "there is no limit");

@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use super::streaming::{begin, piece};
-use super::{about, cluster, group, history, node, refusal, refused, say, unique, with};
+use super::{cluster, group, history, message_fields, node, refusal, refused, say, unique, with};
 use crate::bots::{Hook, ask};
 use crate::events::until_taken;
 use crate::support::{TestNode, code, eventually};
 
 pub(super) fn edit(id: &str, seq: u64, change: Value) -> Value {
-    about(id, seq, with(json!({ "client_id": unique() }), change))
+    message_fields(id, seq, with(json!({ "client_id": unique() }), change))
 }
 
 pub(super) fn stop() -> Value {

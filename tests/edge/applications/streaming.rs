@@ -1,4 +1,4 @@
-//! A message that grows piece by piece.
+//! Streaming messages.
 
 use axum::routing::post;
 use axum::{Json, Router};
@@ -6,20 +6,20 @@ use roost_protocol::limits::MAX_BODY_BYTES;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use super::{about, cluster, group, history, message, node, recall, refused, say, unique};
+use super::{cluster, group, history, message, message_fields, node, recall, refused, say, unique};
 use crate::bots::{Hook, ask};
 use crate::events::until_taken;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
 pub(super) fn piece(id: &str, seq: u64, offset: usize, body: &str) -> Value {
-    about(id, seq, json!({ "offset": offset, "body": body }))
+    message_fields(id, seq, json!({ "offset": offset, "body": body }))
 }
 
 pub(super) async fn begin(node: &TestNode, id: &str, body: &str) -> u64 {
     say(node, "bot", id, json!({ "streaming": true, "body": body })).await
 }
 
-/// Extends a text by pushed pieces, each of which must go on where it ends, until it is `whole`.
+/// Appends pushed pieces, which must be contiguous, until the text equals `whole`.
 async fn follow(client: &mut JsonClient, mut text: String, whole: &str) {
     while text != whole {
         let piece = client.push_of("piece").await;
@@ -58,7 +58,7 @@ async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
     let half = text.clone();
 
     let mut late = cluster.node(leader).client("late", "phone").await;
-    let so_far = late.ask(2, "partial", about(&id, seq, json!({}))).await["ok"].take();
+    let so_far = late.ask(2, "partial", message_fields(&id, seq, json!({}))).await["ok"].take();
     assert!(so_far["streaming"] == true && so_far["body"] != "好", "{so_far}");
     write(&mut text, 300).await;
     follow(&mut ann, half, &text).await;
@@ -67,17 +67,17 @@ async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
     let entries = node.node.cluster().applied() - logged;
     assert!(entries < 30, "{entries} log entries for 600 pieces");
 
-    bot.ask(4, "edit", about(&id, seq, json!({ "client_id": "end", "body": text }))).await;
-    for place in 0..3 {
-        let stored = history(cluster.node(place), "ann", &id, json!({})).await;
+    bot.ask(4, "edit", message_fields(&id, seq, json!({ "client_id": "end", "body": text }))).await;
+    for index in 0..3 {
+        let stored = history(cluster.node(index), "ann", &id, json!({})).await;
         let fields = ["body", "streaming", "interrupted", "edited_at_ms"].map(|it| &stored[0][it]);
         assert_eq!((stored.len(), json!(fields)), (1, json!([text, null, null, null])));
     }
     assert_eq!(code(&bot.ask(5, "append", piece(&id, seq, text.len(), "!")).await), "bad_request");
     eventually("the notification", async || !hook.events().is_empty()).await;
     until_taken(node).await;
-    let told = hook.events();
-    assert!(told.len() == 1 && told[0].to_string().contains("好 é0 é1"), "{told:?}");
+    let received = hook.events();
+    assert!(received.len() == 1 && received[0].to_string().contains("好 é0 é1"), "{received:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -103,7 +103,13 @@ async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
         json!([stored().await["body"], stored().await["streaming"]]),
         json!(["so far", null])
     );
-    ask(node, "bot", "edit", about(&id, seq, json!({ "client_id": "end", "body": "all" }))).await;
+    ask(
+        node,
+        "bot",
+        "edit",
+        message_fields(&id, seq, json!({ "client_id": "end", "body": "all" })),
+    )
+    .await;
     assert_eq!(
         json!([stored().await["body"], stored().await["interrupted"]]),
         json!(["all", null])
@@ -125,11 +131,17 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
         [2, 3, 3]
     );
     assert_eq!(refusal("ann", 3).await, "forbidden");
-    assert_eq!(refused(&node, "eve", "partial", about(&id, seq, json!({}))).await, "not_a_member");
+    assert_eq!(
+        refused(&node, "eve", "partial", message_fields(&id, seq, json!({}))).await,
+        "not_a_member"
+    );
 
     node.administer("PUT", &format!("/v1/conversations/{id}/members/eve"), None).await;
     let mut eve = node.client("eve", "phone").await;
-    assert_eq!(code(&eve.ask(2, "partial", about(&id, seq, json!({}))).await), "not_found");
+    assert_eq!(
+        code(&eve.ask(2, "partial", message_fields(&id, seq, json!({}))).await),
+        "not_found"
+    );
     assert_eq!(append(seq, 3, &"x".repeat(MAX_BODY_BYTES - 3)).await, MAX_BODY_BYTES);
     assert_eq!(refusal("bot", MAX_BODY_BYTES).await, "too_large");
     let second = begin(&node, &id, "").await;
@@ -142,11 +154,14 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
     node.administer("DELETE", &mute, None).await;
     recall(&node, "bot", &id, seq).await;
     assert_eq!(refusal("bot", 0).await, "not_found");
-    assert_eq!(refused(&node, "ann", "partial", about(&id, seq, json!({}))).await, "not_found");
+    assert_eq!(
+        refused(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await,
+        "not_found"
+    );
 
     let give_up = json!({ "client_id": unique(), "interrupted": true, "body": "for" });
-    ask(&node, "bot", "edit", about(&id, second, give_up)).await;
-    let ended = ask(&node, "eve", "partial", about(&id, second, json!({}))).await;
+    ask(&node, "bot", "edit", message_fields(&id, second, give_up)).await;
+    let ended = ask(&node, "eve", "partial", message_fields(&id, second, json!({}))).await;
     assert_eq!(ended, json!({ "body": "for", "streaming": false }));
     node.node.shutdown().await;
 }
@@ -154,7 +169,7 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_piece_gets_past_the_filter() {
     let node = node().await;
-    let judge = async |Json(asked): Json<Value>| {
+    let filter = async |Json(asked): Json<Value>| {
         let body = asked["body"].as_str().unwrap_or_default();
         Json(match (body.contains("spam"), body.contains("damn")) {
             (true, _) => json!({ "refuse": "no spam" }),
@@ -164,7 +179,9 @@ async fn no_piece_gets_past_the_filter() {
     };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
-    tokio::spawn(async move { axum::serve(listener, Router::new().route("/", post(judge))).await });
+    tokio::spawn(
+        async move { axum::serve(listener, Router::new().route("/", post(filter))).await },
+    );
     let id = group(&node, &["ann", "bot"], json!({})).await;
     node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
     let mut bot = node.client("bot", "server").await;
@@ -174,8 +191,16 @@ async fn no_piece_gets_past_the_filter() {
     assert_eq!(code(&bot.ask(3, "append", piece(&id, seq, 2, "am")).await), "forbidden");
     assert_eq!(bot.ask(4, "append", piece(&id, seq, 2, "in da")).await["ok"]["offset"], 7);
     assert_eq!(bot.ask(5, "append", piece(&id, seq, 7, "mn")).await["ok"]["offset"], 7);
-    assert_eq!(ask(&node, "ann", "partial", about(&id, seq, json!({}))).await["body"], "spin da");
-    bot.ask(6, "edit", about(&id, seq, json!({ "client_id": "end", "body": "spin damn" }))).await;
+    assert_eq!(
+        ask(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await["body"],
+        "spin da"
+    );
+    bot.ask(
+        6,
+        "edit",
+        message_fields(&id, seq, json!({ "client_id": "end", "body": "spin damn" })),
+    )
+    .await;
     assert_eq!(history(&node, "ann", &id, json!({})).await[0]["body"], "spin ****");
     node.node.shutdown().await;
 }

@@ -1,4 +1,4 @@
-//! A file is read by exactly those who see what holds it, and leaves the disk with its last holder.
+//! A file is readable by exactly those who can see a reference to it, and is deleted with its last reference.
 
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -74,7 +74,7 @@ async fn a_signed_url_ends_with_its_readers_membership_or_token() {
     let hidden = json!({ "conversation": conversation, "terms": { "history": "joined" } });
     ask(&node, "alice", "change_conversation", hidden).await;
     let id = upload(&node, "alice").await;
-    let (mut wanted, query) =
+    let (mut request, query) =
         send(&node, "alice", json!([id]), json!({ "conversation": conversation })).await;
     ask(
         &node,
@@ -83,9 +83,9 @@ async fn a_signed_url_ends_with_its_readers_membership_or_token() {
         json!({ "conversation": conversation, "members": ["carol"] }),
     )
     .await;
-    wanted["id"] = id.clone().into();
+    request["id"] = id.clone().into();
     let url_of = async |user: &str| {
-        let body = Some(json!({ "files": [wanted] }));
+        let body = Some(json!({ "files": [request] }));
         node.http("POST", "/v1/file-urls", Some(&node.token(user)), body).await.1["urls"][0]
             .as_str()
             .map(str::to_owned)
@@ -215,8 +215,8 @@ async fn a_thumbnail_is_read_and_deleted_with_its_file() {
     );
     let (message, query) = send(&node, "alice", json!([file["id"]]), json!({ "to": "bob" })).await;
     let path = format!("/v1/files/{}?{query}&thumbnail=true", file["id"].as_str().unwrap());
-    let answer = request(&node, "bob", Method::GET, &path).send().await.unwrap();
-    assert_eq!(answer.bytes().await.unwrap(), content(100));
+    let response = request(&node, "bob", Method::GET, &path).send().await.unwrap();
+    assert_eq!(response.bytes().await.unwrap(), content(100));
     recall(&node, "alice", message).await;
     until_empty(&node).await;
     node.node.shutdown().await;

@@ -121,7 +121,7 @@ async fn a_file_is_listed_and_removed_with_its_forwarded_copies() {
         usage,
         json!({ "files": 0, "used_bytes": 0, "quota_bytes": 5_000, "custom_quota": true })
     );
-    for token in [node.token("alice"), node.back_end()] {
+    for token in [node.token("alice"), node.backend_token()] {
         let id = upload(&node, "alice").await;
         assert_eq!(try_upload(&node, "alice", "", content(1)).await.0, 413);
         let (mut seen, _) = send(&node, "alice", json!([id]), json!({ "to": "bob" })).await;
@@ -165,8 +165,8 @@ async fn a_recall_ends_the_files_of_a_delivered_message() {
     for user in ["alice", "bob"] {
         let tail =
             node.administer("GET", &format!("/v1/users/{user}/queue"), None).await["tail"].take();
-        let answer = node.client(user, "phone").await.ask(2, "ack", json!({ "seq": tail })).await;
-        assert!(answer["error"].is_null(), "{answer}");
+        let response = node.client(user, "phone").await.ask(2, "ack", json!({ "seq": tail })).await;
+        assert!(response["error"].is_null(), "{response}");
     }
     let messages = format!("/v1/conversations/{}/messages", chat.as_str().unwrap());
     eventually("they are delivered", async || {

@@ -1,4 +1,4 @@
-//! Files at one node: their [transfers](transfers) over HTTP, and [who reads them](access) for how long.
+//! Attachments on one node: HTTP [transfers](transfers) and [access control](access).
 
 mod access;
 mod lifecycle;
@@ -52,9 +52,9 @@ pub(crate) async fn try_upload(
 
 /// Uploads a small file; its ID.
 async fn upload(node: &TestNode, user: &str) -> String {
-    let (status, answer) = try_upload(node, user, "name=a.txt", content(100)).await;
-    assert_eq!(status, 201, "{answer}");
-    answer["file"]["id"].as_str().unwrap().to_owned()
+    let (status, response) = try_upload(node, user, "name=a.txt", content(100)).await;
+    assert_eq!(status, 201, "{response}");
+    response["file"]["id"].as_str().unwrap().to_owned()
 }
 
 /// Sends a message with these files and further fields; the query that names it.

@@ -38,7 +38,7 @@ async fn offset(node: &TestNode, path: &str) -> usize {
     header(&tus(node, Method::HEAD, path).send().await.unwrap(), "upload-offset").parse().unwrap()
 }
 
-/// Begins a request of alice's whose body is yet to come.
+/// Sends the head of a request as alice, without its body.
 pub(super) async fn begin(node: &TestNode, line: &str, length: usize, headers: &str) -> TcpStream {
     let (mut stream, token) =
         (TcpStream::connect(node.address()).await.unwrap(), node.token("alice"));

@@ -5,19 +5,22 @@
 //! members or contacts are not also more users.
 
 use futures_util::future::try_join_all;
-use roost_storage::command::{Actor, Attempt, Command, Relating, Reply, Revision, Target, Wanted};
+use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target};
 use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, STREAM_MEMBERS};
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{
     ConversationId, ConversationKind, DeviceKind, Extras, Retention, UserId,
 };
-use roost_storage::note::About;
+use roost_storage::relations::RelationUpdate;
+use roost_storage::store::MetadataKey;
 use tokio::time::Instant;
 
 use super::case::{Dimension, PAGE};
 use super::world::{World, user};
 use crate::support::{DEADLINE, TestNode, eventually};
 
-/// The usual size. The store reads notes 64 at a time, so even a short page needs more than that to cost the same.
+/// The usual size. The store reads metadata records 64 at a time, so even a short page needs more than that to cost the
+/// same.
 fn usual(dimension: Dimension) -> usize {
     match dimension {
         Dimension::Conversations | Dimension::Members | Dimension::Contacts => 70,
@@ -50,7 +53,7 @@ pub(super) fn send(sender: UserId, target: Target, ttl_ms: Option<u64>) -> Comma
 fn reply(id: &ConversationId) -> Command {
     let (target, body) = (Target::Conversation(id.clone()), "hi".into());
     let extras = Extras { thread: Some(1), ..Extras::default() };
-    let wanted = Wanted::Message { target, body, content_type: None, ttl_ms: None, extras };
+    let wanted = PostRequest::Message { target, body, content_type: None, ttl_ms: None, extras };
     let (user, client_id) = (user("bob"), unique_id());
     Command::Post { user, client_id, attempt: Attempt(1), asked: None, wanted }
 }
@@ -94,7 +97,8 @@ fn add(id: &ConversationId, members: &[UserId]) -> Vec<Command> {
 }
 
 fn relate(user: &UserId, other: &UserId, blocks: bool) -> Command {
-    let wanted = Relating { contact: Some(true), blocks: Some(blocks), ..Relating::default() };
+    let wanted =
+        RelationUpdate { contact: Some(true), blocks: Some(blocks), ..RelationUpdate::default() };
     Command::Relate { user: user.clone(), other: other.clone(), wanted }
 }
 
@@ -135,7 +139,7 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
         kind: DeviceKind::App,
     }));
     commands.extend(users.iter().map(|user| Command::Note {
-        about: About::User(user.clone()),
+        about: MetadataKey::User(user.clone()),
         value: Some(format!(r#"{{"name":"User {user}"}}"#).into()),
     }));
     let members = &users[..size(Dimension::Members)];

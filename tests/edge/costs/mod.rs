@@ -25,7 +25,7 @@ use crate::described::fits;
 use crate::support::{TestNode, eventually};
 
 /// Measurements of a request whose costs differ.
-const MOST_ROUNDS: usize = 8;
+const MAX_ROUNDS: usize = 8;
 /// Records by which a cost may differ without growing: a binary search takes a few more steps, and a run of ended messages
 /// has a few more blocks. Reading one record for each element of any dimension adds at least 630.
 const TOLERANCE: i64 = 40;
@@ -42,7 +42,7 @@ fn cases() -> Vec<Case> {
     cases
 }
 
-/// What is measured.
+/// The subject of a measurement.
 #[derive(Clone, Copy)]
 enum Subject<'a> {
     Case(&'a Case),
@@ -80,12 +80,12 @@ impl Row<'_> {
     /// By how much each of the two costs is higher at the larger size, for each dimension. Only costs of one round compare:
     /// the requests in between add data, which an export, for one, then reads.
     fn growth(&self) -> impl Iterator<Item = (Dimension, [i64; 2])> {
-        let least = |world: usize, n: usize| {
+        let min = |world: usize, n: usize| {
             let growth =
                 self.rounds.iter().map(|costs| costs[world][n] as i64 - costs[0][n] as i64);
             growth.min_by_key(|by| by.abs()).unwrap()
         };
-        Dimension::ALL.into_iter().zip((1..).map(move |world| [0, 1].map(|n| least(world, n))))
+        Dimension::ALL.into_iter().zip((1..).map(move |world| [0, 1].map(|n| min(world, n))))
     }
 
     fn undeclared(&self) -> impl Iterator<Item = (Dimension, [i64; 2])> {
@@ -107,7 +107,7 @@ async fn measure<'a>(
 ) -> Vec<Row<'a>> {
     let unknown = |&subject| Row { subject, rounds: Vec::new() };
     let mut rows: Vec<Row<'a>> = subjects.iter().map(unknown).collect();
-    for round in 0..MOST_ROUNDS {
+    for round in 0..MAX_ROUNDS {
         let mut open: Vec<_> = rows.iter_mut().filter(|row| round == 0 || !row.is_even()).collect();
         if is_checkpointed && !open.is_empty() {
             join_all(worlds.iter().map(World::checkpoint)).await;
@@ -194,8 +194,8 @@ async fn every_operation_route_and_shared_policy_has_a_declaration() {
     // `push_tokens` also has a value `shared`, which is no check. Those that are can be `contacts` too.
     let mut can_be_shared = Vec::new();
     for name in node.administer("GET", "/v1/policies", None).await.as_object().unwrap().keys() {
-        let wanted = Some(json!({ name: "contacts" }));
-        if node.http("PUT", "/v1/policies", Some(&node.admin()), wanted).await.0 == 200 {
+        let request = Some(json!({ name: "contacts" }));
+        if node.http("PUT", "/v1/policies", Some(&node.admin()), request).await.0 == 200 {
             can_be_shared.push(name.clone());
         }
     }

@@ -12,7 +12,7 @@ use super::case::{Case, PAGE, Request, as_user, ask, http, http_with, in_group, 
 pub(super) fn of_operation(kind: Kind) -> Vec<Case> {
     let constant = |fields| ask(kind, fields).constant();
     let here = |fields| in_group(kind, fields);
-    let tells_all = |fields| here(fields).grows_with(&[Members]);
+    let notifies_all = |fields| here(fields).grows_with(&[Members]);
     match kind {
         Kind::Connect | Kind::Ping | Kind::Unread => vec![constant(json!({}))],
         Kind::Pull => ["$oldest_item", "$ended_item", "$recent_item"]
@@ -59,24 +59,25 @@ pub(super) fn of_operation(kind: Kind) -> Vec<Case> {
             vec![constant(json!({ "kind": "group", "members": ["zoe"], "client_id": "$n" }))]
         }
         Kind::Send => vec![
-            tells_all(json!({ "client_id": "$n", "body": "hi" })),
+            notifies_all(json!({ "client_id": "$n", "body": "hi" })),
             constant(json!({ "conversation": "$channel", "client_id": "$n", "body": "hi" })),
             constant(json!({ "to": "zoe", "client_id": "$n", "body": "hi" })),
-            tells_all(
+            notifies_all(
                 json!({ "client_id": "$n", "body": "hi", "reply_to": 1, "mentions": ["bob"] }),
             ),
         ],
         Kind::Edit => vec![
-            tells_all(json!({ "seq": "$seq", "client_id": "$n", "body": "ho" })).given(say("ann")),
+            notifies_all(json!({ "seq": "$seq", "client_id": "$n", "body": "ho" }))
+                .given(say("ann")),
         ],
         Kind::Recall => {
-            vec![tells_all(json!({ "seq": "$seq", "client_id": "$n" })).given(say("ann"))]
+            vec![notifies_all(json!({ "seq": "$seq", "client_id": "$n" })).given(say("ann"))]
         }
         Kind::React => vec![
-            tells_all(json!({ "seq": 1, "reaction": "+1" }))
+            notifies_all(json!({ "seq": 1, "reaction": "+1" }))
                 .then(here(json!({ "seq": 1, "reaction": "+1", "on": false }))),
         ],
-        // Only groups of up to 20 members are told of reads.
+        // Only groups of up to 20 members are notified of reads.
         Kind::Read => vec![here(json!({ "seq": "$seq" })).constant().given(say("bob"))],
         // By a new member each time, since a repetition is not passed on.
         Kind::Typing => vec![
@@ -91,32 +92,33 @@ pub(super) fn of_operation(kind: Kind) -> Vec<Case> {
             vec![here(json!({ "on": false })).constant().then(here(json!({ "on": true })))]
         }
         Kind::Pin => {
-            vec![tells_all(json!({ "seq": 1 })).then(here(json!({ "seq": 1, "on": false })))]
+            vec![notifies_all(json!({ "seq": 1 })).then(here(json!({ "seq": 1, "on": false })))]
         }
-        Kind::ChangeConversation => vec![tells_all(json!({ "name": "Group $n" }))],
+        Kind::ChangeConversation => vec![notifies_all(json!({ "name": "Group $n" }))],
         Kind::SetRetention => vec![
-            tells_all(json!({ "retention": { "ttl_ms": 3_600_000 } }))
+            notifies_all(json!({ "retention": { "ttl_ms": 3_600_000 } }))
                 .then(here(json!({ "retention": "forever" }))),
         ],
         Kind::AddMembers => vec![
-            tells_all(json!({ "members": ["zoe"] }))
+            notifies_all(json!({ "members": ["zoe"] }))
                 .then(http("DELETE /v1/conversations/$group/members/zoe")),
         ],
-        Kind::RemoveMembers => vec![tells_all(json!({ "members": ["bea"] })).then(join("bea"))],
+        Kind::RemoveMembers => vec![notifies_all(json!({ "members": ["bea"] })).then(join("bea"))],
         Kind::Leave => vec![
             as_user("bea", kind, json!({ "conversation": "$group" }))
                 .grows_with(&[Members])
                 .then(join("bea")),
         ],
         Kind::SetRole => vec![
-            tells_all(json!({ "user": "bea", "role": "admin" }))
+            notifies_all(json!({ "user": "bea", "role": "admin" }))
                 .then(here(json!({ "user": "bea", "role": "member" }))),
         ],
         Kind::Mute => vec![
-            tells_all(json!({ "user": "bea" })).then(here(json!({ "user": "bea", "on": false }))),
+            notifies_all(json!({ "user": "bea" }))
+                .then(here(json!({ "user": "bea", "on": false }))),
         ],
         Kind::Ban => vec![
-            tells_all(json!({ "user": "bea" }))
+            notifies_all(json!({ "user": "bea" }))
                 .then(here(json!({ "user": "bea", "on": false })))
                 .then(join("bea")),
         ],
@@ -135,7 +137,7 @@ pub(super) fn of_operation(kind: Kind) -> Vec<Case> {
         ],
         Kind::Signal => vec![here(json!({ "type": "offer", "to": "bea" })).constant()],
         Kind::Append => {
-            vec![streaming(tells_all(json!({ "seq": "$seq", "offset": 0, "body": "a" })))]
+            vec![streaming(notifies_all(json!({ "seq": "$seq", "offset": 0, "body": "a" })))]
         }
         Kind::Partial => vec![streaming(here(json!({ "seq": "$seq" })).constant())],
         Kind::Search => vec![indexed(

@@ -74,7 +74,7 @@ fn both_ways(there: Case, back: Case) -> [Case; 2] {
 
 fn conversations() -> Vec<Case> {
     let route = |method: &str, rest: &str| format!("{method} /v1/conversations/$group{rest}");
-    let tells_all = |request: Request| request.grows_with(&[Members]);
+    let notifies_all = |request: Request| request.grows_with(&[Members]);
     let put = |rest, body| http_with(&route("PUT", rest), body);
     let delete = |rest| http(&route("DELETE", rest));
     let create =
@@ -84,33 +84,33 @@ fn conversations() -> Vec<Case> {
     };
     let mut cases = vec![
         create.clone().constant(),
-        tells_all(http("DELETE /v1/conversations/$conversation")).given(create),
+        notifies_all(http("DELETE /v1/conversations/$conversation")).given(create),
         // The answer names up to 5,000 members.
         http(&route("GET", "")).grows_with(&[Members]),
-        tells_all(http_with(&route("PATCH", ""), json!({ "name": "Group $n" }))),
-        tells_all(put("/retention", json!({ "retention": { "ttl_ms": 3_600_000 } })))
+        notifies_all(http_with(&route("PATCH", ""), json!({ "name": "Group $n" }))),
+        notifies_all(put("/retention", json!({ "retention": { "ttl_ms": 3_600_000 } })))
             .then(put("/retention", json!({ "retention": "forever" }))),
         dry_run(json!({ "ttl_ms": 1 })).constant(),
         page("/v1/conversations/$group/members"),
         page("/v1/conversations/$group/messages/$seq/readers?unread=true").given(say("bob")),
         page("/v1/conversations/$archive/messages"),
-        tells_all(say("ann")),
-        tells_all(delete("/messages/$seq")).given(say("ann")),
-        tells_all(delete("/members/bea")).then(join("bea")),
-        tells_all(join("bea")).given(delete("/members/bea")),
-        tells_all(put("/members/bea/role", json!({ "role": "admin" })))
+        notifies_all(say("ann")),
+        notifies_all(delete("/messages/$seq")).given(say("ann")),
+        notifies_all(delete("/members/bea")).then(join("bea")),
+        notifies_all(join("bea")).given(delete("/members/bea")),
+        notifies_all(put("/members/bea/role", json!({ "role": "admin" })))
             .then(put("/members/bea/role", json!({ "role": "member" }))),
         put("/members/bea/notifications", json!({ "on": false, "mentions": true }))
             .constant()
             .then(put("/members/bea/notifications", json!({ "on": true }))),
     ];
     cases.extend(both_ways(
-        tells_all(put("/members/bea/mute", json!({}))),
-        tells_all(delete("/members/bea/mute")),
+        notifies_all(put("/members/bea/mute", json!({}))),
+        notifies_all(delete("/members/bea/mute")),
     ));
     cases.extend(both_ways(
-        tells_all(http(&route("PUT", "/banned/stranger"))),
-        tells_all(delete("/banned/stranger")),
+        notifies_all(http(&route("PUT", "/banned/stranger"))),
+        notifies_all(delete("/banned/stranger")),
     ));
     cases
 }
@@ -169,11 +169,11 @@ fn users() -> Vec<Case> {
 fn files() -> Vec<Case> {
     let (upload, cancel) =
         (|| http("POST /v1/files?user=ann&size=0"), || http("DELETE /v1/uploads/$file"));
-    let place = json!({ "id": "$file", "conversation": "$group", "seq": "$seq", "user": "ann" });
+    let target = json!({ "id": "$file", "conversation": "$group", "seq": "$seq", "user": "ann" });
     let message = json!({ "sender": "ann", "client_id": "file-$n", "files": ["$file"] });
     let (send, sign) = (
         || http_with("POST /v1/conversations/$group/messages", message.clone()),
-        || http_with("POST /v1/file-urls", json!({ "files": [place] })),
+        || http_with("POST /v1/file-urls", json!({ "files": [target] })),
     );
     let mut cases = vec![
         http("GET /v1/file-store").constant(),

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use roost_protocol::current::RequestKind as Kind;
-use roost_storage::command::{Command, Relating, Revision, Target};
+use roost_storage::command::{Command, Revision, Target};
 use roost_storage::model::UserId;
+use roost_storage::relations::RelationUpdate;
 use serde_json::{Value, json};
 
 use super::case::{Case, Dimension, PAGE, Request, ask, http, http_with};
@@ -50,17 +51,17 @@ fn replay() -> Request {
 /// A session of Ann's. It has no window, so that no push reads anything.
 async fn connect(node: &TestNode, device: &str) -> (JsonClient, Value) {
     let mut session = node.websocket().await;
-    let answer = session
+    let response = session
         .connect(&node.token("ann"), device, json!({ "window": 0, "logout_key": true }))
         .await;
-    (session, answer)
+    (session, response)
 }
 
 pub(super) struct World {
     pub(super) node: TestNode,
-    /// What `$name` stands for in a request. Beside those of the [data](data::fill), `n` is new in each measurement,
-    /// `tail` and `recent_item` are places in Ann's queue, and `seq`, `conversation`, `next`, `file`, `report`, `grant` and `secret` are from the
-    /// last answer that had one.
+    /// The value of `$name` in a request. Beside those of the [data](data::fill), `n` is new in each measurement, `tail`
+    /// and `recent_item` are positions in Ann's queue, and `seq`, `conversation`, `next`, `file`, `report`, `grant` and
+    /// `secret` are from the last answer that had one.
     pub(super) variables: BTreeMap<&'static str, Value>,
     session: JsonClient,
     /// Thousands of requests share a connection and a token.
@@ -113,7 +114,7 @@ impl World {
 
     /// Replaces the variables in a path or in JSON, where a number loses its quotes.
     fn expand(&self, mut text: String) -> String {
-        // A name comes before those that it begins with.
+        // Longer names are replaced before their prefixes.
         for (name, value) in self.variables.iter().rev() {
             if text.contains('$') {
                 let plain = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -179,30 +180,37 @@ impl World {
         self.variables.insert("tail", tail.into());
         self.variables.insert("recent_item", (tail - PAGE as u64).into());
         let before = self.records_read();
-        let answer = self.answer(request).await;
+        let response = self.answer(request).await;
         let read = self.records_read() - before;
 
         let name = request.name();
-        assert_eq!(answer["error"]["code"].as_str().unwrap_or("ok"), outcome, "{name}: {answer}");
+        assert_eq!(
+            response["error"]["code"].as_str().unwrap_or("ok"),
+            outcome,
+            "{name}: {response}"
+        );
         // Unknown fields are reported there. The cluster's status has warnings of its own.
-        assert!(answer["warnings"].is_null() || name == "GET /v1/cluster", "{name}: {answer}");
+        assert!(response["warnings"].is_null() || name == "GET /v1/cluster", "{name}: {response}");
         if name.contains("limit") {
-            let mut lists = answer.as_object().unwrap().values().filter_map(Value::as_array);
-            assert!(lists.any(|list| list.len() == PAGE), "{name} has no full page: {answer}");
+            let mut lists = response.as_object().unwrap().values().filter_map(Value::as_array);
+            assert!(lists.any(|list| list.len() == PAGE), "{name} has no full page: {response}");
         }
-        assert!(answer["hits"].as_array().is_none_or(|hits| hits.len() == 1), "{name}: {answer}");
+        assert!(
+            response["hits"].as_array().is_none_or(|hits| hits.len() == 1),
+            "{name}: {response}"
+        );
         for name in ["seq", "conversation", "next", "logout_key"] {
-            self.variables.extend(answer.get(name).map(|value| (name, value.clone())));
+            self.variables.extend(response.get(name).map(|value| (name, value.clone())));
         }
-        self.variables.extend(answer["file"].get("id").map(|id| ("file", id.clone())));
-        self.variables.extend(answer["reports"][0].get("id").map(|id| ("report", id.clone())));
-        self.variables.extend(answer["imports"][0].get("id").map(|id| ("import", id.clone())));
+        self.variables.extend(response["file"].get("id").map(|id| ("file", id.clone())));
+        self.variables.extend(response["reports"][0].get("id").map(|id| ("report", id.clone())));
+        self.variables.extend(response["imports"][0].get("id").map(|id| ("import", id.clone())));
         if let Some((_, grant)) =
-            answer["urls"][0].as_str().and_then(|url| url.split_once("grant="))
+            response["urls"][0].as_str().and_then(|url| url.split_once("grant="))
         {
             self.variables.insert("grant", grant.into());
         }
-        if let Some((_, secret)) = answer["url"].as_str().and_then(|url| url.split_once("#k=")) {
+        if let Some((_, secret)) = response["url"].as_str().and_then(|url| url.split_once("#k=")) {
             self.variables.insert("secret", secret.into());
         }
         read
@@ -216,7 +224,7 @@ impl World {
 
     /// Measures a case right after Ann got a message and an edit, and then again.
     pub(super) async fn measure(&mut self, case: &Case) -> Cost {
-        // What earlier cases have changed is not this one's cost.
+        // Earlier cases' changes must not count towards this one.
         let (cluster, ann) = (self.node.node.cluster(), user("ann"));
         let summarized = cluster.store().view(|view| {
             view.conversations_by_activity(&ann, None, PAGE, cluster.unix_ms())?;
@@ -261,8 +269,10 @@ impl World {
     /// Measures a replayed notification with its badge, right after an edit in the archive and after no change of Ann's.
     pub(super) async fn measure_notification(&mut self) -> Cost {
         // Each is an event in the feed, which wakes the webhook.
-        let wanted =
-            Relating { remark: Some(self.measurements.to_string().into()), ..Relating::default() };
+        let wanted = RelationUpdate {
+            remark: Some(self.measurements.to_string().into()),
+            ..RelationUpdate::default()
+        };
         let elsewhere = Command::Relate { user: user("zoe"), other: user("bob"), wanted };
         let mut cost = Cost::default();
         for (read, event) in cost.iter_mut().zip([self.edit(), elsewhere]) {

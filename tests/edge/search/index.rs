@@ -10,11 +10,11 @@ use roost_search::{FOLDER, stored_terms};
 use serde_json::json;
 
 use super::{found, start, start_with, status, switch, until_state, write};
-use crate::applications::{about, delete_user, group, recall, unique};
+use crate::applications::{delete_user, group, message_fields, recall, unique};
 use crate::bots::ask;
 use crate::support::{TestNode, eventually, free_address};
 
-/// Something that is done to an index's folder.
+/// A modification of an index folder.
 type Change = fn(&Path);
 
 /// Stops a node, does something to its index's folder, and starts it again.
@@ -99,8 +99,13 @@ async fn deleted_words_and_names_leave_every_segment() {
     until_stored(&node, &deleted, true).await;
 
     recall(&node, "ann", &id, recalled).await;
-    ask(&node, "ann", "edit", about(&id, edited, json!({ "client_id": unique(), "body": "new" })))
-        .await;
+    ask(
+        &node,
+        "ann",
+        "edit",
+        message_fields(&id, edited, json!({ "client_id": unique(), "body": "new" })),
+    )
+    .await;
     delete_user(&node, "zed").await;
     node.administer("DELETE", &format!("/v1/conversations/{other}"), None).await;
     until_stored(&node, &deleted, false).await;

@@ -52,19 +52,19 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn search_needs_its_setting_and_each_route_its_rights() {
     let node = node().await;
-    let wanted = json!({ "text": "word" });
-    let asked = node.client("ann", "phone").await.ask(2, "search", wanted.clone()).await;
+    let request = json!({ "text": "word" });
+    let asked = node.client("ann", "phone").await.ask(2, "search", request.clone()).await;
     let rebuilt = node.http("POST", "/v1/search/rebuild", Some(&node.admin()), None).await.1;
-    for answer in [asked, search(&node, wanted.clone()).await.1, rebuilt] {
+    for answer in [asked, search(&node, request.clone()).await.1, rebuilt] {
         assert_eq!(code(&answer), "forbidden");
         assert!(answer.to_string().contains("roost search enable"), "{answer}");
     }
     switch(&node, true).await;
     for (method, path, token, body) in [
-        ("POST", "/v1/search", node.token("ann"), Some(wanted)),
-        ("PUT", "/v1/search/settings", node.back_end(), Some(json!({ "enabled": false }))),
-        ("GET", "/v1/search/status", node.back_end(), None),
-        ("POST", "/v1/search/rebuild", node.back_end(), None),
+        ("POST", "/v1/search", node.token("ann"), Some(request)),
+        ("PUT", "/v1/search/settings", node.backend_token(), Some(json!({ "enabled": false }))),
+        ("GET", "/v1/search/status", node.backend_token(), None),
+        ("POST", "/v1/search/rebuild", node.backend_token(), None),
     ] {
         assert_eq!(node.http(method, path, Some(&token), body).await.0, 403, "{path}");
     }
@@ -74,18 +74,18 @@ async fn search_needs_its_setting_and_each_route_its_rights() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_user_has_120_searches_a_minute_on_all_its_devices() {
     let node = start().await;
-    let wanted = || json!({ "text": "word" });
+    let request = || json!({ "text": "word" });
     let mut phone = node.client("ann", "phone").await;
     for id in 2..122 {
-        phone.request(id, "search", wanted()).await;
+        phone.request(id, "search", request()).await;
     }
     for id in 2..122 {
         assert!(phone.answer(id).await["ok"].is_object());
     }
-    let refused = node.client("ann", "laptop").await.ask(2, "search", wanted()).await;
+    let refused = node.client("ann", "laptop").await.ask(2, "search", request()).await;
     assert_eq!(code(&refused), "rate_limited");
     assert!((1..=60_001).contains(&refused["error"]["retry_after_ms"].as_u64().unwrap()));
-    assert!(node.client("bob", "phone").await.ask(2, "search", wanted()).await["ok"].is_object());
+    assert!(node.client("bob", "phone").await.ask(2, "search", request()).await["ok"].is_object());
     assert_eq!(found(&node, "ann", "word").await, [""; 0], "a backend has no limit");
     node.stop().await;
 }
@@ -113,7 +113,7 @@ async fn searches_that_wait_in_vain_are_incomplete_and_too_many_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn one_user_cannot_fill_a_nodes_places() {
+async fn one_user_cannot_fill_a_nodes_slots() {
     // As above, every search waits as long as it may.
     let node =
         TestNode::start_with(|options| (options.data, options.idle_timeout) = (None, NEVER)).await;
@@ -143,8 +143,9 @@ async fn a_null_misspelled_or_misplaced_user_is_refused() {
         ("/v1/search?user=bob", json!({}), "in the body"),
     ] {
         let body = with(json!({ "text": "word" }), fields);
-        let (status, answer) = node.http("POST", path, Some(&node.back_end()), Some(body)).await;
-        assert!(status == 400 && answer.to_string().contains(reason), "{answer}");
+        let (status, response) =
+            node.http("POST", path, Some(&node.backend_token()), Some(body)).await;
+        assert!(status == 400 && response.to_string().contains(reason), "{response}");
     }
     node.stop().await;
 }
@@ -158,12 +159,12 @@ async fn a_page_of_long_messages_fits_a_frame() {
     for _ in 0..5 {
         write(&node, "ann", &id, &body).await;
     }
-    let mut wanted = json!({ "text": "word" });
-    page(&node, wanted.clone()).await;
+    let mut request = json!({ "text": "word" });
+    page(&node, request.clone()).await;
     let (mut ann, mut seqs) = (node.websocket().await, Vec::new());
     ann.connect(&node.token("ann"), "phone", json!({ "window": 0 })).await;
     loop {
-        let mut page = ann.ask(2, "search", wanted.clone()).await["ok"].take();
+        let mut page = ann.ask(2, "search", request.clone()).await["ok"].take();
         assert!(page.to_string().len() < roost_protocol::limits::MAX_FRAME_BYTES);
         seqs.extend(
             page["hits"].as_array().unwrap().iter().map(|hit| hit["message"]["seq"].clone()),
@@ -171,9 +172,9 @@ async fn a_page_of_long_messages_fits_a_frame() {
         if page["more"] == false {
             break;
         }
-        wanted["after"] = page["next"].take();
+        request["after"] = page["next"].take();
     }
-    assert!(wanted["after"].is_string());
+    assert!(request["after"].is_string());
     assert_eq!(seqs, [5, 4, 3, 2, 1]);
     node.stop().await;
 }

@@ -1,4 +1,4 @@
-//! Search through a node: [what it shows](visibility), its [limits], and [the index's life](index).
+//! Search through a node: [visibility], [limits] and the [index] lifecycle.
 
 mod index;
 mod limits;
@@ -47,16 +47,16 @@ async fn write(node: &TestNode, user: &str, id: &str, body: &str) -> u64 {
 
 /// A backend's search.
 async fn search(node: &TestNode, request: Value) -> (u16, Value) {
-    node.http("POST", "/v1/search", Some(&node.back_end()), Some(request)).await
+    node.http("POST", "/v1/search", Some(&node.backend_token()), Some(request)).await
 }
 
 /// Returns a page once it is complete. A loaded machine may take longer to index than a search waits.
 async fn page(node: &TestNode, request: Value) -> Value {
     let mut page = Value::Null;
     eventually("a complete page", async || {
-        let (status, answer) = search(node, request.clone()).await;
-        assert_eq!(status, 200, "{answer}");
-        page = answer;
+        let (status, response) = search(node, request.clone()).await;
+        assert_eq!(status, 200, "{response}");
+        page = response;
         page["complete"] == true
     })
     .await;
@@ -77,8 +77,8 @@ async fn found(node: &TestNode, user: &str, text: &str) -> Vec<String> {
 async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
     let (cluster, [leader, near, far]) = cluster().await;
     switch(cluster.node(leader), true).await;
-    for place in 0..3 {
-        until_state(cluster.node(place), "ready").await;
+    for index in 0..3 {
+        until_state(cluster.node(index), "ready").await;
     }
     let node = cluster.node(near);
     let ids =
@@ -91,10 +91,10 @@ async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
     for n in 0..5 {
         let body = format!("去北京 n{n}");
         let sent = ann.ask(2, "send", message(&ids[0], json!({ "body": body }))).await;
-        let wanted = json!({ "text": format!("n{n}") });
-        let own = ann.ask(3, "search", wanted.clone()).await;
+        let params = json!({ "text": format!("n{n}") });
+        let own = ann.ask(3, "search", params.clone()).await;
         let other =
-            bob.ask(3, "search", with(wanted, json!({ "applied": sent["ok"]["applied"] }))).await;
+            bob.ask(3, "search", with(params, json!({ "applied": sent["ok"]["applied"] }))).await;
         for page in [&own["ok"], &other["ok"]].into_iter().filter(|it| it["complete"] != false) {
             assert_eq!(bodies(page), [body.as_str()]);
             complete += 1;
@@ -120,8 +120,8 @@ async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
     });
     let (mut request, mut hits) =
         (json!({ "user": "ann", "text": "北京", "limit": 4 }), Vec::new());
-    for place in (0..3).cycle() {
-        let mut page = page(cluster.node(place), request.clone()).await;
+    for index in (0..3).cycle() {
+        let mut page = page(cluster.node(index), request.clone()).await;
         hits.append(page["hits"].as_array_mut().unwrap());
         if page["more"] == false {
             break;

@@ -1,9 +1,11 @@
-//! Search shows what history shows, whatever has become of a message, its sender or its reader.
+//! Search visibility matches history, after any change to a message, its sender or its reader.
 
 use serde_json::{Value, json};
 
 use super::{found, page, search, start, write};
-use crate::applications::{about, delete_user, each, group, history, message, recall, say, unique};
+use crate::applications::{
+    delete_user, each, group, history, message, message_fields, recall, say, unique,
+};
 use crate::bots::ask;
 use crate::large::large_group;
 use crate::support::{TestNode, code, eventually};
@@ -72,15 +74,25 @@ async fn a_hit_is_the_message_as_it_is_now() {
     let recalled = write(&node, "ann", &id, "word oops").await;
     let reply = say(&node, "bob", &id, json!({ "body": "word reply", "thread": root })).await;
     let streamed = say(&node, "ann", &id, json!({ "body": "", "streaming": true })).await;
-    ask(&node, "ann", "append", about(&id, streamed, json!({ "offset": 0, "body": "word draft" })))
-        .await;
-    ask(&node, "bob", "react", about(&id, root, json!({ "reaction": "+1" }))).await;
+    ask(
+        &node,
+        "ann",
+        "append",
+        message_fields(&id, streamed, json!({ "offset": 0, "body": "word draft" })),
+    )
+    .await;
+    ask(&node, "bob", "react", message_fields(&id, root, json!({ "reaction": "+1" }))).await;
     assert_eq!(agreed(&node, "bob", &id).await, [reply, recalled, edited, root]);
 
     recall(&node, "ann", &id, recalled).await;
     for (seq, body) in [(edited, "after"), (streamed, "word final")] {
-        ask(&node, "ann", "edit", about(&id, seq, json!({ "client_id": unique(), "body": body })))
-            .await;
+        ask(
+            &node,
+            "ann",
+            "edit",
+            message_fields(&id, seq, json!({ "client_id": unique(), "body": body })),
+        )
+        .await;
     }
     // Without waiting for the index.
     for old in ["before", "oops", "draft"] {
