@@ -105,3 +105,104 @@ fn the_service_and_the_edge_read_the_clusters_time() {
     found.sort_unstable();
     assert_eq!(found, exempt, "use Cluster::unix_ms");
 }
+
+/// Words that older code used for a standard term, each with that term. Phrases are only checked in comments.
+const PRIVATE_WORDS: [(&str, &str); 10] = [
+    ("anew", "again"),
+    ("back end", "backend"),
+    ("let go", "release or evict"),
+    ("lets go", "releases or evicts"),
+    ("mend", "repair"),
+    ("mending", "repair"),
+    ("neighbour", "peer"),
+    ("neighbours", "peers"),
+    ("patience", "timeout"),
+    ("wish", "request or preference"),
+];
+/// Released names that contain one, and cannot change.
+const RELEASED_NAMES: [&str; 5] =
+    ["Mend", "Patience", "TRANSFER_PATIENCE", "Wish", "is_mending_due"];
+
+/// The lowercase words of a name in snake case or camel case.
+fn words_of(name: &str) -> Vec<String> {
+    let (mut snake, mut previous) = (String::new(), '_');
+    for c in name.chars() {
+        if previous.is_lowercase() && c.is_uppercase() {
+            snake.push('_');
+        }
+        snake.push(c.to_ascii_lowercase());
+        previous = c;
+    }
+    snake.split('_').map(str::to_owned).collect()
+}
+
+/// The private words in a file's names and comment lines. String literals may be stored or parsed, so they are skipped.
+fn private_words(text: &str) -> Vec<(&'static str, &'static str)> {
+    let lowercase = text.to_lowercase();
+    let mut found: Vec<_> =
+        PRIVATE_WORDS.into_iter().filter(|(word, _)| lowercase.contains(word)).collect();
+    if found.is_empty() {
+        return found;
+    }
+    let comments: String =
+        text.lines().filter(|line| line.trim_start().starts_with("//")).collect();
+    let prose = comments.split('`').step_by(2).collect::<Vec<_>>().join(" ");
+    // The simulated disk and engine have a released method of this name.
+    let all = code_only(text).replace(".mend()", "") + " " + &prose;
+    let names = all.split(|c: char| !c.is_alphanumeric() && c != '_');
+    let words: Vec<_> = names
+        .filter(|name| !name.is_empty() && !RELEASED_NAMES.contains(name))
+        .flat_map(words_of)
+        .collect();
+    found.retain(|(word, _)| {
+        if word.contains(' ') {
+            prose.to_lowercase().contains(word)
+        } else {
+            words.iter().any(|it| it == word)
+        }
+    });
+    found
+}
+
+#[test]
+fn names_and_comments_use_standard_terms() {
+    // These predate the check.
+    let exempt = [
+        "raft/src/lib.rs",
+        "src/config/src/auth/claims.rs",
+        "src/config/src/keys.rs",
+        "src/node/src/lib.rs",
+        "storage/src/engine/memory.rs",
+        "storage/src/fs/sim.rs",
+        "storage/src/limits.rs",
+        "storage/src/log/mod.rs",
+        "storage/src/store/mod.rs",
+        "tests/released/src/main.rs",
+    ];
+    let mut found = Vec::new();
+    for file in rust_files() {
+        let (path, words) = (file.path.as_str(), private_words(&file.text));
+        if exempt.contains(&path) {
+            assert!(!words.is_empty(), "{path} no longer needs its exception");
+        } else {
+            found
+                .extend(words.iter().map(|(word, term)| format!("{path} says {word}: use {term}")));
+        }
+    }
+    assert!(found.is_empty(), "\n{}", found.join("\n"));
+}
+
+#[test]
+fn private_words_are_found_in_every_spelling() {
+    for text in [
+        "const STOP_PATIENCE: u8;",
+        "struct NeighbourList;",
+        "fn begin_anew() {}",
+        "/// A back end.",
+    ] {
+        assert_eq!(private_words(text).len(), 1, "{text}");
+    }
+    for text in ["fn amend() {}", "Command::Wish", "f(\"patience\")", "// `neighbours.toml`"] {
+        assert_eq!(private_words(text), [], "{text}");
+    }
+}
