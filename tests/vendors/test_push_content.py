@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import time
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 from firebase_admin import _messaging_encoder as encoder, _messaging_utils as parts
@@ -37,6 +38,29 @@ def by_firebase_admin(device: Device, sent: Notification, badge: int) -> Json:
         apns=parts.APNSConfig(headers, parts.APNSPayload(aps)),
     )
     return dict(json.loads(json.dumps(message, cls=encoder.MessageEncoder)))
+
+
+def check_sdk_recipes(apns: Json, fcm: Json, fcm_update: Json) -> None:
+    """The SDKs' guides say which handlers run, and what they get. The payloads decide both."""
+    wakes_ios = "content-available" in apns["aps"] | fcm["apns"]["payload"]["aps"]
+    has_place = {"conversation", "seq"} <= fcm["data"].keys()
+    claims = [
+        ("kotlin/README.md", "does not call `onMessageReceived`", "notification" in fcm),
+        ("kotlin/README.md", "only badge updates reach it", "notification" not in fcm_update),
+        ("kotlin/README.md", "`conversation` and `seq` as string extras", has_place),
+        ("dart/README.md", "`data` has `conversation` and `seq`", has_place),
+        ("dart/README.md", "no `content-available`", not wakes_ios),
+        ("js/platforms.md", "no `content-available`", not wakes_ios),
+        ("swift/README.md", "UNNotificationServiceExtension", "mutable-content" in apns["aps"]),
+        (
+            "swift/README.md",
+            '`userInfo["roost"]` has its `user`, `conversation` and `seq`',
+            {"user", "conversation", "seq"} <= apns["roost"].keys(),
+        ),
+    ]
+    for guide, claim, holds in claims:
+        assert claim in (Path(__file__).parents[2] / "sdk" / guide).read_text(), guide
+        assert holds, f"{guide}: {claim}"
 
 
 def test_each_service_gets_notifications_and_badges(
@@ -81,6 +105,7 @@ def test_each_service_gets_notifications_and_badges(
     assert update.fields["withdrawn"] == str(sent.seq + 1)
     assert update.payload == by_firebase_admin(android, update, 1)
     assert len(browser.attempts) == 3
+    check_sdk_recipes(iphone.accepted[0].payload, android.accepted[0].payload, update.payload)
 
 
 @pytest.mark.nightly
