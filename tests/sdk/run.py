@@ -31,8 +31,9 @@ from play import Play  # noqa: E402
 from play_phone import PhonePlay  # noqa: E402
 
 SDK = HERE.resolve().parent.parent / "sdk"
+KOTLIN_RUN = os.environ.get("ROOST_KOTLIN_RUN") or str(SDK / "kotlin/build/run")
 # The JVM's flags shorten its start.
-KOTLIN = [str(SDK / "kotlin/build/run"), "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
+KOTLIN = [KOTLIN_RUN, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 ADAPTERS = {
     "kotlin": [*KOTLIN, "im.roost.AdapterKt"],
     "dart": [str(SDK / "dart/build/adapter")],
