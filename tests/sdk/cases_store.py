@@ -8,6 +8,7 @@ import shutil
 import sqlite3
 import zlib
 from contextlib import closing
+from itertools import product
 
 from cluster import eventually
 from device import Json
@@ -227,11 +228,7 @@ async def case_until_delivered(rig: Rig) -> None:
         message = {"client_id": f"{rig.user}-{text}", "body": text, "system": True, "notify": True}
         rig.backend.request("POST", f"/v1/conversations/{conversation}/messages", message)
     await rig.open()
-
-    async def released() -> None:
-        assert not await rig.history(conversation)
-
-    await eventually(released)
+    await until_released(rig, {"conversation": conversation})
     await rig.ask("close")
     for text in "abc":
         await rig.receive(text)
@@ -250,10 +247,6 @@ async def case_until_delivered_later(rig: Rig) -> None:
     """A device that was away when that retention was set keeps its copy, trimmed queue or not."""
     await rig.open()
     texts: list[str] = []
-
-    async def released() -> None:
-        assert not await rig.history(group["conversation"])
-
     for text in ("resumed", "trimmed"):
         group = await rig.ask("create", members=[])
         await rig.ask("send", **group, body=text)
@@ -266,10 +259,62 @@ async def case_until_delivered_later(rig: Rig) -> None:
         if text == "trimmed":
             await rig.act(rig.user, "arrange", **group, pinned=True)
             await trim_queue(rig)
-        await eventually(released)
+        await until_released(rig, group)
         await rig.ask("foreground")
         await rig.ask("sync")
         assert bodies(await rig.ask("view", older=50)) == texts
+
+
+async def until_released(rig: Rig, group: Json) -> None:
+    """Waits until the server has none of a group's messages."""
+
+    async def check() -> None:
+        assert not (await rig.act(rig.user, "history", **group, limit=1))["messages"]
+
+    await eventually(check)
+
+
+async def case_until_delivered_meanwhile(rig: Rig) -> None:
+    """A device keeps its copy if that retention was set and unset while it was away."""
+    await rig.open(cache_bytes=1)
+    texts: list[str] = []
+    for text in ("resumed", "skipped", "trimmed"):
+        group = await rig.ask("create", members=[])
+        await rig.ask("send", **group, body=text)
+        await rig.ask("sync")
+        await rig.shows(bodies, [text, *texts])
+        await rig.ask("background")
+        await rig.shows(lambda view: view["status"], "suspended")
+        await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
+        await until_released(rig, group)
+        await rig.act(rig.user, "set_retention", **group, retention="forever")
+        await rig.act(rig.user, "send", **group, body="later")
+        if text == "skipped":
+            [noise] = await rig.groups(1)
+            await rig.fill([noise], 1_001, 1)
+            await rig.act(rig.user, "leave", conversation=noise)
+        if text == "trimmed":
+            await trim_queue(rig)
+        await rig.ask("foreground")
+        await rig.ask("sync")
+        texts = [text, "later", *texts]
+        await rig.shows(bodies, texts)
+    await rig.reopen(offline=True)
+    await rig.shows(bodies, texts)
+
+
+async def case_until_delivered_unread(rig: Rig) -> None:
+    """Any number of released messages count as unread."""
+    await rig.open()
+    await rig.ask("sync")
+    [conversation] = await rig.groups(1)
+    group = {"conversation": conversation}
+    await rig.act(rig.peer, "set_retention", **group, retention="until_delivered")
+    await rig.fill([conversation], 1_250, 1)
+    await rig.act(rig.peer, "leave", **group)
+    await until_released(rig, group)
+    await rig.act(rig.user, "read", **group, seq=10)
+    await rig.shows(lambda view: [row["unread"] for row in view["conversations"]], [1_240])
 
 
 async def case_send_then_leave(rig: Rig) -> None:
@@ -292,12 +337,55 @@ async def case_reused_name(rig: Rig) -> None:
     await rig.begin()
     await rig.reopen(offline=True)
     entry = await rig.ask("accept", to=rig.peer, body="unsent")
-    await rig.delete(rig.user)
-    rig.backend.request("PUT", f"/v1/users/{rig.user}")
-    await rig.reopen(token=rig.cluster.token_of(rig.user)())
+    await reuse_name(rig)
+    await rig.reopen()
     await rig.shows(lambda view: (bodies(view), errors(view)), ([], ["unknown_device"]))
     await rig.ask("retry", **entry)
     await rig.shows(bodies, ["unsent"])
+
+
+async def reuse_name(rig: Rig) -> None:
+    """Deletes the user, and logs in as the name's next owner."""
+    await rig.delete(rig.user)
+    rig.backend.request("PUT", f"/v1/users/{rig.user}")
+    rig.token = rig.backend.create_token(rig.user).token
+
+
+async def case_reused_name_copies(rig: Rig) -> None:
+    """Only copies outlast their device but not their user, also if no owner was recorded."""
+
+    def older_node(frame: Json) -> list[Json]:
+        for field in ("logout_key", "previous_owner_deleted_at_ms"):
+            frame.get("ok", {}).pop(field, None)
+        return [frame]
+
+    await rig.receive("for the first owner")
+    current_node = rig.rewrite
+    for number, (node, is_reused) in enumerate(product([current_node, older_node], [True, False])):
+        await reuse_name(rig)
+        rig.rewrite, rig.store = node, rig.store.with_suffix(f".{number}")
+        await rig.open()
+        group = await rig.ask("create", members=[])
+        await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
+        await rig.ask("send", **group, body="secret")
+        await until_released(rig, group)
+        await rig.ask("close")
+        await rig.act(rig.user, "add_members", **group, members=[rig.peer])
+        if is_reused:
+            await reuse_name(rig)
+            await rig.act(rig.peer, "add_members", **group, members=[rig.user])
+        else:
+            path = f"/v1/users/{rig.user}/devices"
+            [device] = rig.backend.request("GET", path)["devices"]
+            rig.backend.request("DELETE", f"{path}/{device['id']}")
+            rig.token = rig.backend.create_token(rig.user).token
+        await rig.act(rig.peer, "send", **group, body="hello")
+        rig.rewrite = current_node
+        await rig.open()
+        await rig.ask("view")
+        await rig.ask("sync")
+        await rig.shows(bodies, ["hello"] if is_reused else ["secret", "hello"])
+        await rig.ask("close")
 
 
 async def case_malformed_ids(rig: Rig) -> None:

@@ -74,6 +74,8 @@ class Client:
 
     async def ask(self, operation: str, **fields: Any) -> Json:
         """Has the SDK do something."""
+        if operation == "sync":
+            fields.setdefault("timeout_ms", int(1_500 * DEADLINE_S))
         asked = self.host.ask(operation, client=str(self.store), **fields)
         return await asyncio.wait_for(asked, 2 * DEADLINE_S)
 

@@ -304,6 +304,7 @@ export class Device {
       state: this.state,
       kind: kind ?? (globalThis.location ? 'web' : 'app'),
       page: this.page,
+      clearDrafts: () => this.#store.clearDrafts?.(),
       Socket: WebSocket,
       platform,
       isInBackground: () => this.#isInBackground,

@@ -91,6 +91,7 @@ const SHOWN = [
   'marked_unread',
   'cleared_to',
   'retention',
+  'delivered_to',
 ]
 
 /** Takes over what the nodes show of it now. @param {Conversation} row @param {any} told */
@@ -168,6 +169,8 @@ export function takeOver(state, items, found, reacted, shown) {
   const begins = beginnings(items)
   const stored = new Map(reacted.map((message) => [key(message), message]))
   for (const row of found) {
+    const known = state.conversations.get(row.id)
+    if (known && keptTo(known)) row.kept_to = Math.min(keptTo(known), row.tail)
     // From the first one here on, the queue brings all of its messages.
     const first = begins.get(row.id) ?? Infinity
     row.from = Math.min(row.from, first)

@@ -81,17 +81,6 @@ export class Pages {
     return this.#pages.flatMap((page) => (page.table === table ? page.entries : []))
   }
 
-  /** The oldest messages in whole pages, whose removal needs no free space. @param {Table} table @param {number} bytes at least */
-  oldest(table, bytes) {
-    const newest = (/** @type {Page} */ { entries }) => Math.max(...entries.map(({ value }) => value.at_ms))
-    const found = []
-    for (const page of this.#pages
-      .filter((page) => page.table === table)
-      .sort((a, b) => newest(a) - newest(b)))
-      if (bytesOf(found) < bytes) found.push(...page.entries)
-    return found
-  }
-
   /** The size of a table's records, in bytes. @param {Table} table */
   bytes(table) {
     return bytesOf(this.#pages.filter((page) => page.table === table))

@@ -187,7 +187,6 @@ export class KeyValueStore {
       await this.#write(all, this.#room)
         .catch(() => this.#shed().then(() => this.#write(all, 0)))
         .catch(() => this.#pages.release().then(() => this.#write(all, 0)))
-        .catch(() => this.#shedKept().then(() => this.#write(all, 0)))
         .catch((error) => Promise.reject(failure('cannot write to the storage', error)))
       if (changes.settled?.filter((place) => this.#withFiles.delete(place)).length)
         await this.#deleteUnusedFiles()
@@ -346,6 +345,10 @@ export class KeyValueStore {
     if (room && !reset) this.#archive(edits, messages)
     const places = outbox.reduce((last, { place }) => Math.max(last, place), this.#head.places)
     const head = { ...this.#head, position: position ?? this.#head.position, places }
+    // Messages that are never evicted must leave the space that deleting them takes.
+    const addsKept = [...edits.values()].some((one) => one?.table === 'kept')
+    if (addsKept && !changes.settled?.length && this.#pages.bytes('kept') > PAGE_BYTES)
+      await this.#pages.reserve(2 * PAGE_BYTES)
     if (edits.size || position) await this.#pages.write(head, edits)
     this.#head = head
     this.#rows = rows
@@ -379,7 +382,16 @@ export class KeyValueStore {
   ) {
     /** @type {Edits} */
     const edits = new Map()
-    const put = (/** @type {Entry} */ one) => edits.set(one.key, one)
+    const put = (/** @type {Entry} */ one) => {
+      const old = this.#pages.entries.get(one.key)
+      // Kept messages may take over half of the storage, so a reset cannot write them again.
+      const isStored =
+        one.table === 'kept' &&
+        old?.table === 'kept' &&
+        JSON.stringify(old.value) === JSON.stringify(one.value)
+      if (isStored) edits.delete(one.key)
+      else edits.set(one.key, one)
+    }
     if (reset)
       for (const { table, key } of this.#pages.entries.values())
         if (table !== 'outbox') edits.set(key, undefined)
@@ -434,16 +446,6 @@ export class KeyValueStore {
     let [count, left] = [0, size.history]
     while (count < all.length && left > (max * 7) / 8) left -= all[count++].bytes
     return all.slice(0, count)
-  }
-
-  /**
-   * Drops the oldest `until_delivered` messages, as far as they exceed the limit in a full storage. They would otherwise
-   * block the queue for good, also the item of a `cleared_to` that frees them.
-   */
-  async #shedKept() {
-    const excess = this.#pages.bytes('kept') - this.#limit
-    const oldest = this.#pages.oldest('kept', Math.min(excess, LARGEST))
-    if (oldest.length) await this.#pages.write(this.#head, new Map(oldest.map(({ key }) => [key, undefined])))
   }
 
   /** Drops all history from a full storage. A new epoch tells the next start, since rewriting conversations would need space. */

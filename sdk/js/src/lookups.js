@@ -133,6 +133,11 @@ async function goneTo(connection, { id, tail }) {
   return oldest ? (oldest.messages[0]?.seq ?? tail + 1) - 1 : 0
 }
 
+/** The newest stored message that an earlier `until_delivered` retention released, or 0. @param {Conversation} row @param {Stored} stored */
+async function newestReleased({ id, delivered_to }, stored) {
+  return (delivered_to && (await stored(id, delivered_to + 1, 1))[0]?.seq) || 0
+}
+
 /**
  * The messages that a device stores when it begins anew: the newest, those that its first acknowledgement
  * would release, and those that were released to it before.
@@ -153,7 +158,7 @@ export async function beginning(connection, row, known, stored, now) {
     row.review = undefined
   }
   // The retention may have changed to `until_delivered` while the device was away.
-  const mayKeepTo = known && Math.max(keptTo(known), keptTo(row))
+  const mayKeepTo = known && Math.max(keptTo(known), keptTo(row), await newestReleased(row, stored))
   if (!mayKeepTo) return messages
   row.kept_to = Math.min(mayKeepTo, await goneTo(connection, row))
   row.review = true
@@ -197,6 +202,8 @@ export async function withStored(changes, told, before, stored, now) {
     const { id, cleared_to = 0, retention, terms, version = 0 } = row
     const [old = row, shown] = [before.get(id), told.get(id)]
     if (!shown) continue
+    const released = await newestReleased(row, stored)
+    if (released > keptTo(row)) row.kept_to = released
     const fresh = messages.filter((message) => message.conversation === id)
     const retains = differ(old.retention, retention)
     // A change that was taken back before the device looked has left its mark on what came meanwhile.

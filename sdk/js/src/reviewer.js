@@ -15,8 +15,6 @@ import { addKept, hasExpired, ranked, reviewAt, reviewed } from './review.js'
  * @property {import('./lookups.js').Page} [older] messages that the device is about to have the only copy of
  */
 
-/** Stored messages that are counted, at most. */
-const COUNTED = 2_000
 /** Stored messages among which the newest one that has not expired is looked for. */
 const SEARCHED = 200
 
@@ -84,7 +82,7 @@ export class Reviewer {
     }
     if (older) row.from = Math.min(row.from, older.from)
     if (!keptTo(row)) return row
-    const stored = await page(row.id, Infinity, Math.min(row.tail - row.read + SEARCHED, COUNTED))
+    const stored = await page(row.id, Infinity, Math.max(0, row.tail - row.read) + SEARCHED)
     const all = new Map([...stored, ...(older?.messages ?? [])].map((message) => [message.seq, message]))
     const sorted = [...all.values()].sort((a, b) => a.seq - b.seq)
     addEnds(row, addKept(row, sorted, state.user, asked_ms), asked_ms)

@@ -12,8 +12,26 @@ import { differ, ranked } from './review.js'
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, resumed?: boolean, restored?: boolean,
- *   logout_key?: string, limits?: { dedup_window_ms: number } }} Start the response to `connect`
+ *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`
  */
+
+/** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
+export function hasNewOwner({ position, conversations }, { cursor, previous_owner_deleted_at_ms = 0 }) {
+  if (!position || cursor) return false
+  const known =
+    position.owner_since ??
+    [...conversations.values()].reduce((ms, { last }) => Math.max(ms, last?.at_ms ?? 0), 0)
+  return previous_owner_deleted_at_ms > known
+}
+
+/**
+ * What the position records of a login. A node that issues no logout key reports no previous owner either.
+ * @param {import('./state.js').State} state @param {Start} start
+ */
+export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms = 0 }) =>
+  logout_key
+    ? { logout_key, owner_since: Math.max(position?.owner_since ?? 0, previous_owner_deleted_at_ms) }
+    : undefined
 
 /**
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
@@ -22,7 +40,9 @@ import { differ, ranked } from './review.js'
  *   calls that name a message must fail
  */
 export async function takeSnapshot({ state, parts, outbox, names }, connection, start, shown) {
-  const { head, tail = 0, cursor, mark, applied, restored, resumed, logout_key } = start
+  const { head, tail = 0, cursor, mark, applied, restored } = start
+  const isNewOwner = hasNewOwner(state, start)
+  const resumed = start.resumed && !isNewOwner
   const stored = resumed ? state.position?.after : undefined
   const from = stored ?? (cursor && cursor >= head - 1 ? cursor : tail)
   const skips = tail - from > parts.maxBacklog
@@ -42,14 +62,15 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   const others = new Set(restored ? listed.filter(isOther).map(({ id }) => id) : [])
   // A deletion removes the user's devices, queue and direct conversations.
   const mayBeAnotherUser =
-    isForgotten && !listed.some(({ id, kind }) => kind === 'direct' && state.conversations.has(id))
+    isNewOwner ||
+    (isForgotten && !listed.some(({ id, kind }) => kind === 'direct' && state.conversations.has(id)))
   const refusal = restored ? RESTORED : mayBeAnotherUser ? UNKNOWN_DEVICE : undefined
   const now = Date.now() + parts.tokens.ahead_ms
   const load = (/** @type {Conversation} */ row) =>
     lookups.beginning(
       connection,
       row,
-      others.has(row.id) ? undefined : state.conversations.get(row.id),
+      isNewOwner || others.has(row.id) ? undefined : state.conversations.get(row.id),
       parts.page,
       now,
     )
@@ -59,9 +80,10 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
     loaded.push(...(await Promise.all(listed.slice(at, at + lookups.AT_A_TIME).map(load))))
   const window = resumed && start.limits?.dedup_window_ms
   const settled = await outbox.stored(connection, listed, window ? now - window / 2 : Infinity)
+  if (isNewOwner) await parts.clearDrafts()
   await parts.commit(() => {
     const refused = [...state.outbox.values()]
-      .filter((entry) => (restored ? isUnsafe(entry, [...others]) : mayBeAnotherUser && !entry.error))
+      .filter((entry) => (restored && isUnsafe(entry, [...others])) || (mayBeAnotherUser && !entry.error))
       .filter((entry) => !settled.includes(entry.place))
       .map((entry) => ({ ...entry, error: refusal?.code, error_message: refusal?.message }))
     for (const [at, row] of listed.entries()) {
@@ -70,10 +92,10 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       if (!refusal) keepRead(row, state.conversations.get(row.id))
     }
     const after = skips ? tail : from
-    const replay = Math.min(from, restored ? from : (state.position?.replay ?? from))
+    const replay = Math.min(from, restored || isNewOwner ? from : (state.position?.replay ?? from))
     const position = {
       ...state.position,
-      ...(logout_key && { logout_key }),
+      ...loginOf(state, start),
       ...(restored && { restores: state.restores + 1, reused: [...others] }),
       after,
       mark,
@@ -108,6 +130,7 @@ function preview({ conversations: stored, position }, rows) {
   const conversations = rows.flatMap((told) => {
     const known = stored.get(told.id)
     if (known && (known.tail === told.tail || differ(known.retention, told.retention))) return []
+    if (known && known.delivered_to !== told.delivered_to) return []
     const row = { ...told, kept_to: known?.kept_to }
     keepRead(row, known)
     return row

@@ -14,10 +14,11 @@ import { Names } from './names.js'
 import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
 import { Purger } from './purger.js'
+import { reclaimCleared } from './reclaim.js'
 import { replayPage } from './replay.js'
 import { isRankedBy, isUnconfirmed, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
-import { takeSnapshot } from './snapshot.js'
+import { hasNewOwner, loginOf, takeSnapshot } from './snapshot.js'
 import { Watches } from './watches.js'
 
 /**
@@ -110,6 +111,7 @@ export class Sync {
    * @param {import('./logouts.js').Logouts} parts.logouts
    * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>} parts.upload
    * @param {import('./types.js').Store['page']} parts.page
+   * @param {() => Promise<void> | undefined} parts.clearDrafts
    * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
    * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
    * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
@@ -429,12 +431,19 @@ export class Sync {
       if (!this.#running) return
       await logouts.reclaim(() => connection.request('set_push', { token: null }))
       logouts.flush()
-      const { logout_key, limits: { window = Infinity } = {} } = answer
-      const isUsable = position && !position.emptied && !this.#isDamaged && answer.resumed
+      const { limits: { window = Infinity } = {} } = answer
+      const isSameOwner = !hasNewOwner(state, answer)
+      if (this.status.error?.code === 'storage' && isSameOwner && !answer.restored) {
+        this.#calls.use(connection, 'arrange')
+        await reclaimCleared(this.parts, connection)
+        this.#calls.use()
+      }
+      const isUsable = position && !position.emptied && !this.#isDamaged && answer.resumed && isSameOwner
       if (!isUsable || !window || answer.tail - position.after > maxBacklog)
         return await this.#begin(connection, answer)
-      if (logout_key && logout_key !== position.logout_key)
-        await this.parts.commit(() => ({ position: { ...position, logout_key } }))
+      const login = loginOf(state, answer)
+      if (login && (login.logout_key !== position.logout_key || login.owner_since !== position.owner_since))
+        await this.parts.commit(() => ({ position: { ...position, ...login } }))
       if (connection.why) throw connection.why
       this.#flow = { start: position.after, window }
       this.#mayReplay = false
@@ -673,7 +682,7 @@ export class Sync {
 
   /** @param {Connection} connection @param {import('./snapshot.js').Start} start */
   async #begin(connection, start) {
-    if (start.restored) this.#noticed = 0
+    if (start.restored || hasNewOwner(this.state, start)) this.#noticed = 0
     const { reused, refusal } = await takeSnapshot(this, connection, start, () =>
       this.#calls.use(connection, 'history'),
     )

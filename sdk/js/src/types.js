@@ -138,7 +138,7 @@
  * @property {number} [bytes] for the SDK: at least the size of the stored messages that may be evicted
  * @property {number} [purge_ms] for the SDK: no stored message is to be deleted before this time
  * @property {[string, Profile][]} [profiles] for the SDK: the last known names and pictures of the users whom it shows
- * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
+ * @property {number} [kept_to] for the SDK: up to this `seq` the device may hold the only copy
  */
 
 /** @typedef {Wire['Member']} Member */
@@ -204,8 +204,9 @@
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string }} Position
- *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number }} Position
+ *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped.
+ *   `owner_since`: when the name's previous owner was deleted, or 0
  */
 
 /**

@@ -151,13 +151,15 @@ test('past its limit it evicts the oldest history, but not the outbox, kept mess
   assert.equal((await next.store.page('a', Infinity, 1))[0].seq, 600)
   assert.equal(next.loaded.outbox.length, 1)
 
-  // Kept messages pass the limit, and go only when they also fill the storage.
+  // Kept messages pass the limit, and a full storage refuses further ones.
   await store.commit(arrival('b', 21, 400, { retention: 'until_delivered' }))
   assert.equal((await (await restart(disk)).store.page('b', Infinity, Infinity)).length, 400)
   disk.capacity = disk.bytes
-  await store.commit(arrival('b', 401, 420, { retention: 'until_delivered' }))
-  const left = await (await restart(disk)).store.page('b', Infinity, Infinity)
-  assert.ok(left.length > 180 && left.length < 400 && left[0].seq === 421 - left.length, `${left.length}`)
+  await assert.rejects(store.commit(arrival('b', 401, 420, { retention: 'until_delivered' })), {
+    code: 'storage',
+  })
+  await store.commit({ ...arrival('b', 1, 400, { retention: 'until_delivered' }), reset: true })
+  assert.equal((await (await restart(disk)).store.page('b', Infinity, Infinity)).length, 400)
 })
 
 test('memory is limited too', async () => {

@@ -31,6 +31,7 @@ export declare class Evictor {
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
+        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: import("./sync.js").RoostError) => Promise<void>;

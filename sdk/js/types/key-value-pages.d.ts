@@ -52,8 +52,6 @@ export declare class Pages {
     constructor(storage: KeyValueStorage, name: string);
     /** A table's records. @param {Table} table */
     of(table: Table): Entry[];
-    /** The oldest messages in whole pages, whose removal needs no free space. @param {Table} table @param {number} bytes at least */
-    oldest(table: Table, bytes: number): Entry[];
     /** The size of a table's records, in bytes. @param {Table} table */
     bytes(table: Table): number;
     /**

@@ -24,6 +24,7 @@ export declare class Sync {
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
+        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: RoostError) => Promise<void>;
@@ -50,6 +51,7 @@ export declare class Sync {
      * @param {import('./logouts.js').Logouts} parts.logouts
      * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>} parts.upload
      * @param {import('./types.js').Store['page']} parts.page
+     * @param {() => Promise<void> | undefined} parts.clearDrafts
      * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
      * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
      * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
@@ -68,6 +70,7 @@ export declare class Sync {
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
+        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: RoostError) => Promise<void>;

@@ -226,7 +226,7 @@ export type LocalConversationFields = {
      */
     profiles?: [string, Profile][];
     /**
-     * for the SDK: the newest message of the time when it kept them until delivered
+     * for the SDK: up to this `seq` the device may hold the only copy
      */
     kept_to?: number;
 };
@@ -298,6 +298,7 @@ export type Position = {
     emptied?: boolean;
     replay?: number;
     logout_key?: string;
+    owner_since?: number;
 };
 export type Changes = {
     /**
@@ -507,7 +508,7 @@ export type Stored = {
  * @property {number} [bytes] for the SDK: at least the size of the stored messages that may be evicted
  * @property {number} [purge_ms] for the SDK: no stored message is to be deleted before this time
  * @property {[string, Profile][]} [profiles] for the SDK: the last known names and pictures of the users whom it shows
- * @property {number} [kept_to] for the SDK: the newest message of the time when it kept them until delivered
+ * @property {number} [kept_to] for the SDK: up to this `seq` the device may hold the only copy
  */
 /** @typedef {Wire['Member']} Member */
 /**
@@ -562,8 +563,9 @@ export type Stored = {
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string }} Position
- *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number }} Position
+ *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped.
+ *   `owner_since`: when the name's previous owner was deleted, or 0
  */
 /**
  * What one transaction changes. The store writes it as a whole; then every tab hears of it.

@@ -200,6 +200,22 @@ final class Cache {
     }
   }
 
+  /// Raises `kept_to` to the newest stored message up to [seq].
+  void keep(Row row, int seq) {
+    final newest = keys(row, row.keptTo + 1, seq).firstOrNull;
+    if (newest == null) return;
+    row
+      ..bytes -= _size(row, 0, newest)
+      ..keptTo = newest;
+  }
+
+  /// Whether the store belongs to a deleted user whose name was reused.
+  bool hasNewOwner(Json connected) {
+    final known = meta.ownerSince ?? rows.values.map((row) => row.last?.integer('at_ms') ?? 0).fold<int>(0, max);
+    final isUnknownDevice = meta.after != null && connected.integer('cursor') == 0;
+    return isUnknownDevice && connected.integer('previous_owner_deleted_at_ms', 0) > known;
+  }
+
   Entry newEntry(Json json) => Entry(_nextKey++, {...json, 'at_ms': now})..isAccepted = false;
 
   void save(Entry entry) {

@@ -130,7 +130,8 @@ final class Link {
       ..logoutKey = connected['logout_key'] as String? ?? meta.logoutKey;
     final (after, isResumed) = (meta.after, connected.flag('resumed'));
     final isOnlyTrimmed = connected.integer('cursor') > 0 && !connected.flag('restored');
-    if (after != null && !isResumed && (!isOnlyTrimmed || cache.rows.values.any((row) => row.keptTo > 0))) {
+    final canSkip = isOnlyTrimmed && cache.rows.values.every((row) => row.keptTo == 0);
+    if (cache.hasNewOwner(connected) || (after != null && !isResumed && !canSkip)) {
       return Reader(cache, connection).startOver(connected, restores);
     }
     if (after == null || !isResumed || meta.limits['window'] == 0 || connected.integer('tail') - after > _maxBacklog) {

@@ -61,7 +61,9 @@ final class Reader {
     final list = await _completeList();
     final listed = {for (final one in list) one.value.id: one.value};
     final isRestored = connected.flag('restored');
+    final hasNewOwner = _cache.hasNewOwner(connected);
     final gone = {
+      if (hasNewOwner) ..._rows,
       ..._rows.where((row) => listed[row.id] == null || isRestored && _isAnother(row.summary, listed[row.id]!)),
     };
     _cache.keepDelivered(list);
@@ -73,10 +75,7 @@ final class Reader {
     final cursor = connected.integer('cursor');
     // A deletion removes the user's devices, queue and direct conversations.
     final mayBeAnotherUser =
-        _cache.meta.after != null &&
-        !isRestored &&
-        cursor == 0 &&
-        _rows.every((row) => row.peer == null || gone.contains(row));
+        hasNewOwner || (!isRestored && cursor == 0 && _rows.every((row) => row.peer == null || gone.contains(row)));
     await _cache.write(() {
       for (final entry in _cache.outbox.values.toList()) {
         if (mayBeAnotherUser) _cache.save(entry..error ??= unknownDeviceError);

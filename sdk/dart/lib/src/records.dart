@@ -197,6 +197,7 @@ final class Meta {
       hasSkipped = json.flag('skipped'),
       replayAfter = json['replay_after'] as int?,
       logoutKey = json['logout_key'] as String?,
+      ownerSince = json['owner_since'] as int?,
       turn = json['turn'] as String?,
       after = json['after'] as int?,
       mark = json['mark'] as String?,
@@ -208,7 +209,7 @@ final class Meta {
   Json limits;
   int clockOffset, applied;
   bool isListStale, hasSkipped;
-  int? after, replayAfter;
+  int? after, replayAfter, ownerSince;
   String? mark, logoutKey, turn;
 
   /// Counts the items that made the list stale, to notice one between its pages.
@@ -219,6 +220,9 @@ final class Meta {
     after = seq;
     mark = source['mark'] as String?;
     applied = source.integer('applied');
+    // A node that issues no logout key reports no previous owner either.
+    if (source['logout_key'] == null) return;
+    ownerSince = max(ownerSince ?? 0, source.integer('previous_owner_deleted_at_ms', 0));
   }
 
   Json toJson() => {
@@ -231,6 +235,7 @@ final class Meta {
     'skipped': hasSkipped,
     'replay_after': ?replayAfter,
     'logout_key': ?logoutKey,
+    'owner_since': ?ownerSince,
     'turn': ?turn,
     'after': ?after,
     'mark': ?mark,

@@ -7,7 +7,6 @@ import 'retention.dart';
 import 'window.dart';
 import 'wire.dart';
 
-const _counted = 1000;
 const _purgePauseMsPerMessage = 10;
 
 /// A conversation as the server reported it.
@@ -65,7 +64,8 @@ extension Responses on Cache {
       ..rank = summary.hasTimes ? summary.rank : max(row.rank, old == null ? nodeTime * ranksPerMs : summary.rank);
     delete(row, 1, row.clearedTo);
     delete(row, tail + 1, infinity);
-    retention == Retention.untilDelivered ? row.keepAll() : row.keptTo = min(row.keptTo, tail);
+    row.keptTo = min(row.keptTo, tail);
+    keepDelivered([summary]);
     // The server has deleted these, and no page would cover them.
     final gone = max(row.keptTo, last?.seq ?? 0) + 1;
     if (messages(row, gone, tail).any((one) => one['thread'] != null)) row.outdate();
@@ -81,8 +81,10 @@ extension Responses on Cache {
 
   /// Notes where the device may hold the only copy. It is saved with the row's next change.
   void keepDelivered(List<Summary> summaries) {
-    for (final one in summaries.where((one) => one.value.retention == Retention.untilDelivered)) {
-      rows[one.value.id]?.keepAll();
+    for (final one in summaries) {
+      final row = rows[one.value.id];
+      if (row == null) continue;
+      one.value.retention == Retention.untilDelivered ? row.keepAll() : keep(row, one.json.integer('delivered_to', 0));
     }
   }
 
@@ -143,21 +145,23 @@ extension Responses on Cache {
   /// Adds what only this device has, and finds when expiry next changes the summary.
   void _review(Row row, Summary reported, int nodeTime) {
     final summary = reported.value;
-    final stored = messages(row).take(row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < infinity) ? _counted : 0);
+    final stored = row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < infinity) ? messages(row) : <Json>[];
     final unread = stored
         .map(Message.fromJson)
         .takeWhile((one) => one.seq > summary.read)
         .where((one) => row.expiry(one) > nodeTime && one.sender != user && !one.silent && (!one.system || one.notify))
+        .map((one) => (expiry: row.expiry(one), isMention: one.mentions.contains(user)))
         .toList();
     if (row.keptTo > 0) {
       row.edit()?.addAll({
         'unread': max(summary.unread, unread.length),
-        'mentions': max(summary.mentions, unread.where((one) => one.mentions.contains(user)).length),
+        'mentions': max(summary.mentions, unread.where((one) => one.isMention).length),
         'last': stored.where((json) => row.expiry(Message.fromJson(json)) > nodeTime).firstOrNull,
       });
     }
     row.reviewAt = [
-      ...[...unread, ?row.summary?.last].map(row.expiry),
+      ...unread.map((one) => one.expiry),
+      if (row.summary?.last case final last?) row.expiry(last),
       ?summary.mutedUntilMs,
       max(nodeTime + 1, reported.json.integer('stale_at_ms', infinity)),
       if (!reported.hasTimes && row.ttlMs != null && summary.unread > unread.length)

@@ -20,6 +20,7 @@ struct Header {
     /// Whether items were skipped, and a conversation may still be unknown.
     var hasSkipped = false
     var replayAfter: Int?
+    var ownerSince: Int?
     var after: Int?
     var mark: String?
     var applied = 0
@@ -32,7 +33,7 @@ struct Header {
         [
             "version": Self.version, "user": user, "device": device, "logout_key": logoutKey, "limits": limits, "clock_offset": clockOffset,
             "list_stale": isListStale, "replay_after": replayAfter, "after": after, "mark": mark, "applied": applied, "commit": commit,
-            "records": records, "skipped": hasSkipped,
+            "records": records, "skipped": hasSkipped, "owner_since": ownerSince,
         ]
     }
 
@@ -52,7 +53,7 @@ extension Header {
         try self.init(
             user: json.require("user"), device: json.require("device"), logoutKey: json.get("logout_key"), limits: json.require("limits"),
             clockOffset: json.require("clock_offset"), isListStale: json.flag("list_stale"), hasSkipped: json.flag("skipped"),
-            replayAfter: json.get("replay_after"),
+            replayAfter: json.get("replay_after"), ownerSince: json.get("owner_since"),
             after: json.get("after"), mark: json.get("mark"), applied: json.require("applied"), commit: json.require("commit"),
             records: json.require("records"))
     }

@@ -8,13 +8,20 @@ extension Store {
             row.rank = summary.json.get("active_at_ms") ?? min(max(row.rank, news), ceiling - 1)
             (row.summary, row.peer, row.applied, row.isStale) = (summary, summary.peer, applied, false)
             row.refreshes += 1
-            row.keptTo = summary.retention == .untilDelivered ? .unbounded : min(row.keptTo, summary.tail)
+            row.keptTo = try max(min(row.keptTo, summary.tail), keptTo(in: row, by: summary))
             row.reviewAt = reviewTime(of: summary, in: row)
             if !row.hasReads { row.reads = [:] }
             try alignMessages(in: &row, with: summary)
             if row.keptTo > 0 { try countKept(in: &row, beyond: summary) }
             takeProfiles(in: &row)
         }
+    }
+
+    /// The `seq` up to which a summary says that the stored messages may be the only copies.
+    func keptTo(in row: Row, by summary: Conversation) throws -> Int {
+        if summary.retention == .untilDelivered { return .unbounded }
+        guard let released: Int = summary.json.get("delivered_to") else { return 0 }
+        return try messages(in: row, to: released, limit: 1).last?.seq ?? 0
     }
 
     /// Stores `freshProfiles` in the rows that need them.
@@ -58,13 +65,20 @@ extension Store {
     /// The server no longer counts the messages that it has released.
     private func countKept(in row: inout Row, beyond summary: Conversation) throws {
         let now = now
-        let visible = try messages(in: row, limit: 1_000).filter { row.expiry(of: $0) > now }
-        let unread = visible.filter { $0.seq > summary.read && !$0.silent && ($0.system ? $0.notify : !user.isSame(as: $0.sender)) }
-        let mentions = unread.filter { $0.mentions.contains(where: user.isSame) }.count
-        row.summary?.json.merge([
-            "unread": max(summary.unread, unread.count), "mentions": max(summary.mentions, mentions), "last": visible.last,
-        ])
-        for message in unread + visible.suffix(1) { row.reviewAt = min(row.reviewAt, row.expiry(of: message)) }
+        var (unread, mentions, end) = (0, 0, Int.unbounded)
+        var last: Message?
+        while last == nil || end > summary.read, let batch = try messages(in: row, to: end, limit: 200).nonEmpty {
+            end = batch[0].seq - 1
+            for message in batch.reversed() where row.expiry(of: message) > now {
+                let counts = message.system ? message.notify : !user.isSame(as: message.sender)
+                let isUnread = counts && !message.silent && message.seq > summary.read
+                if isUnread || last == nil { row.reviewAt = min(row.reviewAt, row.expiry(of: message)) }
+                if isUnread { unread += 1 }
+                if isUnread, message.mentions.contains(where: user.isSame) { mentions += 1 }
+                last = last ?? message
+            }
+        }
+        row.summary?.json.merge(["unread": max(summary.unread, unread), "mentions": max(summary.mentions, mentions), "last": last])
     }
 }
 

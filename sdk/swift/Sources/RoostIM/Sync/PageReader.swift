@@ -40,15 +40,16 @@
     private func extend(_ row: Row, limit: Int) async throws {
         guard let page = try await fetch(.before(row.from), of: row, thread: nil, limit: limit) else { return }
         let replaced = try store.messages(in: row, from: max(page.start, row.keptTo + 1), to: row.from - 1, limit: limit + 1)
-        var isKept = false
+        var keptTo = 0
         // The retention may have changed to `until_delivered`, and then these are the only copies.
         if replaced.contains(where: { page.messages.index(ofSeq: $0.seq) == nil }) {
-            let response = try await connection.finishUnlessRefused(connection.start("conversation", ["conversation": row.id]))
-            isKept = response?.get("conversation", as: Conversation.self)?.retention == .untilDelivered
+            let response = try await connection.finishUnlessRefused(
+                connection.start("conversation", ["conversation": row.id, "times": true]))
+            if let summary = response?.get("conversation", as: Conversation.self) { keptTo = try store.keptTo(in: row, by: summary) }
         }
         try store.transaction {
             try store.update(row.id) { row in
-                if isKept { row.keptTo = .unbounded }
+                row.keptTo = max(row.keptTo, keptTo)
                 try store.take(page, in: &row)
             }
         }

@@ -8,11 +8,18 @@
     private var store: Store { engine.store }
     private var cursor: Int { hello.get("cursor") ?? 0 }
     private var isRestored: Bool { hello.flag("restored") }
+    private var ownerSince: Int { hello.get("previous_owner_deleted_at_ms") ?? 0 }
+
+    /// Whether the store belongs to a deleted user whose name was reused.
+    private var hasNewOwner: Bool {
+        let known = store.header.ownerSince ?? store.rows.values.compactMap { $0.summary?.last?.atMs }.max() ?? 0
+        return cursor == 0 && ownerSince > known
+    }
 
     /// Returns whether this connection continues at the stored position.
     func resume() async throws -> Bool {
         let hasPosition = store.header.after != nil
-        if hasPosition, !hello.flag("resumed"), cursor == 0 || isRestored || store.keepsMessages {
+        if hasPosition, !hello.flag("resumed") || hasNewOwner, cursor == 0 || isRestored || store.keepsMessages {
             try await startOver()
             return false
         }
@@ -31,6 +38,8 @@
         store.header.takeMark(from: hello)
         store.header.logoutKey = hello.get("logout_key") ?? store.header.logoutKey
         store.header.limits = hello.get("limits") ?? store.header.limits
+        // A node that issues no logout key reports no previous owner either.
+        if hello.has("logout_key") { store.header.ownerSince = max(store.header.ownerSince ?? 0, ownerSince) }
     }
 
     private func skipAhead() throws {
@@ -52,19 +61,20 @@
         let before = store.rows
         let isLost = { (id: String) in Self.isLost(before[id]?.summary, listed[id]) }
         let isVoid = { (fields: JSON) in fields.namesMessage || fields.get("conversation").map(isLost) == true }
-        let hasNewOwner = cursor == 0 && !isRestored && !before.keys.contains { listed[$0]?.kind == .direct }
+        let hasNewOwner = hasNewOwner
+        let mayBeAnotherUser = hasNewOwner || cursor == 0 && !isRestored && !before.keys.contains { listed[$0]?.kind == .direct }
         let error = isRestored ? .restored : RoostError(.unknownDevice, "this device was removed, so its user's name may have a new owner")
-        let failed = store.entries.filter { isRestored ? isVoid($0.fields) : hasNewOwner && $0.error == nil }.map(\.id)
+        let failed = store.entries.filter { isRestored && isVoid($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
         try store.transaction {
             for id in failed {
                 if engine.outbox.isAwaitedChange(id) { try store.removeEntry(id) } else { try store.updateEntry(id) { $0.error = error } }
             }
-            for id in before.keys where listed[id] == nil || isRestored && isLost(id) { try store.deleteRow(id) }
+            for id in before.keys where hasNewOwner || listed[id] == nil || isRestored && isLost(id) { try store.deleteRow(id) }
             for summary in listed.values {
                 try store.update(summary.id) { row in
                     try store.deleteMessages(in: &row, from: (kept[row.id] ?? 0) + 1, to: .unbounded)
                     store.outdate(&row)
-                    if isRestored || hasNewOwner { (row.unsentRead, row.reads, row.rank) = (0, [:], 0) }
+                    if isRestored || mayBeAnotherUser { (row.unsentRead, row.reads, row.rank) = (0, [:], 0) }
                 }
                 try store.take(summary, applied: applied)
             }
@@ -93,10 +103,12 @@
     private func findKept(in listed: [String: Conversation]) async throws -> [String: Int] {
         var kept: [String: Int] = [:]
         for row in store.rows.values {
-            guard let summary = listed[row.id], summary.retention == .untilDelivered || row.keptTo > 0 else { continue }
+            guard let summary = listed[row.id] else { continue }
+            let keptTo = try max(row.keptTo, store.keptTo(in: row, by: summary))
+            guard keptTo > 0 else { continue }
             let page: HistoryPage = try await connection.retrying("history", ["conversation": row.id, "after": 0, "limit": 1]).decoded()
             let released = page.messages.first.map { $0.seq - 1 } ?? summary.tail
-            kept[row.id] = summary.retention == .untilDelivered ? released : min(released, row.keptTo)
+            kept[row.id] = min(released, keptTo)
         }
         return kept
     }

@@ -138,6 +138,19 @@ internal class Cache(private val store: Store, val user: String, device: String?
         for (window in row.windows) window.delete(seqs)
     }
 
+    /** Raises `kept_to` to the newest stored message up to [seq]. */
+    fun keep(row: Row, seq: Long) {
+        val newest = records(row.key, row.keptTo + 1..seq).firstOrNull()?.first ?: return
+        row.bytes -= size(row, 0..newest)
+        row.keptTo = newest
+    }
+
+    /** Whether the store belongs to a deleted user whose name was reused. */
+    fun hasNewOwner(connected: JSONObject): Boolean {
+        val known = meta.ownerSince ?: rows.values.maxOfOrNull { it.last?.long("at_ms") ?: 0 } ?: 0
+        return meta.after != null && connected.getLong("cursor") == 0L && (connected.long("previous_owner_deleted_at_ms") ?: 0) > known
+    }
+
     fun enqueue(json: JSONObject) = Entry(nextKey++, json).also {
         save(it)
         outbox[it.clientId] = it

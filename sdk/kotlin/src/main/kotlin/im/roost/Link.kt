@@ -170,7 +170,8 @@ internal class Link(private val engine: Engine, private val http: Http) {
         meta.logoutKey = connected.text("logout_key") ?: meta.logoutKey
         val (after, isResumed) = meta.after to connected.flag("resumed")
         val isOnlyTrimmed = connected.getLong("cursor") > 0 && !connected.flag("restored")
-        if (after != null && !isResumed && (!isOnlyTrimmed || cache.rows.values.any { it.keptTo > 0 })) {
+        val canSkip = isOnlyTrimmed && cache.rows.values.none { it.keptTo > 0 }
+        if (cache.hasNewOwner(connected) || (after != null && !isResumed && !canSkip)) {
             Reader(cache, connection).startOver(connected)?.let(restores::add)
             return false
         }

@@ -39,16 +39,17 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         val list = completeList()
         val listed = list.associate { it.value.id to it.value }
         val isRestored = connected.flag("restored")
-        val gone = cache.rows.values.filter { row -> listed[row.id]?.let { isRestored && isAnother(row.summary, it) } ?: true }
-        cache.keepDelivered(list)
+        val hasNewOwner = cache.hasNewOwner(connected)
+        val gone = cache.rows.values.filter { row -> hasNewOwner || listed[row.id]?.let { isRestored && isAnother(row.summary, it) } ?: true }
+        keepDelivered(list)
         val kept = each((cache.rows.values - gone.toSet()).filter { it.keptTo > 0 }) { row ->
             val oldest = connection.about(row.id, "history", "after" to 0, "limit" to 1)?.objects("messages")?.firstOrNull()
             minOf(row.keptTo, oldest?.getLong("seq")?.minus(1) ?: listed.getValue(row.id).tail)
         }
         val restore = Restore(gone.filter { it.peer == null }.map { it.id }.toSet()).takeIf { isRestored }
         // A deletion removes the user's devices, queue and direct conversations.
-        val mayBeAnotherUser = cache.meta.after != null && !isRestored && connected.getLong("cursor") == 0L &&
-            cache.rows.values.none { it.peer != null && it.id in listed }
+        val mayBeAnotherUser = hasNewOwner ||
+            (!isRestored && connected.getLong("cursor") == 0L && cache.rows.values.none { it.peer != null && it.id in listed })
         cache.write {
             for (entry in cache.outbox.values) if (mayBeAnotherUser && entry.error == null) cache.save(entry.apply { error = unknownDevice() })
             for (row in gone) cache.drop(row.id)
@@ -79,7 +80,7 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         val pages = each(rows) { page(chosen.getValue(it)) }
         // The server may have released them under a retention that the row does not have yet.
         val losing = cache.read { pages.values.filterNotNull().filter { cache.missingFrom(it).isNotEmpty() } } ?: throw lost("the store failed")
-        cache.keepDelivered(summaries(losing.map { it.request.row }))
+        keepDelivered(summaries(losing.map { it.request.row }))
         cache.write { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.takePage(page) }
     }
 
@@ -174,6 +175,8 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
             named += some
         }
     }
+
+    private fun keepDelivered(list: List<Summary>) = cache.read { cache.keepDelivered(list) } ?: throw lost("the store failed")
 
     private fun people(list: List<Summary>) = list.flatMap { listOfNotNull(it.value.peer, it.value.last?.sender) }
 

@@ -147,6 +147,7 @@ internal class Meta(json: JSONObject) {
     var hasSkipped = json.flag("skipped")
     var replayAfter = json.long("replay_after")
     var logoutKey = json.text("logout_key")
+    var ownerSince = json.long("owner_since")
     var turn = json.text("turn")
 
     /** Counts the items that made the list stale, to notice one between its pages. */
@@ -157,12 +158,14 @@ internal class Meta(json: JSONObject) {
         after = seq
         mark = source.text("mark")
         applied = source.getLong("applied")
+        // A node that issues no logout key reports no previous owner either.
+        if (source.has("logout_key")) ownerSince = maxOf(ownerSince ?: 0, source.long("previous_owner_deleted_at_ms") ?: 0)
     }
 
     fun toJson() = json(
         "version" to VERSION, "user" to user, "device" to device, "limits" to limits, "clock_offset" to clockOffset,
         "list_stale" to isListStale, "after" to after, "mark" to mark, "applied" to applied,
-        "skipped" to hasSkipped, "replay_after" to replayAfter, "logout_key" to logoutKey, "turn" to turn,
+        "skipped" to hasSkipped, "replay_after" to replayAfter, "logout_key" to logoutKey, "owner_since" to ownerSince, "turn" to turn,
     )
 
     companion object {

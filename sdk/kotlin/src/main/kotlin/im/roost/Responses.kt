@@ -3,7 +3,6 @@ package im.roost
 
 import org.json.JSONObject
 
-private const val COUNTED = 1_000
 private const val UNCOUNTED_REVIEW_MS = 60_000
 private const val PURGE_PAUSE_MS_PER_MESSAGE = 10
 
@@ -47,7 +46,8 @@ internal fun Cache.takeSummary(summary: Summary, nodeTime: Long): Row {
     row.peer = new.peer
     delete(row, 1..new.clearedTo)
     delete(row, new.tail + 1..INFINITY)
-    if (new.retention == Retention.UntilDelivered) row.keepAll() else row.keptTo = minOf(row.keptTo, new.tail)
+    row.keptTo = minOf(row.keptTo, new.tail)
+    keepDelivered(listOf(summary))
     // The server has deleted these, and no page would cover them.
     val gone = maxOf(row.keptTo, new.last?.seq ?: 0) + 1..new.tail
     if (messages(row, gone).any { it.has("thread") }) row.outdate()
@@ -73,26 +73,30 @@ private fun Cache.closeGap(row: Row, newest: Long) {
 /** Adds what only this device has, and finds when expiry next changes the summary. */
 private fun Cache.review(row: Row, reported: Summary, nodeTime: Long) {
     val summary = reported.value
-    val stored = if (row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < INFINITY)) messages(row).take(COUNTED) else emptySequence()
+    val stored = if (row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < INFINITY)) messages(row) else emptySequence()
     val unread = stored.map(Message::fromJson).takeWhile { it.seq > summary.read }
-        .filter { row.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }.toList()
+        .filter { row.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }
+        .map { row.expiry(it) to (user in it.mentions) }.toList()
     if (row.keptTo > 0) {
         val newest = stored.find { row.expiry(Message.fromJson(it)) > nodeTime }
         row.edit {
             put("unread", maxOf(summary.unread, unread.size.toLong()))
-            put("mentions", maxOf(summary.mentions, unread.count { user in it.mentions }.toLong()))
+            put("mentions", maxOf(summary.mentions, unread.count { (_, isMention) -> isMention }.toLong()))
             put("last", newest)
         }
     }
     val uncounted = (nodeTime + UNCOUNTED_REVIEW_MS).takeIf { !reported.hasTimes && row.ttlMs != null && summary.unread > unread.size }
     val staleAt = reported.json.long("stale_at_ms")?.coerceAtLeast(nodeTime + 1)
-    val ends = unread.map(row::expiry) + listOfNotNull(row.summary?.last?.let(row::expiry), summary.mutedUntilMs, uncounted, staleAt)
+    val ends = unread.map { (expiry) -> expiry } + listOfNotNull(row.summary?.last?.let(row::expiry), summary.mutedUntilMs, uncounted, staleAt)
     row.reviewAt = ends.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
 
 /** Notes where the device may hold the only copy. It is saved with the row's next change. */
 internal fun Cache.keepDelivered(summaries: List<Summary>) {
-    for (one in summaries) if (one.value.retention == Retention.UntilDelivered) rows[one.value.id]?.keepAll()
+    for (one in summaries) {
+        val row = rows[one.value.id] ?: continue
+        if (one.value.retention == Retention.UntilDelivered) row.keepAll() else keep(row, one.json.long("delivered_to") ?: 0)
+    }
 }
 
 /** The stored messages that [takePage] would delete. */

@@ -1,0 +1,28 @@
+// Frees a store that `until_delivered` messages have filled. They are never evicted, and the item that reports
+// a cleared conversation waits behind the messages that no longer fit.
+
+import { keptTo } from './items.js'
+import * as lookups from './lookups.js'
+
+/**
+ * Deletes the stored messages that the server reports as cleared by the user.
+ * @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit'>} parts
+ * @param {import('./connection.js').Connection} connection
+ */
+export async function reclaimCleared({ state, page, commit }, connection) {
+  /** A deletion needs free space too, and a smaller one needs less. @param {import('./roost.js').Place[]} recalled */
+  async function remove(recalled) {
+    try {
+      await commit(() => ({ recalled }))
+    } catch (error) {
+      if (recalled.length === 1) throw error
+      await remove(recalled.slice(0, recalled.length >> 1))
+      await remove(recalled.slice(recalled.length >> 1))
+    }
+  }
+  if (![...state.conversations.values()].some(keptTo)) return
+  for (const { id, cleared_to } of await lookups.all(connection, state.user)) {
+    const cleared = cleared_to ? await page(id, cleared_to + 1, cleared_to) : []
+    if (cleared.length) await remove(cleared.map(({ seq }) => ({ conversation: id, seq })))
+  }
+}
