@@ -19,7 +19,7 @@ const NAMES = {
 }
 const STYLE = `
   body { display: grid; grid-template: 730px auto / 1fr 350px; gap: 22px 28px; margin: 28px; background: #e9eef6; color: #14202b; font: 15px Inter, sans-serif }
-  roost-chat { --roost-font: Inter, sans-serif; border-radius: 12px; box-shadow: 0 10px 30px #14202b22 }
+  roost-chat { --roost-font: Inter, "Noto Color Emoji", sans-serif; border-radius: 12px; box-shadow: 0 10px 30px #14202b22 }
   #phone { --roost-radius: 28px; border: 9px solid #05080c; border-radius: 37px; background: #05080c }
   footer { display: flex; grid-column: span 2; gap: 14px; align-items: center; justify-content: center }
   footer p { margin: 0; padding: 10px 18px; border-radius: 10px; background: white }
