@@ -18,7 +18,7 @@ use roost_storage::retention::erasure::{Obstacle, Setting, Stage};
 use roost_storage::retention::{EXPIRED_KEPT_MS, Kept};
 use roost_storage::store::{Chore, LogTail, MetadataKey, NEWEST_VERSION, Schedule, Store};
 
-use crate::erasure::{due_commands, mark, marks_in, retain_for, with_lifetime};
+use crate::erasure::{due_deletions, due_trims, mark, marks_in, retain_for, with_lifetime};
 use crate::support::*;
 
 const MINUTE: u64 = 60_000;
@@ -237,7 +237,7 @@ impl Site {
 
     fn run_jobs(&mut self) {
         self.run(Command::Clock { shared: true, ran_ms: 0 });
-        while let found = due_commands(&self.store, self.now_ms)
+        while let found = due_deletions(&self.store, self.now_ms)
             && !found.is_empty()
         {
             found.into_iter().for_each(|command| drop(self.run(command)));
@@ -291,6 +291,12 @@ fn age(
         }
         site.pass_time(end_ms);
         site.run_jobs();
+        // A pass reads every user's queue, so a long run makes one a week. That only raises the peak.
+        if number % (retention_days / 50).max(1) == 0 {
+            for command in due_trims(&site.store, site.now_ms) {
+                site.run(command);
+            }
+        }
         if site.now_ms >= setting.next_pass_ms(erased_ms) {
             site.erase();
             println!(

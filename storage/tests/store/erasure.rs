@@ -37,8 +37,11 @@ pub(crate) fn marks_in(database: &Path) -> BTreeSet<u64> {
 
 /// The commands from one pass of each of the leader's scans.
 pub(crate) fn due_commands(store: &Store, now_ms: u64) -> Vec<Command> {
-    let (mut expiry, mut release, mut trim) =
-        (ExpirySearch::default(), ReleaseSearch::default(), TrimSearch::default());
+    [due_deletions(store, now_ms), due_trims(store, now_ms)].concat()
+}
+
+pub(crate) fn due_deletions(store: &Store, now_ms: u64) -> Vec<Command> {
+    let (mut expiry, mut release) = (ExpirySearch::default(), ReleaseSearch::default());
     let mut found =
         store.view(|view| Ok([view.erasures()?, view.expiry_migration_steps()?].concat())).unwrap();
     found.extend(store.view(|view| view.garbage_step()).unwrap());
@@ -49,6 +52,11 @@ pub(crate) fn due_commands(store: &Store, now_ms: u64) -> Vec<Command> {
     while !release.has_ended() {
         found.extend(store.view(|view| view.needless(&mut release, now_ms)).unwrap());
     }
+    found
+}
+
+pub(crate) fn due_trims(store: &Store, now_ms: u64) -> Vec<Command> {
+    let (mut trim, mut found) = (TrimSearch::default(), Vec::new());
     while !trim.has_ended() {
         found.extend(store.view(|view| view.overfull(&mut trim, now_ms)).unwrap());
     }
