@@ -32,7 +32,7 @@ await build({
   banner: { js: '// Generated from src/wechat.js by `npm run miniprogram`.' },
   bundle: true,
   minify: true,
-  lineLimit: 500,
+  lineLimit: 4000,
   // This leaves out the browser's store.
   define: { 'globalThis.indexedDB': 'undefined' },
   format: 'cjs',
