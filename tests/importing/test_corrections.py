@@ -263,10 +263,11 @@ def test_a_direct_conversation_with_a_wrong_user_fails_until_it_is_cancelled(sit
 
 
 def test_a_reload_fails_for_an_imported_relation_that_the_input_lacks(site: Site) -> None:
-    right = [{"user": {"id": "ann", "name": "Ann"}}]
+    right: list[Json] = [{"relation": {"user": "ann", "other": "cy", "contact": True}}]
     site.load([*right, {"relation": {"user": "ann", "other": "bob", "contact": True}}])
     assert "error" not in site.ask("ann", "set_relation", user="eve", blocked=True)
     assert "ann also has `contact` for bob" in site.load(right)
+    assert "for bob" in site.load([{"user": {"id": "ann", "name": "Ann"}}], "--reload")
     for flag in "--reload", "--verify":
         assert "ann also has `contact` for bob" in site.load(right, flag, ok=False)
     site.ask("ann", "set_relation", user="bob", contact=False)
@@ -319,3 +320,18 @@ def test_a_ban_made_during_an_import_is_kept(site: Site) -> None:
     assert not running.result().ok
     assert "has bans" in running.result().said
     assert site.listed("eve") == []
+    assert "k loses 1 bans: eve" in site.load(lines, "--reload")
+
+
+def test_a_reload_keeps_the_kept_messages_of_a_deleted_user(site: Site) -> None:
+    lines = [*GROUP, member("g", "bob"), message("g", 1, "bob"), message("g", 2), message("g", 3)]
+    site.load(lines)
+    site.run("user", "delete", "bob", "--messages=keep")
+    assert "messages of a deleted user" in site.load(lines, "--reload", "--skip-invalid")
+    assert site.texts("ann") == ["m1", "m2", "m3"]
+
+
+def test_a_wrong_user_who_has_written_fails_the_corrected_file(site: Site) -> None:
+    site.load([direct("d", "ann", "eve"), message("d", 1)])
+    site.ask("eve", "send", to="ann", body="who?")
+    assert "ann and eve" in site.load([direct("d", "ann", "bob"), message("d", 1)], ok=False)

@@ -14,11 +14,12 @@ use crate::output::name;
 
 /// Reports the relations of the input's users that it lacks. An input with neither user nor relation lines says nothing about them.
 /// Those that a user has made count only with `includes_own`, and only for a user with a relation line.
+/// With `is_strict` each is a problem, unless the input has no relation lines: those may be in another file.
 pub(super) async fn relations(
     nodes: &Nodes,
     plan: &Plan,
-    includes_own: bool,
-    mut report: impl FnMut(String),
+    (includes_own, is_strict): (bool, bool),
+    findings: &mut Findings,
 ) -> anyhow::Result<()> {
     if plan.counts.users + plan.counts.relations == 0
         || plan.related.read(0).next::<String>()?.is_none()
@@ -39,6 +40,12 @@ pub(super) async fn relations(
             given.extend((field == "contact").then(|| fingerprint((&*it.other, &*it.user, field))));
         }
     }
+    let mut report = |it: String| match is_strict && plan.counts.relations > 0 {
+        true => findings.problem_without_line(&format!(
+            "{it}; if that is wrong, remove it with `set_relation` in the HTTP API"
+        )),
+        false => findings.mention("imported relations that the input lacks, which stay", it),
+    };
     let mut users = plan.related.read(0);
     while let Some(user) = users.next::<String>()? {
         let only_imported = !includes_own || !given.contains(&fingerprint(&user));
@@ -57,7 +64,7 @@ pub(super) async fn relations(
     Ok(())
 }
 
-/// Reports each unused direct conversation that is not among the `planned` IDs' fingerprints, but has the old ID and one user of one in the input.
+/// Reports each direct conversation that is not among the `planned` IDs' fingerprints, but has the old ID and one user of one in the input.
 pub(super) async fn wrong_users(
     nodes: &Nodes,
     plan: &Plan,
@@ -66,7 +73,7 @@ pub(super) async fn wrong_users(
 ) -> anyhow::Result<()> {
     let mut others = HashMap::new();
     let visit = |it: ImportState| {
-        if it.unused && !planned.contains(&fingerprint(&it.id)) {
+        if !planned.contains(&fingerprint(&it.id)) {
             for user in &it.users {
                 others.insert(
                     fingerprint((outline::origin(&it.outline), user)),
@@ -84,7 +91,7 @@ pub(super) async fn wrong_users(
         if let Some(other) = head.conversation.source.users.iter().find_map(find) {
             findings.problem(
                 head.line,
-                format_args!("conversation {} was imported with another user, as {other}; delete that with `roost import cancel`, or use --prefix if it is another system's", name(&head.id)),
+                format_args!("conversation {} was imported with another user, as {other}; delete that (`roost import cancel`, unless it is in use), or use --prefix if it is another system's", name(&head.id)),
             );
         }
     }

@@ -150,13 +150,7 @@ pub(super) async fn find(
         let prefix = options.prefix.as_deref().unwrap_or_default();
         pending.records += plan.counts.relations;
         mention_kept_remarks(nodes, plan, findings).await?;
-        let report = |it: String| match options.reload {
-            true => findings.problem_without_line(&format!(
-                "{it}; --reload does not remove it, so use `set_relation` in the HTTP API"
-            )),
-            false => findings.mention("imported relations that the input lacks, which stay", it),
-        };
-        leftovers::relations(nodes, plan, false, report).await?;
+        leftovers::relations(nodes, plan, (false, options.reload), findings).await?;
         leftovers::wrong_users(nodes, plan, &named, findings).await?;
         if options.reload {
             held::mention_others(nodes, &named, prefix, findings).await?;

@@ -3,7 +3,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use roost_api::imports::{ExportedFile, ImportDescription, ImportMember, ImportStage, ImportState};
+use roost_api::imports::{
+    ExportedFile, ImportDescription, ImportMember, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
+};
 use roost_protocol::current::Retention;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +50,8 @@ pub(super) struct Surplus {
     description: ImportDescription,
     has_removed_files: bool,
     has_other_mutes: bool,
+    /// The senders of those messages.
+    senders: BTreeSet<String>,
 }
 
 impl Surplus {
@@ -80,6 +84,7 @@ impl Surplus {
                     Some(count @ 1..) => *count -= 1,
                     _ => {
                         found.messages += 1;
+                        found.senders.insert(it.message.sender.clone());
                         found.named.extend(
                             (found.named.len() <= NAMED).then(|| it.message.client_id.clone()),
                         );
@@ -103,18 +108,45 @@ impl Surplus {
         self.lacks_members || !self.members.is_empty()
     }
 
+    /// Whether it has messages that were kept when their sender was deleted. The input's lines for them are refused.
+    async fn has_kept_messages(&self, nodes: &Nodes) -> anyhow::Result<bool> {
+        for senders in Vec::from_iter(self.senders.iter().cloned()).chunks(MAX_IMPORT_ENTRIES) {
+            if nodes.users(senders).await?.iter().any(|it| it.deleted || it.restrictions.stand_in) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Whether filling this empty conversation would drop a restriction, or all of its members.
     fn needs_confirmation(&self, head: &Head) -> bool {
+        self.loses_restrictions(head) || head.members == 0 && !self.members.is_empty()
+    }
+
+    fn loses_restrictions(&self, head: &Head) -> bool {
         let (old, new) = (&self.description, &head.conversation.description);
         self.has_other_mutes
             || old.banned.iter().any(|user| new.banned.binary_search(user).is_err())
             || !old.terms.are_none() && old.terms != new.terms
             || ![Retention::Forever, new.retention].contains(&old.retention)
-            || head.members == 0 && !self.members.is_empty()
     }
 
     fn report(&self, head: &Head, findings: &mut Findings) {
+        let (old, new) = (&self.description, &head.conversation.description);
+        let bans = Vec::from_iter(
+            old.banned.iter().filter(|it| new.banned.binary_search(it).is_err()).cloned(),
+        );
+        if self.loses_restrictions(head) {
+            findings.mention(
+                "conversations whose restrictions the input replaces",
+                format_args!(
+                    "{} gets the input's bans, mutes, terms and retention",
+                    name(&head.id)
+                ),
+            );
+        }
         let lists = [
+            ("bans to lift, since the input lacks them", "bans", bans.len() as u64, &bans),
             (
                 "messages to delete, since the input lacks them",
                 "messages",
@@ -266,6 +298,11 @@ pub(super) async fn start(
     if surplus.has_removed_files && head.has_files {
         return Ok(Err(
             "has had a file removed, which a reload could bring back; use `roost import cancel` first",
+        ));
+    }
+    if state.stage != ImportStage::Held && surplus.has_kept_messages(nodes).await? {
+        return Ok(Err(
+            "has messages of a deleted user, which a reload would delete; use `roost import cancel` first",
         ));
     }
     if !reloads && surplus.needs_confirmation(head) {

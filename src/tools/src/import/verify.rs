@@ -128,10 +128,7 @@ impl Verifier<'_> {
     }
 
     async fn relations(&mut self) -> anyhow::Result<()> {
-        leftovers::relations(self.nodes, self.plan, true, |it| {
-            self.findings.problem_without_line(&it);
-        })
-        .await?;
+        leftovers::relations(self.nodes, self.plan, (true, true), self.findings).await?;
         let (mut relations, mut user, mut all) =
             (self.plan.relations.read(0), String::new(), Vec::<Relation>::new());
         while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
