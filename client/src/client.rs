@@ -92,7 +92,7 @@ pub struct ClientOptions {
     /// Maximum unacknowledged items; 0 disables item delivery.
     pub window: Option<u32>,
     /// Whether consumed items are acknowledged; otherwise the application calls
-    /// [`Calls::ack`].
+    /// [`crate::Calls::ack`].
     pub auto_ack: Option<AutoAck>,
     /// Inactivity timeout of a connection attempt; at most a second while untried nodes remain.
     pub connect_timeout: Duration,
@@ -272,7 +272,7 @@ impl Client {
         self.link.clone()
     }
 
-    /// Subscribes to typing notices, and to presence changes of the users passed to [`Calls::presence`], across
+    /// Subscribes to typing notices, and to presence changes of the users passed to [`crate::Calls::presence`], across
     /// reconnections.
     pub fn notices(&self) -> Notices {
         self.notices.notices()

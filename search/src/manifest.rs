@@ -12,7 +12,7 @@ pub(crate) const FORMAT_VERSION: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Manifest {
-    /// See [`format`].
+    /// See [`format()`].
     pub(crate) format: String,
     /// The segments reflect all log entries below this index; `None` if a comparison with the store had not ended.
     pub(crate) covered: Option<u64>,

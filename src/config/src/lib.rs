@@ -272,8 +272,8 @@ impl Settings {
     /// Merges these settings (flags and variables) with the file's and the defaults.
     ///
     /// The file is `config` if one is named, which must be there; else `./roost.toml`, else
-    /// `roost.toml` in the data folder, where either may be missing. A node that [joined](crate::joined) a cluster
-    /// knows the rest from there, and one that is its own [successor](crate::successor) its number.
+    /// `roost.toml` in the data folder, where either may be missing. A node that [joined] a cluster
+    /// knows the rest from there, and one that is its own [successor] its number.
     ///
     /// # Errors
     /// [`ConfigError`] naming the file or the setting.

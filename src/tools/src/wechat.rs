@@ -113,6 +113,7 @@ struct Set {
     #[arg(long)]
     skip_check: bool,
     /// Another base URL for WeChat's API [default: https://api.weixin.qq.com]
+    #[allow(rustdoc::bare_urls, reason = "this is help text")]
     #[arg(long, value_name = "URL")]
     url: Option<String>,
 }

@@ -1,5 +1,5 @@
 //! An extra phase for some seeds, on the cluster that the faults have left: a [lasting fault](crate::lasting) or a
-//! [restore](crate::restore). Both are scripts whose steps advance the simulation until they finish.
+//! [restore]. Both are scripts whose steps advance the simulation until they finish.
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //!
 //! The sender's node checks a request, and its [`relay`] hands it to every node, itself included. Each looks up the
 //! recipients in its own store. All nodes keep the [`texts`] of streaming messages in memory, so a reader catches up at
-//! any of them, and the leader can store the text so far when a sender [falls silent](silence::run). The [`leader`]
+//! any of them, and the leader can store the text so far when a sender [falls silent](silence). The [`leader`]
 //! orders the pieces, and a write that ends or reports a message gets its [`shown`] text from there.
 
 mod relay;
@@ -46,7 +46,7 @@ const CLOCK_LAG_MS: u64 = 2_000;
 pub(crate) struct Live {
     relay: Relay,
     texts: Mutex<Texts>,
-    /// The cluster's time at the last [poll](silence::run). Log time does not advance without writes.
+    /// The cluster's time at the last [poll](silence). Log time does not advance without writes.
     clock_ms: AtomicU64,
     /// The newest term that this node has noticed, and the cluster's time when it did.
     term: Mutex<Option<(u64, u64)>>,

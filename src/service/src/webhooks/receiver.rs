@@ -18,7 +18,7 @@ use crate::{Service, settings};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Options {
-    /// The maximum length of a [chain](super::chain) of bot replies; 0 is unlimited.
+    /// The maximum length of a [chain](crate::bots::chain) of bot replies; 0 is unlimited.
     pub max_bot_chain: u32,
 }
 

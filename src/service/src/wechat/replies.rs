@@ -1,4 +1,4 @@
-//! The leader's task that schedules a [turn](super::turn) of replies whenever a follower's state changes, one at a time
+//! The leader's task that schedules a [turn] of replies whenever a follower's state changes, one at a time
 //! per follower.
 //!
 //! It has no durable state. A new leader reads all links, and resumes from each device's cursor.

@@ -1,4 +1,4 @@
-//! Runs the merges that the [layout](super::layout) asks for, one bounded step at a time, beside checkpoints and reads.
+//! Runs the merges that the [layout] asks for, one bounded step at a time, beside checkpoints and reads.
 //!
 //! A step that finds no disk space or file descriptor removes its output and is tried again later. Any other failure
 //! ends all writing.
