@@ -138,8 +138,14 @@ def test_an_absence_costs_what_was_missed(rig: Rig) -> None:
     rig.away.stop()
     for _ in range(21_000):
         send(rig.leader.api, rig.group, "ann", "hi")
-    until("a checkpoint", lambda: (rig.leader.status()["checkpoint"] or 0) > 20_000, 180)
+    # The next scheduled checkpoint may be an hour away. After a restart, any one allows a purge.
+    rig.leader.checkpoint()
     rig.leader.stop()
+    rig.leader.start()
+    until("it leads", lambda: rig.leader.status()["role"] == "leader")
+    assert rig.leader.status()["checkpoint"] > 21_000
+    # Time for a wrong purge: the leader decides once a second.
+    time.sleep(3)
     rig.links[2].bytes = 0
     rig.cluster.start()
     assert rig.links[2].bytes < STORE / 3

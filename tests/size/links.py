@@ -7,7 +7,7 @@ import threading
 import time
 from contextlib import suppress
 
-from launcher import HOST, free_port, until
+from launcher import HOST, execute, free_port, until
 
 from size.nodes import Cluster, Connection, Node
 
@@ -84,8 +84,15 @@ class Newcomer(Node):
 
 
 def damage(node: Node) -> None:
-    """Stops a node, and removes its largest table."""
+    """Stops a node, and removes the largest table that its store uses."""
     node.checkpoint()
     until("it knows its peers", (node.data / "neighbours.toml").exists)
     node.stop()
-    max(node.engine.glob("fjall/keyspaces/*/tables/*"), key=lambda it: it.stat().st_size).unlink()
+    # A compaction can leave table files that the store does not use.
+    while True:
+        tables = node.engine.glob("fjall/keyspaces/*/tables/*")
+        max(tables, key=lambda it: it.stat().st_size).unlink()
+        done = execute(node.data.parent, node.binary, "check", "--stopped", "--data", node.data)
+        if done.returncode != 0:
+            assert "corrupt" in done.stderr, done.stderr
+            return
