@@ -3,7 +3,7 @@
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-use crate::wire::fields::{Fields, FromFields, Refusal};
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::text_enum;
@@ -59,35 +59,17 @@ impl Member {
     }
 }
 
-/// Lists a conversation's members, in the order of their ids.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Members {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The last page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub after: Option<CompactString>,
-    /// Most members wanted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
-    pub limit: Option<u32>,
-    /// An applied index that the client saw: the node answers once it has applied that much.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-}
-
-impl FromFields for Members {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            after: f.optional_id("after")?,
-            limit: f.optional_u32("limit")?,
-            applied: f.optional_u64("applied")?,
-        })
+request! {
+    /// Lists a conversation's members, in the order of their ids.
+    #[derive(Default)]
+    pub struct Members {
+        conversation: id,
+        /// The last page's `next`.
+        after: page_cursor,
+        /// Most members wanted.
+        limit: page_limit,
+        /// An applied index that the client saw: the node answers once it has applied that much.
+        applied: optional_number,
     }
 }
 
@@ -109,67 +91,37 @@ pub struct MembersPage {
     pub applied: u64,
 }
 
-/// Adds members.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct AddMembers {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Users))]
-    pub members: Vec<CompactString>,
-}
-
-impl FromFields for AddMembers {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")?, members: f.ids("members")? })
+request! {
+    /// Adds members.
+    #[derive(Default)]
+    pub struct AddMembers {
+        conversation: id,
+        members: users,
     }
 }
 
-/// Removes members.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct RemoveMembers {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Users))]
-    pub members: Vec<CompactString>,
-}
-
-impl FromFields for RemoveMembers {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")?, members: f.ids("members")? })
+request! {
+    /// Removes members.
+    #[derive(Default)]
+    pub struct RemoveMembers {
+        conversation: id,
+        members: users,
     }
 }
 
-/// Joins a group or channel whose `terms.join` is `anyone`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Join {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-}
-
-impl FromFields for Join {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")? })
+request! {
+    /// Joins a group or channel whose `terms.join` is `anyone`.
+    #[derive(Default)]
+    pub struct Join {
+        conversation: id,
     }
 }
 
-/// Ends the user's own membership.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Leave {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-}
-
-impl FromFields for Leave {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")? })
+request! {
+    /// Ends the user's own membership.
+    #[derive(Default)]
+    pub struct Leave {
+        conversation: id,
     }
 }
 
@@ -186,55 +138,26 @@ pub struct MembersCount {
     pub applied: u64,
 }
 
-/// Changes a member's role. A new owner replaces the previous one.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SetRole {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// What the member is from now on.
-    pub role: Role,
-}
-
-impl FromFields for SetRole {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            user: f.id("user")?,
-            role: f.word("role", Role::from_text)?,
-        })
+request! {
+    /// Changes a member's role. A new owner replaces the previous one.
+    #[derive(Default)]
+    pub struct SetRole {
+        conversation: id,
+        user: id,
+        /// What the member is from now on.
+        role: word(Role),
     }
 }
 
-/// Keeps a member from writing for a while, or no longer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Mute {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// Until when, in milliseconds since the Unix epoch; indefinitely by default.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub until_ms: Option<u64>,
-    /// Whether the member is muted from now on.
-    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
-    pub on: bool,
-}
-
-impl FromFields for Mute {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            user: f.id("user")?,
-            until_ms: f.optional_u64("until_ms")?,
-            on: f.optional_flag("on")?.unwrap_or(true),
-        })
+request! {
+    /// Keeps a member from writing for a while, or no longer.
+    pub struct Mute {
+        conversation: id,
+        user: id,
+        /// Until when, in milliseconds since the Unix epoch; indefinitely by default.
+        until_ms: optional_number,
+        /// Whether the member is muted from now on.
+        on: true_by_default,
     }
 }
 
@@ -249,27 +172,13 @@ impl Default for Mute {
     }
 }
 
-/// Keeps a user out of a conversation, or no longer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Ban {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub user: CompactString,
-    /// Whether the user is banned from now on.
-    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
-    pub on: bool,
-}
-
-impl FromFields for Ban {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            user: f.id("user")?,
-            on: f.optional_flag("on")?.unwrap_or(true),
-        })
+request! {
+    /// Keeps a user out of a conversation, or no longer.
+    pub struct Ban {
+        conversation: id,
+        user: id,
+        /// Whether the user is banned from now on.
+        on: true_by_default,
     }
 }
 

@@ -5,30 +5,18 @@ use serde::Serialize;
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_PUSH_TOKEN_BYTES;
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Says how the device is notified while it is away.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct SetPush {
-    /// What its push service calls the application there; none to be notified no more.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::PushToken))]
-    pub token: Option<CompactString>,
-    /// The service, by the application's own name for it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub service: Option<CompactString>,
-}
-
-impl FromFields for SetPush {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            token: f.text("token", MAX_PUSH_TOKEN_BYTES)?.map(CompactString::from),
-            service: f.optional_id("service")?,
-        })
+request! {
+    /// Says how the device is notified while it is away.
+    #[derive(Default)]
+    pub struct SetPush {
+        /// What its push service calls the application there; none to be notified no more.
+        token: optional_text(PushToken, MAX_PUSH_TOKEN_BYTES),
+        /// The service, by the application's own name for it.
+        service: optional_id,
     }
 }
 

@@ -10,23 +10,16 @@ use utoipa::ToSchema as _;
 use utoipa::openapi::{ObjectBuilder, Ref};
 
 use super::devices::DeviceKind;
-use crate::wire::fields::{Fields, FromFields, Refusal};
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::size::text;
 
-/// Asks which devices of users are connected, and to be told when that changes.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct QueryPresence {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Users))]
-    pub users: Vec<CompactString>,
-}
-
-impl FromFields for QueryPresence {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { users: f.ids("users")? })
+request! {
+    /// Asks which devices of users are connected, and to be told when that changes.
+    #[derive(Default)]
+    pub struct QueryPresence {
+        users: users,
     }
 }
 
@@ -89,18 +82,11 @@ pub struct PresencePush {
     pub online: bool,
 }
 
-/// Shows online members that the user is typing.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Typing {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-}
-
-impl FromFields for Typing {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")? })
+request! {
+    /// Shows online members that the user is typing.
+    #[derive(Default)]
+    pub struct Typing {
+        conversation: id,
     }
 }
 

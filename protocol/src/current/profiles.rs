@@ -36,8 +36,8 @@ pub struct Profile {
 impl FromFields for Profile {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
         Ok(Self {
-            name: f.text("name", MAX_NAME_BYTES)?.map(CompactString::from),
-            picture: f.text("picture", MAX_PICTURE_BYTES)?.map(CompactString::from),
+            name: f.optional_text("name", MAX_NAME_BYTES)?,
+            picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
             data: f.optional_texts("data", MAX_DATA_BYTES)?.unwrap_or_default(),
         })
     }

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_REACTION_BYTES;
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::size::{MEMBER_FIELDS, text};
@@ -69,7 +70,7 @@ impl FromFields for React {
             conversation: f.id("conversation")?,
             seq: f.u64("seq")?,
             reaction: reaction.ok_or_else(|| Refusal::missing("reaction"))?.into(),
-            on: f.optional_flag("on")?.unwrap_or(true),
+            on: f.flag_or_true("on")?,
         })
     }
 }
@@ -85,39 +86,19 @@ impl Default for React {
     }
 }
 
-/// Lists who reacts to a message, in the order of their ids.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Reactions {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// The last page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub after: Option<CompactString>,
-    /// Most users wanted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
-    pub limit: Option<u32>,
-    /// An applied index that the client saw: the node answers once it has applied that much.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-}
-
-impl FromFields for Reactions {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            seq: f.u64("seq")?,
-            after: f.optional_id("after")?,
-            limit: f.optional_u32("limit")?,
-            applied: f.optional_u64("applied")?,
-        })
+request! {
+    /// Lists who reacts to a message, in the order of their ids.
+    #[derive(Default)]
+    pub struct Reactions {
+        conversation: id,
+        /// The message.
+        seq: seq,
+        /// The last page's `next`.
+        after: page_cursor,
+        /// Most users wanted.
+        limit: page_limit,
+        /// An applied index that the client saw: the node answers once it has applied that much.
+        applied: optional_number,
     }
 }
 

@@ -3,8 +3,8 @@
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_ID_BYTES, MAX_PAGE};
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::size::MAX_PAGE_BYTES;
@@ -22,20 +22,13 @@ pub struct ReadMarker {
     pub seq: u64,
 }
 
-/// Moves the user's read marker.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct MarkRead {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The newest message that was read.
-    pub seq: u64,
-}
-
-impl FromFields for MarkRead {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")?, seq: f.u64("seq")? })
+request! {
+    /// Moves the user's read marker.
+    #[derive(Default)]
+    pub struct MarkRead {
+        conversation: id,
+        /// The newest message that was read.
+        seq: number,
     }
 }
 
@@ -52,20 +45,12 @@ pub struct ReadMark {
     pub applied: u64,
 }
 
-/// Asks how much the user has not read.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Unread {
-    /// An applied index that the client saw: the node answers once it has applied that much.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-}
-
-impl FromFields for Unread {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { applied: f.optional_u64("applied")? })
+request! {
+    /// Asks how much the user has not read.
+    #[derive(Copy, Default)]
+    pub struct Unread {
+        /// An applied index that the client saw: the node answers once it has applied that much.
+        applied: optional_number,
     }
 }
 
@@ -82,43 +67,21 @@ pub struct UnreadCount {
     pub applied: u64,
 }
 
-/// Lists the members who have read a message, or those who have not.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Readers {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// List those who have not read it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub unread: bool,
-    /// The last page's `next`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub after: Option<CompactString>,
-    /// Most users wanted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
-    pub limit: Option<u32>,
-    /// An applied index that the client saw: the node answers once it has applied that much.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-}
-
-impl FromFields for Readers {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            seq: f.u64("seq")?,
-            unread: f.flag("unread")?,
-            after: f.optional_id("after")?,
-            limit: f.optional_u32("limit")?,
-            applied: f.optional_u64("applied")?,
-        })
+request! {
+    /// Lists the members who have read a message, or those who have not.
+    #[derive(Default)]
+    pub struct Readers {
+        conversation: id,
+        /// The message.
+        seq: seq,
+        /// List those who have not read it.
+        unread: flag,
+        /// The last page's `next`.
+        after: page_cursor,
+        /// Most users wanted.
+        limit: page_limit,
+        /// An applied index that the client saw: the node answers once it has applied that much.
+        applied: optional_number,
     }
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_BODY_BYTES, MAX_SIGNAL_BYTES};
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
@@ -101,21 +102,13 @@ pub struct Appended {
     pub offset: u64,
 }
 
-/// Reads the text that a streaming message has so far.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Partial {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-}
-
-impl FromFields for Partial {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { conversation: f.id("conversation")?, seq: f.u64("seq")? })
+request! {
+    /// Reads the text that a streaming message has so far.
+    #[derive(Default)]
+    pub struct Partial {
+        conversation: id,
+        /// The message.
+        seq: seq,
     }
 }
 

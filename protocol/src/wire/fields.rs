@@ -82,6 +82,14 @@ impl<'de> Fields<'de> {
         }
     }
 
+    pub(crate) fn optional_text(
+        &mut self,
+        name: &str,
+        max: usize,
+    ) -> Result<Option<CompactString>, Refusal> {
+        Ok(self.text(name, max)?.map(CompactString::from))
+    }
+
     pub(crate) fn optional_id(&mut self, name: &str) -> Result<Option<CompactString>, Refusal> {
         self.take(name).map(|value| checked_id(name, value)).transpose()
     }
@@ -170,6 +178,10 @@ impl<'de> Fields<'de> {
 
     pub(crate) fn flag(&mut self, name: &str) -> Result<bool, Refusal> {
         Ok(self.optional_flag(name)?.unwrap_or(false))
+    }
+
+    pub(crate) fn flag_or_true(&mut self, name: &str) -> Result<bool, Refusal> {
+        Ok(self.optional_flag(name)?.unwrap_or(true))
     }
 
     /// A resume token. An invalid one is not an error: it reads as empty, and is treated as predating a restore.

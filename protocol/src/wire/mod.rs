@@ -6,5 +6,6 @@ pub(crate) mod schema;
 pub(crate) mod code;
 pub(crate) mod value;
 pub(crate) mod fields;
+pub(crate) mod request;
 pub(crate) mod serialize;
 pub(crate) mod size;

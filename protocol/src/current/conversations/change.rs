@@ -10,6 +10,7 @@ use super::terms::Terms;
 use crate::current::retention::Retention;
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
@@ -56,11 +57,11 @@ impl FromFields for CreateConversation {
         Ok(Self {
             key: None,
             data: f.optional_texts("data", MAX_DATA_BYTES)?,
-            picture: f.text("picture", MAX_PICTURE_BYTES)?.map(CompactString::from),
+            picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
             terms: Terms::read(f)?,
             kind: f.word("kind", ConversationKind::from_text)?,
             members: f.ids("members")?,
-            name: f.text("name", MAX_NAME_BYTES)?.map(CompactString::from),
+            name: f.optional_text("name", MAX_NAME_BYTES)?,
             retention: Retention::read(f)?,
             client_id: f.id("client_id")?,
         })
@@ -118,8 +119,8 @@ impl FromFields for ChangeConversation {
             terms: Terms::read(f)?,
             conversation: f.id("conversation")?,
             version: f.optional_u64("version")?,
-            name: f.text("name", MAX_NAME_BYTES)?.map(CompactString::from),
-            picture: f.text("picture", MAX_PICTURE_BYTES)?.map(CompactString::from),
+            name: f.optional_text("name", MAX_NAME_BYTES)?,
+            picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
             data: f.optional_texts("data", MAX_DATA_BYTES)?,
         })
     }
@@ -140,28 +141,14 @@ pub struct ConversationVersion {
     pub applied: u64,
 }
 
-/// Pins a message for all members, or no longer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Pin {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// Whether it is pinned from now on.
-    #[cfg_attr(feature = "schema", schema(required = false, default = true))]
-    pub on: bool,
-}
-
-impl FromFields for Pin {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            seq: f.u64("seq")?,
-            on: f.optional_flag("on")?.unwrap_or(true),
-        })
+request! {
+    /// Pins a message for all members, or no longer.
+    pub struct Pin {
+        conversation: id,
+        /// The message.
+        seq: seq,
+        /// Whether it is pinned from now on.
+        on: true_by_default,
     }
 }
 

@@ -7,6 +7,7 @@ use super::field_order::{serialize_summaries, serialize_summary};
 use super::summary::ConversationSummary;
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_PLACE_BYTES;
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::text_enum;
@@ -53,7 +54,7 @@ impl FromFields for Conversations {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
         Ok(Self {
             order: f.optional_word("order", ConversationOrder::from_text)?,
-            after: f.text("after", MAX_PLACE_BYTES)?.map(CompactString::from),
+            after: f.optional_text("after", MAX_PLACE_BYTES)?,
             limit: f.optional_u32("limit")?,
             applied: f.optional_u64("applied")?,
             times: f.flag("times")?,
@@ -80,30 +81,15 @@ pub struct ConversationsPage {
     pub applied: u64,
 }
 
-/// Reads one conversation of the user's.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct OneConversation {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// An applied index that the client saw: the node answers once it has applied that much.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-    /// Whether to report `active_at_ms`, `stale_at_ms` and `delivered_to`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    #[cfg_attr(feature = "schema", schema(default = false))]
-    pub times: bool,
-}
-
-impl FromFields for OneConversation {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            applied: f.optional_u64("applied")?,
-            times: f.flag("times")?,
-        })
+request! {
+    /// Reads one conversation of the user's.
+    #[derive(Default)]
+    pub struct OneConversation {
+        conversation: id,
+        /// An applied index that the client saw: the node answers once it has applied that much.
+        applied: optional_number,
+        /// Whether to report `active_at_ms`, `stale_at_ms` and `delivered_to`.
+        times: flag,
     }
 }
 
@@ -125,39 +111,18 @@ pub struct ConversationShown {
     pub applied: u64,
 }
 
-/// Pins, hides, marks or clears a conversation on all of the user's devices. Omitted fields stay as they are.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Arrange {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// Whether it stands at the top of the list.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub pinned: Option<bool>,
-    /// Whether it is out of the list until the next message.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub hidden: Option<bool>,
-    /// Whether it is marked as unread, until the user reads it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub unread: Option<bool>,
-    /// Removes the messages up to this one, for this user alone and permanently.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub cleared_to: Option<u64>,
-}
-
-impl FromFields for Arrange {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            pinned: f.optional_flag("pinned")?,
-            hidden: f.optional_flag("hidden")?,
-            unread: f.optional_flag("unread")?,
-            cleared_to: f.optional_u64("cleared_to")?,
-        })
+request! {
+    /// Pins, hides, marks or clears a conversation on all of the user's devices. Omitted fields stay as they are.
+    #[derive(Default)]
+    pub struct Arrange {
+        conversation: id,
+        /// Whether it stands at the top of the list.
+        pinned: optional_flag,
+        /// Whether it is out of the list until the next message.
+        hidden: optional_flag,
+        /// Whether it is marked as unread, until the user reads it.
+        unread: optional_flag,
+        /// Removes the messages up to this one, for this user alone and permanently.
+        cleared_to: optional_number,
     }
 }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::body::Body;
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_DATA_BYTES;
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::serialize_fields;
@@ -86,28 +87,15 @@ struct WireEdit {
 #[cfg(feature = "schema")]
 crate::impl_schema!(Edit as WireEdit);
 
-/// Recalls a message: its body is deleted, and its sequence stays in use.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Recall {
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
-    pub conversation: CompactString,
-    /// The message.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
-    pub seq: u64,
-    /// An idempotency key: the same in each retry of this request.
-    #[cfg_attr(feature = "schema", schema(value_type = schema::ClientId))]
-    pub client_id: CompactString,
-}
-
-impl FromFields for Recall {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            conversation: f.id("conversation")?,
-            seq: f.u64("seq")?,
-            client_id: f.id("client_id")?,
-        })
+request! {
+    /// Recalls a message: its body is deleted, and its sequence stays in use.
+    #[derive(Default)]
+    pub struct Recall {
+        conversation: id,
+        /// The message.
+        seq: seq,
+        /// An idempotency key: the same in each retry of this request.
+        client_id: client_id,
     }
 }
 

@@ -101,7 +101,7 @@ impl FromFields for SendMessage {
             files,
             thread,
             streaming,
-            content_type: f.text("content_type", MAX_CONTENT_TYPE_BYTES)?.map(CompactString::from),
+            content_type: f.optional_text("content_type", MAX_CONTENT_TYPE_BYTES)?,
             ttl_ms: f.optional_u64("ttl_ms")?,
             reply_to: f.optional_u64("reply_to")?,
             mentions: f.optional_ids("mentions", MAX_MENTIONS)?,

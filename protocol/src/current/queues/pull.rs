@@ -4,38 +4,22 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::item::Item;
-use crate::wire::fields::{Fields, FromFields, Refusal};
+use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Reads the queue above a sequence.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Pull {
-    /// The sequence below the first item wanted.
-    pub after: u64,
-    /// Most items wanted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
-    pub limit: Option<u32>,
-    /// Whether the page must reflect every operation that completed before.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub linearizable: bool,
-    /// An applied index that the client saw: the node answers once it has applied that much.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(nullable = false))]
-    pub applied: Option<u64>,
-}
-
-impl FromFields for Pull {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self {
-            after: f.u64("after")?,
-            limit: f.optional_u32("limit")?,
-            linearizable: f.flag("linearizable")?,
-            applied: f.optional_u64("applied")?,
-        })
+request! {
+    /// Reads the queue above a sequence.
+    #[derive(Default)]
+    pub struct Pull {
+        /// The sequence below the first item wanted.
+        after: number,
+        /// Most items wanted.
+        limit: page_limit,
+        /// Whether the page must reflect every operation that completed before.
+        linearizable: flag,
+        /// An applied index that the client saw: the node answers once it has applied that much.
+        applied: optional_number,
     }
 }
 
@@ -81,18 +65,12 @@ pub struct ItemsPush {
     pub mark: Option<CompactString>,
 }
 
-/// Acknowledges the queue, cumulatively, for this device.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct Ack {
-    /// The highest sequence that the device has taken over.
-    pub seq: u64,
-}
-
-impl FromFields for Ack {
-    fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        Ok(Self { seq: f.u64("seq")? })
+request! {
+    /// Acknowledges the queue, cumulatively, for this device.
+    #[derive(Default)]
+    pub struct Ack {
+        /// The highest sequence that the device has taken over.
+        seq: number,
     }
 }
 
