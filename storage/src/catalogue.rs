@@ -124,8 +124,11 @@ pub mod version {
     /// A logout, and an import into an empty conversation, recheck what they delete.
     pub const CHECKED_REMOVALS: u32 = DELIVERED_MESSAGES;
 
+    /// The reload of an import rechecks that no user was deleted.
+    pub const CHECKED_DISCARDS: u32 = 20;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = DELIVERED_MESSAGES;
+    pub const NEWEST: u32 = CHECKED_DISCARDS;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.

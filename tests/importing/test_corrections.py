@@ -335,3 +335,37 @@ def test_a_wrong_user_who_has_written_fails_the_corrected_file(site: Site) -> No
     site.load([direct("d", "ann", "eve"), message("d", 1)])
     site.ask("eve", "send", to="ann", body="who?")
     assert "ann and eve" in site.load([direct("d", "ann", "bob"), message("d", 1)], ok=False)
+
+
+def test_two_wrong_users_are_recognized_by_the_first_message(site: Site) -> None:
+    site.load([direct("d", "eve", "max"), message("d", 1, "eve")])
+    assert "eve and max" in site.load([direct("d", "ann", "bob"), message("d", 1)], ok=False)
+    site.load([direct("d", "ann", "bob"), message("d", 2)])
+
+
+def test_a_reload_reports_a_changed_remark_and_the_relations_of_dropped_users(site: Site) -> None:
+    def remark(text: str) -> Json:
+        return {"relation": {"user": "ann", "other": "bob", "remark": text}}
+
+    site.load([remark("Bbo"), {"relation": {"user": "eve", "other": "max", "contact": True}}])
+    assert "does not change a remark" in site.load([remark("Bob")], "--reload", ok=False)
+    site.ask("ann", "set_relation", user="bob", remark="Bob")
+    for flag in "--reload", "--verify":
+        assert "the relations of eve" in site.load([remark("Bob")], flag)
+
+
+def test_a_user_deleted_during_a_reload_keeps_its_messages(site: Site) -> None:
+    kept = [room("k"), member("k", "cy"), member("k", "bob"), message("k", 1, "bob")]
+    site.load(kept)
+    version = site.call("POST", "/v1/import-lookup", {})["id_counter"]
+    lines = [*GROUP, *(message("g", n) for n in range(1, 1500)), *kept, message("k", 1500, "cy")]
+    (site.folder / "in.jsonl").write_text("\n".join(map(json.dumps, lines)))
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(site.command, "import", "in.jsonl", "--reload", "--rate=200")
+        until("the import has begun", lambda: site.call("GET", "/v1/imports")["imports"])
+        site.run("user", "delete", "bob", "--messages=keep")
+    assert not running.result().ok
+    assert "bob was deleted meanwhile" in running.result().said
+    outdated = {"discard": [site.listed("cy")[0]["id"]], "if_id_counter": version}
+    assert "error" not in site.call("POST", "/v1/imports", outdated)
+    assert site.texts("cy") == ["m1"]

@@ -50,6 +50,9 @@ pub struct ImportRequest {
     /// The IDs of `unused` imports to delete first. Their files stay for a day, as unsent uploads.
     #[serde(default, skip_serializing_if = "is_default")]
     pub discard: Vec<String>,
+    /// If given, `discard` is ignored unless this is still the `id_counter` of a lookup.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub if_id_counter: Option<u64>,
 }
 
 /// A user to import.
@@ -351,9 +354,6 @@ pub struct ImportState {
     /// Whether an earlier import of it was deleted, other than by cancelling.
     #[serde(default, skip_serializing_if = "is_default")]
     pub erased: bool,
-    /// When its import began.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub began_at_ms: u64,
     /// If it is `empty`: a hash of its bans, mutes, terms and retention.
     #[serde(default, skip_serializing_if = "is_default")]
     pub restrictions_hash: Option<String>,
@@ -432,6 +432,9 @@ pub struct ImportFacts {
     /// Whether a deletion of a user is in progress.
     #[serde(default, skip_serializing_if = "is_default")]
     pub deleting_users: bool,
+    /// Changes whenever a user is deleted, or a group or channel is created.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub id_counter: Option<u64>,
 }
 
 /// What the cluster has of a user.

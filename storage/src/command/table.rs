@@ -453,7 +453,7 @@ commands! { |tx|
     /// Takes a step of an import. The feed has no event for it.
     Import(import: Box<Import>) => {
         version: IMPORTS, values: import.version(), precheck: check_extended(tx, import.version()),
-        reach: Users(import.work()), adds: !matches!(**import, Import::Cancel(_) | Import::Discard(_)), retry: Repeats,
+        reach: Users(import.work()), adds: !matches!(**import, Import::Cancel(_) | Import::Discard(_) | Import::DiscardIf { .. }), retry: Repeats,
         apply: imports::apply::import(tx, *import),
     }
     /// Changes the bucket for files, or which files are in it.

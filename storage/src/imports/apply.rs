@@ -33,7 +33,10 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
         Import::ContinueWith { source, at, step, details } => {
             take_step(tx, &source, at, step, Some(&details))
         }
-        Import::Discard(id) => corrections::discard(tx, &id),
+        Import::DiscardIf { id_counter, .. } if id_counter != tx.ledger.state.assigned => {
+            Err(Rejection::Changed.into())
+        }
+        Import::Discard(id) | Import::DiscardIf { id, .. } => corrections::discard(tx, &id),
         Import::Adopt(source) => adopt(tx, &source, None),
         Import::AdoptUnchanged { source, restrictions } => adopt(tx, &source, Some(restrictions)),
         Import::Cancel(id) => cancel(tx, &id),

@@ -55,6 +55,9 @@ pub enum Import {
     /// [`Self::Adopt`], rejected as `Changed` unless the conversation's bans, mutes, terms and retention have this
     /// [hash](crate::store::View::restrictions_hash). It needs [`version::CHECKED_REMOVALS`].
     AdoptUnchanged { source: Source, restrictions: u128 },
+    /// [`Self::Discard`], rejected as `Changed` unless the [ID counter](crate::store::Store::id_counter) has this value, which
+    /// shows that no user was deleted since it was read. It needs [`version::CHECKED_DISCARDS`].
+    DiscardIf { id: ConversationId, id_counter: u64 },
 }
 
 /// What a step has besides its released fields.
@@ -282,6 +285,7 @@ impl Import {
             | Self::Continue { .. }
             | Self::Cancel(_) => version::IMPORTS,
             Self::AdoptUnchanged { .. } => version::CHECKED_REMOVALS,
+            Self::DiscardIf { .. } => version::CHECKED_DISCARDS,
             _ => version::IMPORT_CORRECTIONS,
         }
     }
@@ -291,7 +295,10 @@ impl Import {
         let step = match self {
             Self::Continue { step, .. } | Self::ContinueWith { step, .. } => step,
             // Each member is told.
-            Self::Discard(_) | Self::Adopt(_) | Self::AdoptUnchanged { .. } => {
+            Self::Discard(_)
+            | Self::DiscardIf { .. }
+            | Self::Adopt(_)
+            | Self::AdoptUnchanged { .. } => {
                 return super::MAX_STEP_MEMBERS;
             }
             _ => return 2,

@@ -26,6 +26,12 @@ impl Store {
         state.since(version::CONDITIONS).then_some(state.settings_version)
     }
 
+    /// The counter of assigned IDs. Deleting a user increments it, as does creating a group or channel.
+    pub fn id_counter(&self) -> u64 {
+        let state = &self.hot.read().state;
+        state.assigned
+    }
+
     /// The times of the newest applied entry.
     pub fn times(&self) -> Times {
         let state = &self.hot.read().state;

@@ -2,7 +2,7 @@
 
 use roost_storage::command::{Command, Outcome, Rejection, Reply};
 use roost_storage::imports::*;
-use roost_storage::version::{CHECKED_REMOVALS, IMPORT_CORRECTIONS};
+use roost_storage::version::{CHECKED_DISCARDS, CHECKED_REMOVALS, IMPORT_CORRECTIONS};
 
 use crate::due::node_under;
 use crate::support::*;
@@ -127,4 +127,25 @@ fn an_empty_conversation_is_adopted_only_with_the_restrictions_that_were_seen() 
     run(&mut node, adopt(seen)).unwrap();
     assert_eq!(hash(&node), 0);
     assert_eq!(format!("{seen:x}"), "9db0e7fdd6dd3cfce38f2d2c3cfb2705", "logs contain such hashes");
+}
+
+#[test]
+fn an_import_is_not_discarded_if_a_user_was_deleted_since_the_check() {
+    on_each_engine(|engine| {
+        let mut node = Node::with(engine(), options());
+        node.run(Command::Rules { version: CHECKED_DISCARDS - 1 }).unwrap();
+        let id = import(&mut node, 2);
+        let discard = |id_counter| Import::DiscardIf { id: conversation(&id), id_counter };
+        let checked = node.store.id_counter();
+        assert_eq!(run(&mut node, discard(checked)), Err(Rejection::NotYet(CHECKED_DISCARDS)));
+        node.run(Command::Rules { version: CHECKED_DISCARDS }).unwrap();
+        node.run(Command::DeleteUser { user: user("ann"), keeps_messages: true }).unwrap();
+        node.store.checkpoint().unwrap();
+        node.reopen();
+        for mut node in [node.clone_by_snapshot(engine()), node] {
+            assert_eq!(run(&mut node, discard(checked)), Err(Rejection::Changed));
+            run(&mut node, discard(checked + 1)).unwrap();
+            assert_whole(&node);
+        }
+    });
 }

@@ -343,6 +343,7 @@ impl Model {
                 self.imports.is_known |= version >= version::IMPORTS;
                 self.corrections.are_known |= version >= version::IMPORT_CORRECTIONS;
                 self.corrections.checks_removals |= version >= version::CHECKED_REMOVALS;
+                self.corrections.checks_discards |= version >= version::CHECKED_DISCARDS;
                 self.raise_for_deletions(version);
                 self.raise_for_reach(version);
                 self.raise_for_files(version);

@@ -73,7 +73,14 @@ impl Generator {
             }
             (2 | 3, _) if corrects => self.restriction(now_ms),
             (4, _) if corrects => Import::Discard(self.conversation()),
-            (5, Some((id, _))) if corrects => Import::Discard(id),
+            (5, Some((id, _))) if corrects && now_ms.is_multiple_of(2) => Import::Discard(id),
+            (5, Some((id, _))) if corrects => {
+                let is_outdated = now_ms.is_multiple_of(5);
+                Import::DiscardIf {
+                    id,
+                    id_counter: self.known.id_counter.saturating_sub(is_outdated.into()),
+                }
+            }
             (20.., None) if corrects => {
                 Import::AdoptUnchanged { source: self.source(), restrictions: self.errs(10).into() }
             }

@@ -70,6 +70,7 @@ pub(crate) struct Known {
     pub(crate) bucket: KnownBucket,
     pub(crate) notes: BTreeMap<MetadataKey, Bytes>,
     pub(crate) settings_version: u64,
+    pub(crate) id_counter: u64,
     pub(crate) eviction_version: u64,
     /// The number of the newest report, at most.
     pub(crate) reports: u64,
@@ -98,6 +99,7 @@ impl Known {
         prefix: &str,
     ) -> Result<(), Fault> {
         (self.rules, self.feed) = (store.active_version(), store.feed().kept);
+        self.id_counter = store.id_counter();
         self.settings_version = store.settings_version().unwrap_or(0);
         self.eviction_version = store.view(|view| view.eviction())?.version;
         for user in cast.iter().chain([&UserId::feed()]) {

@@ -65,4 +65,10 @@ pub struct ExportedFile {
     /// Whose quota it takes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub owner: Option<String>,
+    /// The `client_id` of its upload.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub client_id: Option<String>,
+    /// The `client_id` of its thumbnail's upload.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub thumbnail_client_id: Option<String>,
 }

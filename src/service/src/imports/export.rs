@@ -229,10 +229,11 @@ pub(super) fn picture(
 fn file(view: &View<'_>, id: FileId) -> Result<Option<ExportedFile>, Fault> {
     let Some(record) = view.file(id)? else { return Ok(None) };
     let thumbnail = record.upload.file.thumbnail.map_or(Ok(None), |id| view.file(id))?;
-    let thumbnail = thumbnail.map(|it| attachment_out(&it.upload.file));
     Ok(Some(build!(ExportedFile {
         file: attachment_out(&record.upload.file),
-        thumbnail,
+        client_id: record.upload.client_id.map(|it| it.to_string()),
+        thumbnail: thumbnail.as_ref().map(|it| attachment_out(&it.upload.file)),
+        thumbnail_client_id: thumbnail.and_then(|it| it.upload.client_id).map(|it| it.to_string()),
         owner: record.owner.map(|it| it.to_string())
     })))
 }

@@ -40,12 +40,16 @@ impl Service {
         _: &Admin,
         request: ImportRequest,
     ) -> Result<ImportStates, ErrorBody> {
-        let ImportRequest { users, relations, conversations, discard, .. } = request;
+        let ImportRequest { users, relations, conversations, discard, if_id_counter, .. } = request;
         let entries = users.len() + relations.len() + conversations.len() + discard.len();
         check_count("users, relations and conversations", entries, MAX_IMPORT_ENTRIES)?;
         let (mut steps, mut sources) = (Vec::new(), Vec::new());
         for id in &discard {
-            steps.push(Import::Discard(field("discard", conversation_id(id))?));
+            let id = field("discard", conversation_id(id))?;
+            steps.push(match if_id_counter {
+                Some(id_counter) => Import::DiscardIf { id, id_counter },
+                None => Import::Discard(id),
+            });
         }
         for user in &users {
             steps.extend(field("users", encode::user(user))?);
@@ -185,6 +189,7 @@ impl Service {
                 .get(MAX_PAGE - 1)
                 .map(|(_, cursor)| URL_SAFE_NO_PAD.encode(cursor)),
             deleting_users,
+            id_counter: Some(self.cluster.store().id_counter()),
             relations,
             users,
             conversations,
@@ -201,7 +206,7 @@ fn subject(step: &Import) -> String {
         Import::User { user, .. }
         | Import::ReplaceProfile { user, .. }
         | Import::Restrict { user, .. } => user.to_string(),
-        Import::Discard(id) => id.to_string(),
+        Import::Discard(id) | Import::DiscardIf { id, .. } => id.to_string(),
         Import::Relation { user, other, .. } => format!("{user}, {other}"),
         Import::Begin(source)
         | Import::Adopt(source)
@@ -280,7 +285,6 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
         unused: view.is_unused_import(id)?,
         empty,
         restrictions_hash: restrictions.map(|hash| format!("{hash:x}")),
-        began_at_ms: import.began_ms,
         key: key.map(Into::into),
         messages: import.position.messages,
         hash: format!("{:x}", import.position.hash),

@@ -12,7 +12,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::stream::{self, StreamExt as _};
 use roost_api::conversations::CONVERSATIONS_PATH;
-use roost_api::directory::{ConversationEntries, ConversationEntry, USERS_PATH, UserEntries};
+use roost_api::directory::{ConversationEntries, ConversationEntry};
 use roost_api::imports::{
     ExportPage, ExportedFile, ExportedMessage, ImportMember, ImportRelation, ImportRestrictions,
     MAX_IMPORT_ENTRIES, export_key,
@@ -382,25 +382,13 @@ impl Exporter<'_> {
     /// All profiles and then all relations, so that the order does not depend on where pages end.
     async fn all_users(&mut self, restricted: &BTreeSet<String>) -> anyhow::Result<()> {
         self.profiles(&Vec::from_iter(restricted.iter().cloned())).await?;
-        for are_profiles in [true, false] {
-            let mut after: Option<String> = None;
-            loop {
-                let page: UserEntries =
-                    self.nodes.page(USERS_PATH, &[("after", after.as_deref())]).await?;
-                let mut users: Vec<String> =
-                    page.users.into_iter().map(|it| it.id.into()).collect();
-                if are_profiles {
-                    users.retain(|user| !restricted.contains(user));
-                    self.profiles(&users).await?;
-                } else {
-                    self.relations(&users).await?;
-                }
-                after = page.next;
-                if after.is_none() {
-                    break;
-                }
-            }
-        }
+        let nodes = self.nodes;
+        let profiles = async |mut users: Vec<String>| {
+            users.retain(|user| !restricted.contains(user));
+            self.profiles(&users).await
+        };
+        nodes.each_user_page(profiles).await?;
+        nodes.each_user_page(async |users| self.relations(&users).await).await?;
         Ok(())
     }
 

@@ -2,9 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use data_encoding::HEXLOWER;
@@ -165,11 +163,18 @@ impl LocalFile {
         Ok((path, hash))
     }
 
-    /// Whether it or its thumbnail may have changed within this time. Unlike the modification time, a copy cannot preserve the change time.
-    pub(super) fn was_written_within(&self, folder: &Path, age: Duration) -> bool {
-        let since = UNIX_EPOCH.elapsed().unwrap_or_default().saturating_sub(age).as_secs();
-        !fs::metadata(folder.join(&self.path)).is_ok_and(|it| it.ctime().cast_unsigned() < since)
-            || self.thumbnail.as_ref().is_some_and(|it| it.was_written_within(folder, age))
+    /// The metadata of its upload, without the client ID.
+    fn metadata(&self, owner: &str, thumbnail: Option<String>) -> Vec<(&'static str, String)> {
+        let mut metadata = vec![
+            ("user", owner.to_owned()),
+            ("filename", self.name.clone()),
+            ("filetype", self.content_type.clone()),
+        ];
+        metadata.extend(self.width.map(|it| ("width", it.to_string())));
+        metadata.extend(self.height.map(|it| ("height", it.to_string())));
+        metadata.extend(self.duration_ms.map(|it| ("duration_ms", it.to_string())));
+        metadata.extend(thumbnail.map(|id| ("thumbnail", id)));
+        metadata
     }
 
     /// Uploads it, or finds an earlier upload. `place` tells equal files of one message apart.
@@ -180,23 +185,12 @@ impl LocalFile {
         owner: &str,
         place: usize,
     ) -> anyhow::Result<FileId> {
-        let mut metadata = vec![
-            ("user", owner.to_owned()),
-            ("filename", self.name.clone()),
-            ("filetype", self.content_type.clone()),
-        ];
-        metadata.extend(self.width.map(|it| ("width", it.to_string())));
-        metadata.extend(self.height.map(|it| ("height", it.to_string())));
-        metadata.extend(self.duration_ms.map(|it| ("duration_ms", it.to_string())));
-        if let Some(thumbnail) = &self.thumbnail {
-            metadata.push((
-                "thumbnail",
-                Box::pin(thumbnail.upload(api, folder, owner, 0)).await?.to_string(),
-            ));
-        }
-        let (path, hash) = self.hashed(folder)?;
-        let hash = hash.chain_update(serde_json::to_vec(&(&metadata, place))?);
-        metadata.push(("client_id", format!("import-{}", short(hash))));
+        let thumbnail = match &self.thumbnail {
+            Some(it) => Some(Box::pin(it.upload(api, folder, owner, 0)).await?.to_string()),
+            None => None,
+        };
+        let (mut metadata, (path, hash)) = (self.metadata(owner, thumbnail), self.hashed(folder)?);
+        metadata.push(("client_id", client_id(hash, &metadata, place)?));
         let uploaded = Outgoing::open(&path)?.upload_with(api, &metadata).await;
         uploaded.with_context(|| format!("cannot upload {}", self.path))
     }
@@ -233,6 +227,24 @@ impl LocalFile {
         Ok(true)
     }
 
+    /// Like [`Self::equals`], but downloads nothing if the uploads' client IDs show that these bytes were uploaded.
+    pub(super) async fn matches(
+        &self,
+        api: &Api,
+        folder: &Path,
+        stored: &ExportedFile,
+        place: usize,
+    ) -> anyhow::Result<bool> {
+        let id_of = |file: &Self, thumbnail, place| {
+            let metadata = file.metadata(stored.owner.as_deref().unwrap_or_default(), thumbnail);
+            client_id(file.hashed(folder)?.1, &metadata, place)
+        };
+        let id = id_of(self, stored.thumbnail.as_ref().map(|it| it.id.to_string()), place)?;
+        let thumbnail_id = self.thumbnail.as_deref().map(|it| id_of(it, None, 0)).transpose()?;
+        Ok(stored.client_id == Some(id) && stored.thumbnail_client_id == thumbnail_id
+            || self.equals(api, folder, stored).await?)
+    }
+
     /// Saves a file of the cluster under the hash of its bytes; `None` if it was deleted meanwhile.
     pub(super) async fn save(
         api: &Api,
@@ -258,6 +270,11 @@ impl LocalFile {
 /// What a list of stored files shows of a local one.
 pub(super) fn likeness(name: &str, size: u64) -> u64 {
     fingerprint((name, size))
+}
+
+/// An upload's client ID, which hashes its bytes and metadata. Held imports depend on it, so it must not change.
+fn client_id(bytes: Sha256, metadata: &[(&str, String)], place: usize) -> anyhow::Result<String> {
+    Ok(format!("import-{}", short(bytes.chain_update(serde_json::to_vec(&(metadata, place))?))))
 }
 
 fn short(hash: Sha256) -> String {

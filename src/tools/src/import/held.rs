@@ -45,7 +45,7 @@ pub(super) fn described(it: &ImportState) -> String {
 }
 
 /// Whether an input with this prefix could have named an import, and does not.
-fn is_unplanned(it: &ImportState, planned: &HashSet<u64>, prefix: &str) -> bool {
+pub(super) fn is_unplanned(it: &ImportState, planned: &HashSet<u64>, prefix: &str) -> bool {
     !planned.contains(&fingerprint(&it.id))
         && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
 }
@@ -73,28 +73,6 @@ pub(super) async fn left_behind(
     };
     nodes.each_import(false, visit).await?;
     Ok(count)
-}
-
-/// Names the finished and unused imports that are not among them. They may be another input's, so they stay.
-pub(super) async fn mention_others(
-    nodes: &Nodes,
-    planned: &HashSet<u64>,
-    prefix: &str,
-    findings: &mut Findings,
-) -> anyhow::Result<()> {
-    let visit = |it: ImportState| {
-        if it.stage == ImportStage::Done && it.unused && is_unplanned(&it, planned, prefix) {
-            findings.mention(
-                "imported conversations that the input lacks, which stay",
-                format_args!(
-                    "not in the input: {}; if it is a mistake, use `roost import cancel {}`",
-                    described(&it),
-                    it.id
-                ),
-            );
-        }
-    };
-    nodes.each_import(true, visit).await
 }
 
 /// Fails if there are any, since nobody can write in them.
@@ -179,12 +157,12 @@ impl Cancel {
             }
         }
         for it in &chosen {
-            nodes.cancel(&it.id).await?;
+            nodes.cancel(&it.id, None).await?;
             say!("the import of {} is cancelled", described(it));
         }
         let Some(unknown) = wanted.first() else { return Ok(()) };
         let why = format!(
-            "no import holds {}, or it is in use; see `roost import status`",
+            "no import holds {}, or it is in use; see `roost import status`, and name a direct conversation by Roost's ID",
             name(unknown)
         );
         Err(Failure::new(Cause::Refused, why).into())

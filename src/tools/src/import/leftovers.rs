@@ -1,18 +1,19 @@
-//! What an earlier import has left that contradicts the input: relations, and direct conversations with a wrong user.
+//! What an earlier import has left that contradicts the input: relations, remarks and conversations.
 //!
 //! They could also be another input's, so they are reported and never deleted.
 
 use std::collections::{HashMap, HashSet};
 
-use roost_api::imports::{ImportRelation, ImportState};
+use roost_api::imports::{ImportRelation, ImportStage, ImportState, MAX_IMPORT_ENTRIES};
+use roost_protocol::current::Relation;
 
 use super::findings::Findings;
 use super::nodes::Nodes;
-use super::plan::{Head, Plan};
+use super::plan::{Head, Plan, PlannedMessage};
 use super::{fingerprint, held, outline};
 use crate::output::name;
 
-/// Reports the relations of the input's users that it lacks. An input with neither user nor relation lines says nothing about them.
+/// Reports the relations of the input's users that it lacks. A plain import with neither user nor relation lines says nothing about them.
 /// Those that a user has made count only with `includes_own`, and only for a user with a relation line.
 /// With `is_strict` each is a problem, unless the input has no relation lines: those may be in another file.
 pub(super) async fn relations(
@@ -21,7 +22,10 @@ pub(super) async fn relations(
     (includes_own, is_strict): (bool, bool),
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
-    if plan.counts.users + plan.counts.relations == 0
+    if is_strict {
+        mention_other_users(nodes, plan, findings).await?;
+    }
+    if !is_strict && plan.counts.users + plan.counts.relations == 0
         || plan.related.read(0).next::<String>()?.is_none()
     {
         return Ok(());
@@ -64,36 +68,132 @@ pub(super) async fn relations(
     Ok(())
 }
 
-/// Reports each direct conversation that is not among the `planned` IDs' fingerprints, but has the old ID and one user of one in the input.
-pub(super) async fn wrong_users(
+/// Names the users with imported relations whom no line of the input names.
+async fn mention_other_users(
     nodes: &Nodes,
     plan: &Plan,
-    planned: &HashSet<u64>,
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
-    let mut others = HashMap::new();
-    let visit = |it: ImportState| {
-        if !planned.contains(&fingerprint(&it.id)) {
-            for user in &it.users {
-                others.insert(
-                    fingerprint((outline::origin(&it.outline), user)),
-                    held::described(&it),
-                );
+    let (mut related, mut named) = (plan.related.read(0), HashSet::new());
+    while let Some(user) = related.next::<String>()? {
+        named.insert(fingerprint(user));
+    }
+    let is_set = |it: &Relation| it.contact.is_some() || it.remark.is_some() || it.blocked;
+    let visit = async |mut users: Vec<String>| {
+        users.retain(|user| !named.contains(&fingerprint(user)));
+        for users in users.chunks(MAX_IMPORT_ENTRIES) {
+            for (user, facts) in users.iter().zip(nodes.users(users).await?) {
+                if facts.has_relations
+                    && nodes.filtered_relations(user, true).await?.iter().any(is_set)
+                {
+                    findings.mention(
+                        "users that the input lacks, whose imported relations stay",
+                        format_args!("not in the input: the relations of {}", name(user)),
+                    );
+                }
             }
         }
+        Ok(())
     };
-    nodes.each_import(true, visit).await?;
-    let mut heads = plan.heads.read(0);
-    while !others.is_empty()
-        && let Some(head) = heads.next::<Head>()?
-    {
-        let find = |user| others.get(&fingerprint((outline::origin(&head.outline), user)));
-        if let Some(other) = head.conversation.source.users.iter().find_map(find) {
+    nodes.each_user_page(visit).await
+}
+
+/// Reports the remarks that differ in the cluster. An import replaces none, so an imported one is a problem if it `reloads`.
+pub(super) async fn remarks(
+    nodes: &Nodes,
+    plan: &Plan,
+    reloads: bool,
+    findings: &mut Findings,
+) -> anyhow::Result<()> {
+    let (mut lines, mut user, mut stored) = (plan.relations.read(0), String::new(), Vec::new());
+    while let Some((line, given)) = lines.next::<(u64, ImportRelation)>()? {
+        let Some(remark) = &given.remark else { continue };
+        if user != given.user {
+            (stored, user) = (nodes.relations(&given.user).await?, given.user);
+        }
+        let differs = |all: &[Relation]| {
+            all.binary_search_by(|it| it.user.as_str().cmp(&given.other))
+                .is_ok_and(|index| all[index].remark.as_ref().is_some_and(|it| it != remark))
+        };
+        if !differs(&stored) {
+            continue;
+        }
+        findings.mention(
+            "remarks left out, since the user has another",
+            format!("{}: {} keeps another `remark`", findings.place(line), name(&user)),
+        );
+        if reloads && differs(&nodes.filtered_relations(&user, true).await?) {
             findings.problem(
-                head.line,
-                format_args!("conversation {} was imported with another user, as {other}; delete that (`roost import cancel`, unless it is in use), or use --prefix if it is another system's", name(&head.id)),
+                line,
+                "--reload does not change a remark; use `set_relation` in the HTTP API",
             );
         }
     }
     Ok(())
+}
+
+/// Checks the finished imports that are not among the `planned` IDs' fingerprints.
+///
+/// A direct one is a problem if the input has the same conversation between other users. With a `prefix`, the unused ones
+/// that have it are named.
+pub(super) async fn conversations(
+    nodes: &Nodes,
+    plan: &Plan,
+    planned: &HashSet<u64>,
+    prefix: Option<&str>,
+    findings: &mut Findings,
+) -> anyhow::Result<()> {
+    let mut by_old_id = HashMap::<_, Vec<_>>::new();
+    let visit = |it: ImportState| {
+        if it.stage == ImportStage::Done
+            && it.unused
+            && prefix.is_some_and(|prefix| held::is_unplanned(&it, planned, prefix))
+        {
+            findings.mention(
+                "imported conversations that the input lacks, which stay",
+                format_args!(
+                    "not in the input: {}; if it is a mistake, use `roost import cancel {}`",
+                    held::described(&it),
+                    it.id
+                ),
+            );
+        }
+        if !it.users.is_empty() && !planned.contains(&fingerprint(&it.id)) {
+            by_old_id
+                .entry(outline::origin(&it.outline))
+                .or_insert_with(|| Vec::with_capacity(1))
+                .push(it);
+        }
+    };
+    nodes.each_import(true, visit).await?;
+    let mut heads = plan.heads.read(0);
+    while !by_old_id.is_empty()
+        && let Some(head) = heads.next::<Head>()?
+    {
+        for other in by_old_id.get(&outline::origin(&head.outline)).into_iter().flatten() {
+            if is_same_conversation(nodes, plan, &head, other).await? {
+                findings.problem(
+                    head.line,
+                    format_args!("conversation {} was imported with another user, as {}; delete that (`roost import cancel`, unless it is in use), or use --prefix if it is another system's", name(&head.id), held::described(other)),
+                );
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Two systems may use the same old ID, so the two must also share a user or their first message.
+async fn is_same_conversation(
+    nodes: &Nodes,
+    plan: &Plan,
+    head: &Head,
+    other: &ImportState,
+) -> anyhow::Result<bool> {
+    let shares_user = head.conversation.source.users.iter().any(|it| other.users.contains(it));
+    if shares_user || head.messages == 0 {
+        return Ok(shares_user);
+    }
+    let given = plan.bodies.read(head.offset).expect::<PlannedMessage>()?.message;
+    let stored = nodes.export_after(&other.id, 0, 1).await?.messages.pop();
+    Ok(stored.is_some_and(|it| (it.message.at_ms, it.message.body) == (given.at_ms, given.body)))
 }

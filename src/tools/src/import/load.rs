@@ -18,7 +18,7 @@ use super::format::UserLine;
 use super::nodes::Nodes;
 use super::pending::Pending;
 use super::plan::{Head, Plan, PlannedMessage};
-use super::replace::Start;
+use super::replace::{self, Start};
 use crate::progress::Progress;
 
 /// The JSON of a request, unless one record alone is longer.
@@ -111,7 +111,7 @@ impl Loader<'_> {
         }
         while let Some((head, mut at)) = tasks.next::<(Head, Start)>()? {
             if let Some(id) = &at.replaces {
-                self.nodes.cancel(id).await?;
+                replace::discard(self.nodes, plan, &head, id).await?;
             }
             self.messages(plan, &head, &mut at).await?;
             if self.options.hold {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use bytes::Bytes;
 use reqwest::Method;
+use roost_api::directory::{USERS_PATH, UserEntries};
 use roost_api::escape;
 use roost_api::imports::{
     CONVERSATION_EXPORT_PATH, ExportPage, IMPORT_LOOKUP_PATH, IMPORTS_PATH, ImportFacts,
@@ -105,6 +106,27 @@ impl Nodes {
         self.look_up(build!(ImportLookup { bytes })).await
     }
 
+    /// A number that every deletion of a user changes.
+    pub(super) async fn id_counter(&self) -> anyhow::Result<Option<u64>> {
+        Ok(self.look_up(ImportLookup::default()).await?.id_counter)
+    }
+
+    /// Visits all users, a page at a time.
+    pub(super) async fn each_user_page(
+        &self,
+        mut visit: impl AsyncFnMut(Vec<String>) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let mut after: Option<String> = None;
+        loop {
+            let page: UserEntries = self.page(USERS_PATH, &[("after", after.as_deref())]).await?;
+            visit(page.users.into_iter().map(|it| it.id.into()).collect()).await?;
+            after = page.next;
+            if after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
     /// What the cluster has of at most [`MAX_IMPORT_ENTRIES`] users.
     pub(super) async fn users(&self, users: &[String]) -> anyhow::Result<Vec<ImportUserFacts>> {
         Ok(self.look_up(build!(ImportLookup { users: users.to_vec() })).await?.users)
@@ -121,9 +143,9 @@ impl Nodes {
         Ok(Some(heads.into_iter().zip(states).collect()))
     }
 
-    /// Deletes an import that nobody has used.
-    pub(super) async fn cancel(&self, id: &str) -> anyhow::Result<()> {
-        let request = build!(ImportRequest { discard: vec![id.to_owned()] });
+    /// Deletes an import that nobody has used. With an outdated [ID counter](Self::id_counter), it does nothing.
+    pub(super) async fn cancel(&self, id: &str, if_id_counter: Option<u64>) -> anyhow::Result<()> {
+        let request = build!(ImportRequest { discard: vec![id.to_owned()], if_id_counter });
         match self.post::<IgnoredAny>(IMPORTS_PATH, &request).await {
             Err(why) if !why.downcast_ref().is_some_and(ApiError::is_not_found) => Err(why),
             _ => Ok(()),
@@ -208,15 +230,20 @@ impl Nodes {
         .await
     }
 
-    /// A conversation's description, and its first message after this one.
-    pub(super) async fn export_one(&self, id: &str, after: u64) -> Result<ExportPage, ApiError> {
-        let path = format!("{}?after={after}&limit=1", CONVERSATION_EXPORT_PATH.fill([&id]));
+    /// A conversation's description, and its next messages.
+    pub(super) async fn export_after(
+        &self,
+        id: &str,
+        after: u64,
+        limit: usize,
+    ) -> Result<ExportPage, ApiError> {
+        let path = format!("{}?after={after}&limit={limit}", CONVERSATION_EXPORT_PATH.fill([&id]));
         self.call(Method::GET, &path, None).await
     }
 
     /// What names a conversation, unless it was deleted.
     pub(super) async fn source(&self, id: &str) -> Result<Option<ImportSource>, ApiError> {
-        match self.export_one(id, 0).await {
+        match self.export_after(id, 0, 1).await {
             Err(why) if why.is_not_found() => Ok(None),
             page => Ok(Some(page?.source)),
         }

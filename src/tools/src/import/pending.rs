@@ -5,11 +5,10 @@ use std::path::Path;
 
 use roost_api::files::{FILES_PATH, FilesPage};
 use roost_api::imports::{
-    ImportRelation, ImportRestrictions, ImportStage, ImportUser, ImportUserFacts,
-    MAX_IMPORT_ENTRIES,
+    ImportRestrictions, ImportStage, ImportUser, ImportUserFacts, MAX_IMPORT_ENTRIES,
 };
 use roost_protocol::build;
-use roost_protocol::current::{Profile, Relation};
+use roost_protocol::current::Profile;
 
 use super::files::{LocalFile, likeness};
 use super::findings::{
@@ -96,10 +95,7 @@ pub(super) async fn find(
                 findings.add(SKIPPED_MESSAGES, head.messages);
                 continue;
             }
-            let is_correction = options.reload && state.stage == ImportStage::Done && state.unused;
-            if replace::has_other_files(nodes, (plan, context), (&head, &state), is_correction)
-                .await?
-            {
+            if replace::has_other_files(nodes, (plan, context), (&head, &state)).await? {
                 state.hash.clear();
             }
             let is_done = state.stage == ImportStage::Done && replace::has_outline(&head, &state);
@@ -149,12 +145,10 @@ pub(super) async fn find(
     if !options.hold {
         let prefix = options.prefix.as_deref().unwrap_or_default();
         pending.records += plan.counts.relations;
-        mention_kept_remarks(nodes, plan, findings).await?;
+        leftovers::remarks(nodes, plan, options.reload, findings).await?;
         leftovers::relations(nodes, plan, (false, options.reload), findings).await?;
-        leftovers::wrong_users(nodes, plan, &named, findings).await?;
-        if options.reload {
-            held::mention_others(nodes, &named, prefix, findings).await?;
-        }
+        leftovers::conversations(nodes, plan, &named, options.reload.then_some(prefix), findings)
+            .await?;
         pending.left_held =
             held::left_behind(nodes, &finished, prefix, findings).await? * u64::from(is_cutover);
     }
@@ -162,32 +156,6 @@ pub(super) async fn find(
     pending.users.flush()?;
     pending.tasks.flush()?;
     Ok(pending)
-}
-
-async fn mention_kept_remarks(
-    nodes: &Nodes,
-    plan: &Plan,
-    findings: &mut Findings,
-) -> anyhow::Result<()> {
-    let (mut relations, mut user, mut all) =
-        (plan.relations.read(0), String::new(), Vec::<Relation>::new());
-    while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
-        let Some(remark) = &due.remark else { continue };
-        if user != due.user {
-            (all, user) = (nodes.relations(&due.user).await?, due.user);
-        }
-        let found = all
-            .binary_search_by(|it| it.user.as_str().cmp(&due.other))
-            .ok()
-            .and_then(|place| all[place].remark.as_ref());
-        if found.is_some_and(|found| found != remark) {
-            findings.mention(
-                "remarks left out, since the user has another",
-                format!("{}: {} keeps another `remark`", findings.place(line), name(&user)),
-            );
-        }
-    }
-    Ok(())
 }
 
 async fn has_profile(

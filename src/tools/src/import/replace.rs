@@ -1,10 +1,10 @@
 //! Decides how a conversation gets from what the cluster has to what the input says, and counts what that deletes.
 
 use std::collections::{BTreeSet, HashMap};
-use std::time::Duration;
 
+use anyhow::{bail, ensure};
 use roost_api::imports::{
-    ExportedFile, ImportDescription, ImportMember, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
+    ExportedMessage, ImportDescription, ImportMember, ImportStage, ImportState, MAX_IMPORT_ENTRIES,
 };
 use roost_protocol::current::Retention;
 use serde::{Deserialize, Serialize};
@@ -20,8 +20,10 @@ use crate::output::{name, note, number};
 /// IDs that a note names at most.
 const NAMED: usize = 10;
 
-/// How long before the start of its conversation's import a file may have been read.
-const UPLOAD_LEAD: Duration = Duration::from_secs(600);
+/// Messages that are read at a time to compare their files.
+const FILE_PAGE: usize = 20;
+/// How often a deletion is retried while users are being deleted or groups created.
+const DISCARD_ATTEMPTS: usize = 100;
 
 /// Where a conversation continues.
 #[derive(Default, Serialize, Deserialize)]
@@ -220,13 +222,11 @@ fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Op
     }))
 }
 
-/// Whether a loaded file has other bytes than the input's, which the hash of the messages does not cover. Comparing downloads
-/// it, so a cutover compares only the files that were written since the hold. A correction (`compares_all`) compares all.
+/// Whether a loaded file has other bytes than the input's, which the hash of the messages does not cover.
 pub(super) async fn has_other_files(
     nodes: &Nodes,
     (plan, context): (&Plan, &Context),
     (head, state): (&Head, &ImportState),
-    compares_all: bool,
 ) -> anyhow::Result<bool> {
     let picture = head.conversation.picture.as_ref().filter(|_| state.unused);
     if !head.has_files && picture.is_none()
@@ -235,36 +235,67 @@ pub(super) async fn has_other_files(
     {
         return Ok(false);
     }
-    let age =
-        Duration::from_millis(context.now_ms().saturating_sub(state.began_at_ms)) + UPLOAD_LEAD;
-    let is_suspect =
-        |file: &LocalFile| compares_all || file.was_written_within(&context.folder, age);
-    let differs = async |due: &LocalFile, found: &ExportedFile| {
-        anyhow::Ok(is_suspect(due) && !due.equals(&nodes.api, &context.folder, found).await?)
-    };
-    if let Some(due) = picture
-        && let Some(found) = nodes.export_one(&state.id, 0).await?.picture
-        && differs(due, &found).await?
+    let (api, folder) = (&nodes.api, &context.folder);
+    if let Some(local) = picture
+        && let Some(stored) = nodes.export_after(&state.id, 0, 1).await?.picture
+        && !local.matches(api, folder, &stored, 0).await?
     {
         return Ok(true);
     }
-    let mut body = plan.bodies.read(head.offset);
+    let (mut body, mut page) = (plan.bodies.read(head.offset), Vec::<ExportedMessage>::new());
     for seq in (state.base + 1..=state.base + state.messages).take_while(|_| head.has_files) {
         let files = body.expect::<PlannedMessage>()?.files;
-        if !files.iter().any(is_suspect) {
-            continue;
+        if !files.is_empty() && page.last().is_none_or(|it| it.seq < seq) {
+            page = nodes.export_after(&state.id, seq - 1, FILE_PAGE).await?.messages;
         }
-        let found = nodes.export_one(&state.id, seq - 1).await?.messages.pop();
-        let Some(found) = found.filter(|it| it.seq == seq && it.files.len() == files.len()) else {
+        let Some(found) = page.iter().find(|it| it.seq == seq && it.files.len() == files.len())
+        else {
             continue;
         };
-        for (due, found) in files.iter().zip(&found.files) {
-            if differs(due, found).await? {
+        for ((place, local), stored) in LocalFile::placed(&files).zip(&found.files) {
+            if !local.matches(api, folder, stored, place).await? {
                 return Ok(true);
             }
         }
     }
     Ok(false)
+}
+
+/// Deletes the import that a reload replaces, unless a sender was deleted since the plan: that user's kept messages
+/// could not be loaded again. The ID counter makes the check and the deletion atomic.
+pub(super) async fn discard(
+    nodes: &Nodes,
+    plan: &Plan,
+    head: &Head,
+    id: &str,
+) -> anyhow::Result<()> {
+    let (mut body, mut first_sent_ms) = (plan.bodies.read(head.offset), HashMap::new());
+    for _ in 0..head.messages {
+        let message = body.expect::<PlannedMessage>()?.message;
+        first_sent_ms.entry(message.sender).or_insert(message.at_ms);
+    }
+    let senders = Vec::from_iter(first_sent_ms.keys().cloned());
+    for _ in 0..DISCARD_ATTEMPTS {
+        let counter = nodes.id_counter().await?;
+        for users in senders.chunks(MAX_IMPORT_ENTRIES) {
+            for (user, it) in users.iter().zip(nodes.users(users).await?) {
+                ensure!(
+                    !it.deleted && it.reused_after_ms < Some(first_sent_ms[user]),
+                    "user {} was deleted meanwhile, so {} was not reloaded",
+                    name(user),
+                    name(&head.id)
+                );
+            }
+        }
+        nodes.cancel(id, counter).await?;
+        if nodes.id_counter().await? == counter {
+            return Ok(());
+        }
+    }
+    bail!(
+        "cannot reload {} while so many users are being deleted or groups created",
+        name(&head.id)
+    )
 }
 
 /// Where a conversation continues, or why it cannot.

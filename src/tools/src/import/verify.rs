@@ -52,8 +52,7 @@ pub(super) async fn all(
     let left_held = if holds {
         0
     } else {
-        leftovers::wrong_users(nodes, plan, &planned, findings).await?;
-        held::mention_others(nodes, &planned, &context.prefix, findings).await?;
+        leftovers::conversations(nodes, plan, &planned, Some(&context.prefix), findings).await?;
         held::left_behind(nodes, &planned, &context.prefix, findings).await? * u64::from(is_cutover)
     };
     if let count @ 1.. = findings.problems - skipped + left_held {

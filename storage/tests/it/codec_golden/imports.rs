@@ -61,6 +61,7 @@ pub(super) fn imports(vectors: &mut Vectors) {
             Import::ContinueWith { source: source.clone(), at: Position::new(5, 6), step, details },
         ),
         ("Discard", Import::Discard("g".parse().unwrap())),
+        ("DiscardIf", Import::DiscardIf { id: "g".parse().unwrap(), id_counter: 7 }),
         ("Adopt", Import::Adopt(source.clone())),
         ("AdoptUnchanged", Import::AdoptUnchanged { source, restrictions: 7 }),
         (

@@ -17,6 +17,7 @@ use super::{Model, not_yet};
 pub(super) struct Corrections {
     pub(super) are_known: bool,
     pub(super) checks_removals: bool,
+    pub(super) checks_discards: bool,
     /// The opened imports that no other command has changed.
     pub(super) unchanged: BTreeSet<ConversationId>,
     /// The users whose profile is the imported one.
@@ -54,7 +55,11 @@ impl Model {
             Import::ContinueWith { source, at, step, details } => {
                 self.continue_import(&source, at, step, Some(&details))
             }
-            Import::Discard(id) => {
+            Import::DiscardIf { .. } if !self.corrections.checks_discards => Err(not_yet()),
+            Import::DiscardIf { id_counter, .. } if id_counter != self.assigned => {
+                Err(Rejection::Changed)
+            }
+            Import::Discard(id) | Import::DiscardIf { id, .. } => {
                 let count = self.live(&id)?.messages.len();
                 valid(self.is_unused_import(&id))?;
                 self.corrections.discarded.insert(id.clone(), count);

@@ -61,6 +61,7 @@ impl Seen {
                 "details"
             }
             Import::Discard(_) => "discard",
+            Import::DiscardIf { .. } => "conditional",
             Import::Adopt(_) => "adopt",
             Import::AdoptUnchanged { .. } => "unchanged",
             Import::ReplaceProfile { .. } => "profile",
@@ -68,7 +69,7 @@ impl Seen {
             _ => panic!("{import:?} is not listed"),
         };
         if self.current.is_some_and(|(_, is_accepted)| is_accepted) {
-            let all = "user contact block request remark direct keyed messages open members cancel details discard adopt unchanged profile restrict";
+            let all = "user contact block request remark direct keyed messages open members cancel details discard conditional adopt unchanged profile restrict";
             self.value("accepted", variant, &Vec::from_iter(all.split(' ')));
         }
     }
