@@ -21,14 +21,14 @@ const BATCH: usize = 64;
 const BODY_BYTES: usize = 200;
 /// The items of one page.
 const PAGE: usize = 50;
-/// Batches behind a checkpoint.
+/// Batches applied before the measured checkpoint.
 const CHECKPOINTED: usize = 100;
 
 fn main() {
     divan::main();
 }
 
-/// Makes the entries of a log, one after the other.
+/// Generates consecutive log entries.
 struct Feed {
     members: usize,
     groups: usize,
@@ -148,7 +148,7 @@ fn page(bencher: Bencher<'_, '_>, tier: &str) {
         apply_to(&store, &feed.batch());
     }
     if tier == "cold" {
-        // The second one sends what the first left in memory.
+        // The second checkpoint evicts what the first left in memory.
         for _ in 0..2 {
             store.checkpoint().expect("no fault");
             apply_to(&store, &feed.batch());

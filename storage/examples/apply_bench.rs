@@ -15,6 +15,8 @@
 //! engine's own threads), the longest wait of one batch, the peak of resident memory over all that
 //! ran so far, and how fast queues are read afterwards. The log and Raft are not part of it. Linux
 //! only.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 #![allow(clippy::print_stdout, reason = "it prints figures")]
 
 use std::path::Path;

@@ -7,6 +7,8 @@
 //! The store is on fjall. It is checkpointed and opened again before each step, so that the step finds nothing in
 //! memory.
 //! Printed is the CPU time of the thread that applies or reads. Linux only.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 #![allow(clippy::print_stdout, reason = "it prints figures")]
 
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Counts the steps of a thread or a disk, so that a supervisor sees a hang or a panic. It needs no clock.
+//! Progress counters for a background thread or a disk, which let a supervisor detect a hang or a panic without a clock.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -28,7 +28,8 @@ impl Activity {
         self.0.finished.load(SeqCst)
     }
 
-    /// That number, while a step is running. If two calls return the same, nothing finished between them.
+    /// The number of finished steps, or `None` if no step is running. Two equal results mean that no step finished in
+    /// between.
     pub fn pending(&self) -> Option<u64> {
         let finished = self.finished();
         (self.0.begun.load(SeqCst) > finished).then_some(finished)

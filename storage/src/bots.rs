@@ -1,4 +1,6 @@
-//! Bots: the replies that a webhook's receiver sends in a user's name.
+//! Bot replies. A webhook's receiver may respond to a call with messages ([`Answer`]), which are sent as the bot's user.
+//!
+//! The store records which events a bot has replied to, so that a replayed event gets no second reply.
 
 use bytes::Bytes;
 use compact_str::CompactString;
@@ -18,9 +20,9 @@ use crate::users::access::AccessLookup as _;
 use crate::webhooks::feed;
 use crate::{Fault, codec, version};
 
-/// Maximum messages that a webhook's receiver answers a call with.
+/// Maximum messages in a bot's response to one webhook call.
 pub const MAX_ANSWERS: usize = 16;
-/// Separate ranges of events that a bot is remembered to have replied to; beyond that the two oldest are joined.
+/// Maximum stored ranges of events that a bot has replied to. Beyond it, the two oldest are merged.
 pub const MAX_ANSWERED_RANGES: usize = 128;
 
 /// A message that a webhook's receiver answered with.
@@ -144,7 +146,7 @@ fn check_count(answers: usize) -> Result<(), Rejection> {
     check_size("answers", answers, MAX_ANSWERS)
 }
 
-/// The checks of plain answers that precede that of their command's version.
+/// Validation that runs before the command's version check.
 pub(crate) fn precheck(tx: &Tx<'_>, answers: &[Answer]) -> Result<(), Rejection> {
     check_extended(tx, version_of(answers))?;
     check_count(answers.len())
@@ -183,7 +185,7 @@ pub(crate) mod keys {
         key_for(Kind::BotReplies, user.as_str(), id.as_str())
     }
 
-    /// The prefix of these for a user.
+    /// The prefix of the `answered` keys for a user.
     pub(crate) fn answered_by(user: &UserId) -> Vec<u8> {
         key_for(Kind::BotReplies, user.as_str(), "")
     }

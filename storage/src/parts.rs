@@ -1,4 +1,5 @@
-//! The bytes of files on one node's disk: immutable parts, each in a file of its own.
+//! The contents of uploaded files on one node's disk. They are split into immutable chunks (*parts*), each stored as a
+//! file.
 //!
 //! A part is `files/v1/XX/ID-NUMBER-LENGTH-ATTEMPT`, where `XX` are the first two digits of the file's ID. It holds the
 //! bytes as they were uploaded, and gets its name only once they are synced. Its checksum is in the replicated state.

@@ -29,9 +29,9 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn last_seen_ms(&self, user: &UserId) -> Result<Option<u64>, Fault> {
-        let noted = self.decoded("when a user was seen", &keys::last_seen(user))?;
+        let recorded = self.decoded("when a user was seen", &keys::last_seen(user))?;
         let devices = Lookup::devices(self, user)?.into_iter();
-        Ok(devices.map(|(_, device)| device.used_at_ms).chain(noted).max())
+        Ok(devices.map(|(_, device)| device.used_at_ms).chain(recorded).max())
     }
 }
 

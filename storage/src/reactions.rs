@@ -214,7 +214,7 @@ pub(crate) mod keys {
         [&introduced_to(conversation, seq), user.as_str().as_bytes()].concat()
     }
 
-    /// The prefix of these for a message.
+    /// The prefix of the `introduced` keys for a message.
     pub(crate) fn introduced_to(conversation: &ConversationId, seq: u64) -> Vec<u8> {
         [&key_for(Kind::IntroducedReactions, conversation.as_str(), ""), &seq.to_be_bytes()[..]]
             .concat()

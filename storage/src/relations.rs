@@ -100,7 +100,7 @@ pub(crate) fn relate(
 /// Like [`relate`], with a choice of whether each user's queue gets an item.
 pub(crate) fn relate_and_notify(
     tx: &mut Tx<'_>,
-    (user, tells_user): (&UserId, bool),
+    (user, notifies_user): (&UserId, bool),
     (other, notifies_other): (&UserId, bool),
     update: RelationUpdate,
 ) -> Result<Reply, Refusal> {
@@ -137,7 +137,7 @@ pub(crate) fn relate_and_notify(
     }
     let slots = [tx.user_slot(user)?, tx.user_slot(other)?];
     if own.blocks != old[0].blocks {
-        bar(tx, user, other, own.blocks)?;
+        set_block(tx, user, other, own.blocks)?;
     }
     if own.remark != old[0].remark {
         users::traces::set(tx, other, &Trace::Remarked(user.clone()), own.remark.is_some())?;
@@ -149,7 +149,7 @@ pub(crate) fn relate_and_notify(
             user: slot(user),
             other: slot(other),
         };
-        if tells_user {
+        if notifies_user {
             to.refer(slots[0], content(slots));
         }
         if notifies_other && theirs_changed {
@@ -198,7 +198,7 @@ fn put(tx: &mut Tx<'_>, user: &UserId, other: &UserId, relation: &Relation) -> R
 }
 
 /// Sets or lifts a block, and the blocked user's mute in their direct conversation.
-fn bar(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Result<(), Fault> {
+fn set_block(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Result<(), Fault> {
     metadata::put(tx, keys::barred(other, user), is_barred.then(|| codec::encode(&true).into()))?;
     let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
     // In the conversation that somebody had with a deleted user, it stays muted.

@@ -96,7 +96,7 @@ pub(crate) fn report(
     insert(tx, Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message }, open.len())
 }
 
-/// Opens a report of a message, unless the reporter's newest one of it with this reason says as much.
+/// Opens a report of a message, unless it adds nothing to the reporter's latest one for that message and reason.
 pub(crate) fn report_message(tx: &mut Tx<'_>, request: MessageReport) -> Result<Reply, Refusal> {
     request.check()?;
     check_not_deleted(tx, [&request.reporter])?;
@@ -181,7 +181,8 @@ pub(crate) fn expire(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     Ok(Reply::Deleted)
 }
 
-/// Removes some reports by a deleted user, or moves some about it to its successor; returns how many.
+/// Removes a batch of reports by a deleted user, or reassigns those about the user to its placeholder. Returns the
+/// count.
 pub(crate) fn forget_user(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -262,7 +263,7 @@ pub(crate) mod keys {
         with_number(all_reports(), id)
     }
 
-    /// The prefix of these.
+    /// The prefix of the `report` keys.
     pub(super) fn all_reports() -> Vec<u8> {
         key_for(Kind::Report, "", "")
     }
@@ -272,22 +273,22 @@ pub(crate) mod keys {
         key_for(Kind::LastReport, "", "")
     }
 
-    /// That a user made a report.
+    /// Records that a user made a report.
     pub(crate) fn report_by(user: &UserId, id: u64) -> Vec<u8> {
         with_number(reports_by(user), id)
     }
 
-    /// The prefix of these for a user.
+    /// The prefix of the `report_by` keys for a user.
     pub(super) fn reports_by(user: &UserId) -> Vec<u8> {
         key_for(Kind::ReportByReporter, user.as_str(), "")
     }
 
-    /// That a report is about a user, or one of its messages.
+    /// Records that a report is about a user, or one of its messages.
     pub(crate) fn report_about(user: &UserId, id: u64) -> Vec<u8> {
         with_number(reports_about(user), id)
     }
 
-    /// The prefix of these for a user.
+    /// The prefix of the `report_about` keys for a user.
     pub(super) fn reports_about(user: &UserId) -> Vec<u8> {
         key_for(Kind::ReportBySubject, user.as_str(), "")
     }

@@ -1,4 +1,4 @@
-//! The index of messages that are streaming. Their pieces are soft state, and are not stored.
+//! The index of messages that are still streaming, such as a bot's reply in progress. Their partial text is not stored.
 
 use crate::Fault;
 use crate::model::ConversationId;
@@ -47,12 +47,12 @@ pub(crate) mod keys {
         with_number(streaming_in(id), seq)
     }
 
-    /// The prefix of these for a conversation.
+    /// The prefix of the `streaming` keys for a conversation.
     pub(crate) fn streaming_in(id: &ConversationId) -> Vec<u8> {
         key_for(Kind::StreamingMessage, id.as_str(), "")
     }
 
-    /// The prefix of these for all conversations.
+    /// The prefix of the `streaming` keys for all conversations.
     pub(crate) fn all_streaming() -> Vec<u8> {
         all_of(Kind::StreamingMessage)
     }

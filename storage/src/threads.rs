@@ -1,4 +1,5 @@
-//! Threads: the index entries that lead to a reply or a streaming message, which last as long as its content.
+//! Threads: reply validation, counts and paging. Also maintains the index entries of replies and streaming messages,
+//! which are removed with the message's content.
 
 pub(crate) mod summary;
 
@@ -75,7 +76,7 @@ impl IndexEntries {
         }
         let Some(old) = tx.messages(conversation, root, root)?.pop() else { return Ok(()) };
         let replies = match (exists, old.replies()) {
-            // It has replies and no count, so it has lost its content.
+            // A root with replies but no count has had its content removed.
             (true, Replies { last: 0, .. })
                 if old.expires_at_ms.is_some()
                     && tx.ledger.state.since(version::THREAD_REPLIES)
@@ -84,7 +85,7 @@ impl IndexEntries {
                 return Ok(());
             }
             (true, Replies { count, .. }) => Replies { count: count + 1, last: seq },
-            // It has lost its content, and the count with it.
+            // The root's content was removed, and its count with it.
             (false, Replies { count: 0, .. }) => return Ok(()),
             (false, Replies { count, last }) => Replies { count: count - 1, last },
         };
@@ -121,7 +122,7 @@ pub(crate) fn newest_replies(
     replies.iter().map(|(key, _)| store::keys::last_number(key)).collect()
 }
 
-/// The sender of a reply sees another reply, or the thread's first message, which is in no thread itself.
+/// Checks that the root is not itself a reply, and that the sender can see the root or one of its replies.
 pub(crate) fn check_root(
     tx: &Tx<'_>,
     sender: &UserId,
@@ -162,8 +163,8 @@ pub(crate) fn check_root(
     Err(no_root().into())
 }
 
-/// Follows the removal of a message's content. It changes the thread's first message, so no earlier read of that
-/// one may be written afterwards.
+/// Updates the indexes when a message's content is removed. This modifies the thread's root, so the caller must not
+/// write back an earlier copy of the root.
 pub(crate) fn forget(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -172,7 +173,7 @@ pub(crate) fn forget(
     if old.has_stopped_streaming() {
         metadata::put(tx, messages::keys::stopped(conversation, old.seq), None)?;
     }
-    IndexEntries::of(old).map_or(Ok(()), |noted| noted.set(tx, conversation, false))
+    IndexEntries::of(old).map_or(Ok(()), |index_entries| index_entries.set(tx, conversation, false))
 }
 
 impl View<'_> {
@@ -287,27 +288,27 @@ pub(crate) mod keys {
     use crate::model::ConversationId;
     use crate::store::keys::{all_of, key_for, with_number};
 
-    /// That a message is a reply in a thread.
+    /// Records that a message is a reply in a thread.
     pub(crate) fn reply(id: &ConversationId, root: u64, seq: u64) -> Vec<u8> {
         with_number(replies_to(id, root), seq)
     }
 
-    /// The prefix of these for a thread.
+    /// The prefix of the `reply` keys for a thread.
     pub(super) fn replies_to(id: &ConversationId, root: u64) -> Vec<u8> {
         with_number(key_for(Kind::ThreadReply, id.as_str(), ""), root)
     }
 
-    /// The prefix of these for all threads.
+    /// The prefix of the `reply` keys for all threads.
     pub(crate) fn all_replies() -> Vec<u8> {
         all_of(Kind::ThreadReply)
     }
 
-    /// That a reply has a lifetime of its own, which ends at this time.
+    /// Records that a reply has a lifetime of its own, which ends at this time.
     pub(crate) fn reply_end(id: &ConversationId, root: u64, ends_ms: u64, seq: u64) -> Vec<u8> {
         with_number(with_number(reply_ends(id, root), ends_ms), seq)
     }
 
-    /// The prefix of these for a thread.
+    /// The prefix of the `reply_end` keys for a thread.
     pub(super) fn reply_ends(id: &ConversationId, root: u64) -> Vec<u8> {
         with_number(key_for(Kind::ThreadReplyEnd, id.as_str(), ""), root)
     }

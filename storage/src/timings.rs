@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 /// The first bucket's upper bound, in microseconds. Each further bound doubles.
 const FIRST_US: u64 = 64;
 /// The number of buckets. The second to last ends at 8 s, and the last is unbounded.
-const COUNTS: usize = 19;
+const BUCKETS: usize = 19;
 
 /// A lock-free latency histogram.
 #[derive(Debug, Default)]
 pub struct Timings {
-    counts: [AtomicU64; COUNTS],
+    counts: [AtomicU64; BUCKETS],
     total_us: AtomicU64,
 }
 
@@ -20,7 +20,7 @@ impl Timings {
     pub fn took(&self, time: Duration) {
         let us = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let doublings = us.div_ceil(FIRST_US).max(1).next_power_of_two().trailing_zeros() as usize;
-        self.counts[doublings.min(COUNTS - 1)].fetch_add(1, Ordering::Relaxed);
+        self.counts[doublings.min(BUCKETS - 1)].fetch_add(1, Ordering::Relaxed);
         self.total_us.fetch_add(us, Ordering::Relaxed);
     }
 
@@ -35,7 +35,7 @@ impl Timings {
     /// Each bucket's upper bound in seconds and its non-cumulative count. The last bound is infinity.
     pub fn counts(&self) -> Vec<(f64, u64)> {
         let upper_bound = |index| match index {
-            _ if index + 1 == COUNTS => f64::INFINITY,
+            _ if index + 1 == BUCKETS => f64::INFINITY,
             _ => (FIRST_US << index) as f64 / 1e6,
         };
         let counts = self.counts.iter().enumerate();

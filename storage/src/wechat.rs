@@ -233,7 +233,7 @@ mod keys {
     use crate::model::{ConversationId, DeviceId};
     use crate::store::keys::{all_of, key_for, with_number};
 
-    /// That a message waits for its file.
+    /// Records that a message waits for its file.
     pub(super) fn awaited(id: &ConversationId, seq: u64) -> Vec<u8> {
         with_number(awaited_in(id), seq)
     }

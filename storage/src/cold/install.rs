@@ -56,7 +56,7 @@ impl Spool {
         self.record(&Progress { offset: 0, step_bytes: self.piece_bytes(), meta })
     }
 
-    /// Whether a directory's pieces are its state by now, and must stay.
+    /// Whether installation has passed its commit point, so that the spool files must be kept.
     pub fn is_committed(disk: &dyn Disk, dir: &Path) -> bool {
         disk.exists(&dir.join(INSTALL)).unwrap_or(true)
     }
@@ -95,7 +95,7 @@ impl Cold {
     /// The free disk space that installing a spool takes.
     pub(crate) fn space_to_install(&self, spool: &Spool) -> Result<u64, Fault> {
         let all = spool.position().map_or(0, |(_, len)| len);
-        // The other engine does not compress.
+        // A non-atomic engine (sled) does not compress.
         let bytes = if self.is_atomic() { all.min(2 * spool.piece_bytes()) } else { all };
         Ok(bytes.saturating_sub(self.stop_on_fault(|| self.engine.disk_bytes())?))
     }

@@ -1,4 +1,5 @@
-//! An incoming snapshot on disk. It survives a restart, and is freed piece by piece as it is [installed](super::install).
+//! The spool: an incoming snapshot, buffered on disk in a series of files (*pieces*). It survives a restart, and each
+//! piece is deleted once it is [installed](super::install).
 //!
 //! ```text
 //! piece    incoming-TRANSFER-OFFSET, both as 16 hexadecimal digits: record | record | …
@@ -18,7 +19,7 @@ use crate::Fault;
 use crate::fs::{Disk, DiskFile, OpenMode};
 
 const MIN_PIECE_BYTES: u64 = 4 * 1024 * 1024;
-/// A piece of a large snapshot has this share of it, which bounds the number of files.
+/// A large snapshot is split into about this many files.
 const PIECES: u64 = 128;
 const MAX_RECORD_BYTES: usize = 1024 * 1024;
 
@@ -76,7 +77,7 @@ impl Spool {
         self.pieces.back().map(|(transfer, _)| (*transfer, self.received))
     }
 
-    /// Adds the next bytes of its transfer, or the first ones of another, which replaces it.
+    /// Appends bytes to the spooled transfer. A different transfer ID replaces the spool's contents.
     ///
     /// # Errors
     /// A fault of the disk.
@@ -109,7 +110,7 @@ impl Spool {
         Ok(())
     }
 
-    /// Removes all of it.
+    /// Deletes all spool files.
     ///
     /// # Errors
     /// A fault of the disk.

@@ -16,10 +16,10 @@ use crate::fs::DiskFile;
 use crate::model::ShardId;
 use crate::planted::{self, Bug};
 
-/// How many positions a stream remembers: 64 MiB or more. To go further back, it reads from its start again.
+/// Seek points that a stream keeps, covering 64 MiB or more. Seeking further back restarts from the beginning.
 const MARKS: usize = 256;
 
-/// A position from which a stream can continue: the offset, the next key, and the encoder.
+/// A seek point: the offset, the next key, and the encoder state.
 type Mark = (u64, Option<Vec<u8>>, Encoder);
 
 /// The unread remainder of a snapshot.
@@ -48,8 +48,8 @@ pub(crate) struct Producer {
 }
 
 impl Stream {
-    /// The shard's part of an engine's content, with the meta that it was stored with, after checkpoints of
-    /// so many bytes.
+    /// Streams one shard of an engine snapshot, given its checkpoint metadata and the bytes that checkpoints have
+    /// written so far.
     pub(super) fn of(
         content: Box<dyn EngineSnapshot>,
         shard: ShardId,
@@ -71,7 +71,7 @@ impl Stream {
         })))
     }
 
-    /// The bytes that checkpoints have written since it began, if one ran since the last call.
+    /// The bytes that checkpoints have written since the stream began, if any checkpoint ran since the last call.
     pub(super) fn written_since(&mut self, written: u64) -> Option<u64> {
         let Self::Made(producer) = self else { return None };
         let (began, looked) = &mut producer.written;

@@ -34,7 +34,7 @@ pub(super) struct Encoder {
 #[derive(Clone, Default)]
 struct OpenFrame {
     changes: usize,
-    /// Of keys and values.
+    /// Total bytes of keys and values.
     size: usize,
     bytes: Vec<u8>,
 }
@@ -51,7 +51,7 @@ impl Encoder {
         Ok(encoder)
     }
 
-    /// Adds a change. Readers take only keys that ascend.
+    /// Adds a change. Keys must ascend.
     pub(super) fn push(&mut self, change: ChangeRef<'_>) -> Result<(), Fault> {
         let open = &mut self.open;
         codec::encode_into(&change, &mut open.bytes);
@@ -74,7 +74,7 @@ impl Encoder {
         self.add_frame(|frame| codec::encode_into(&trailer, frame))
     }
 
-    /// The bytes that were made since they were last taken out.
+    /// The encoded bytes that the caller has not consumed yet.
     pub(super) fn ready(&mut self) -> &mut Vec<u8> {
         &mut self.ready
     }
@@ -141,7 +141,7 @@ impl Writer {
         Ok(writer)
     }
 
-    /// Adds a change. Readers take only keys that ascend.
+    /// Adds a change. Keys must ascend.
     pub(super) fn push(&mut self, change: ChangeRef<'_>) -> Result<(), Fault> {
         self.encoder.push(change)?;
         self.write_ready()

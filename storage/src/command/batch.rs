@@ -1,4 +1,6 @@
-//! Command batches, as logged and as forwarded.
+//! Command batches, and the headers by which the state machine deduplicates batches that were forwarded to the leader.
+//!
+//! A batch is *settled* once the forwarding node has answered or abandoned it, and so will not resend it.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,13 +17,14 @@ pub struct Batch {
     pub commands: Vec<Command>,
 }
 
-/// A run of commands out of one node's batch. Each of them is applied once, however often the log has it.
+/// The header of consecutive commands (a *run*) from one forwarded batch. Each is applied once, even if the log has
+/// duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Forwarded {
     /// The random ID of the process that forwarded the batch.
     pub origin: u64,
-    /// Counts that process's batches. Unless it is [`Pipelined`], all earlier ones are settled.
+    /// The batch's sequence number in that process. Unless it is [`Pipelined`], all earlier batches are settled.
     pub batch: u64,
     /// Where in the batch the run begins: a large one takes several entries.
     pub first: u32,
@@ -30,7 +33,7 @@ pub struct Forwarded {
 }
 
 impl Forwarded {
-    /// The state machine version that knows it.
+    /// The state machine version that introduced this header.
     pub const RULES: u32 = version::FORWARDED_BATCHES;
 
     /// The commands at these positions of a batch.

@@ -62,7 +62,7 @@ impl Condition {
     }
 }
 
-/// A fact about a user that a policy relies on. Finding one may take a search; checking it does not.
+/// A fact on which a policy allowed a user's command. The proposer finds it, so `apply` only has to recheck it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ground {
     /// This other user is a contact.

@@ -22,22 +22,22 @@ use crate::store::tx::Tx;
 use crate::users::ERASE_WORK;
 use crate::version;
 
-/// Whose queues a command writes to.
+/// A command's fan-out: the users whose queues it appends to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach<'a> {
-    /// Those of at most this many users.
+    /// At most this many users.
     Users(usize),
-    /// Those of a conversation's members.
+    /// A conversation's members.
     Members(&'a ConversationId),
-    /// Those of a conversation's members, once for each of this many joins or departures.
+    /// A conversation's members, once for each of this many joins or departures.
     Changes(&'a ConversationId, usize),
-    /// Those of everybody who gets one of these messages.
+    /// The recipients of these bot replies.
     Answers(&'a [Answer]),
     /// Like `Answers`, for answers with all fields of a send.
     FullAnswers(&'a [FullAnswer]),
 }
 
-/// The reach of a user's deletion, whose last step may recall a message in the largest of conversations.
+/// The fan-out of a user deletion, whose last step may recall a message in a conversation of the maximum size.
 pub(super) const DELETION_STEPS: Reach<'_> = Reach::Users(MAX_FAN_OUT + 2 * ERASE_WORK as usize);
 
 /// Rejects an older command whose values need [`version::THREADS`] or later, until that version is active.
@@ -89,7 +89,7 @@ macro_rules! commands {
                 }
             }
 
-            /// The released name of [`Self::required_version`].
+            /// A compatibility alias of [`Self::required_version`].
             pub fn rules(&self) -> u32 {
                 self.required_version()
             }

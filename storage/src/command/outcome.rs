@@ -55,7 +55,7 @@ pub enum Reply {
     /// To internal commands from `Command::Rules` on, to `Command::Note`, and to metadata changes of users, members and
     /// conversations.
     Done,
-    /// To `Command::Deliver`, where some answers could not be sent: why.
+    /// To `Command::Deliver`: the reasons why some bot replies could not be sent.
     Refused(Vec<Rejection>),
     /// To `Command::Describe`.
     Described {
@@ -163,7 +163,7 @@ pub enum Effect {
     },
     /// A large conversation was deleted. All its memberships have ended, and [`Effect::Parted`] follows for each only later.
     AllParted,
-    /// A file has other parts than before, or was deleted.
+    /// A file's parts changed, or the file was deleted.
     FileChanged {
         /// The file.
         id: FileId,

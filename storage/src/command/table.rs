@@ -2,6 +2,8 @@
 //!
 //! The order of rows and fields is the log's format, so a new command goes last. Only the nodes propose internal commands, migrations
 //! (once after an upgrade) and legacy commands (under old versions).
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
 use compact_str::CompactString;

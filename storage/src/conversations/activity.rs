@@ -33,8 +33,8 @@ const ENTRY_BYTES: usize = 176;
 /// A conversation's sort key: latest first, then by ID.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Activity {
-    /// When, in milliseconds since the Unix epoch; never later than what comes before it in the queue's order, though
-    /// a clock may have been ahead.
+    /// The activity time, in milliseconds since the Unix epoch. It is clamped to agree with queue order if a clock was
+    /// ahead.
     pub at_ms: Reverse<u64>,
     pub id: ConversationId,
 }
@@ -73,7 +73,7 @@ pub(crate) struct ActivityOrder {
     /// The queue's tail and the journal's end, before the conversations were read.
     tail: u64,
     journal: u64,
-    /// The references that the search has yet to read: above the first, up to the second.
+    /// The queue range that is still to be scanned: exclusive start, inclusive end.
     left: (u64, u64),
     /// The conversations referenced by the scanned part of the queue.
     named: Positions,
@@ -252,7 +252,7 @@ impl View<'_> {
         mut remaining: usize,
     ) -> Result<(), Fault> {
         let (last, to) = order.left;
-        // The further it has come for few conversations, the further it reads.
+        // Read larger batches when many references have yielded few conversations.
         let each = (order.tail - to) / (order.named.times.len() as u64 + 1) + 1;
         let from =
             to.saturating_sub(READ_REFERENCES.min(each * (remaining as u64 + 1))).max(last) + 1;
@@ -270,7 +270,7 @@ impl View<'_> {
             order.others = Some(others);
             return Ok(());
         };
-        // One more shows that none ties with the last.
+        // Read one extra to rule out a tie with the last.
         remaining += 1;
         let mut changed = BTreeSet::new();
         for span in spans.iter().rev() {

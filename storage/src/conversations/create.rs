@@ -1,4 +1,6 @@
-//! New conversations.
+//! Command handlers that create direct conversations, groups and channels.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use super::delete::delete;
 use super::direct::Direct as _;
@@ -68,7 +70,7 @@ impl NewConversation {
         Ok(Self { kind, members, name, retention, terms: Terms::default() })
     }
 
-    /// One without members.
+    /// A request without members.
     pub(crate) fn empty(kind: ConversationKind) -> Self {
         let (members, name, retention, terms) = Default::default();
         Self { kind, members, name, retention, terms }
@@ -154,7 +156,7 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
             let holder = files::keys::conversation_picture(&id);
             holders::check_picture(tx, (!by_backend).then_some(&owner), &holder, file)?;
             holders::set_picture(tx, holder, file)?;
-            // Before the conversation, so that no reader finds it without them.
+            // Write the details first, so that no reader sees the conversation without them.
             let card =
                 Card { picture: picture.filter(|it| !it.is_empty()), data, ..Card::default() };
             metadata::put_value(
@@ -187,7 +189,7 @@ fn check_details(kind: ConversationKind, details: &Details) -> Result<(), Reject
     Err(Rejection::BadRequest(reason.to_owned()))
 }
 
-/// Finds or makes a direct conversation; says whether it was there.
+/// Finds or creates a direct conversation, and reports whether it existed.
 fn direct(
     tx: &mut Tx<'_>,
     owner: &UserId,
@@ -231,7 +233,7 @@ fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault>
     Ok(ConversationId::assigned(kind, tx.shard, next_number(tx)?))
 }
 
-/// Makes a group or channel under the next id, and tells its members.
+/// Creates a group or channel with the next ID, and notifies its members.
 pub(crate) fn assigned(tx: &mut Tx<'_>, request: NewConversation) -> Result<ConversationId, Fault> {
     let id = next_id(tx, request.kind)?;
     index::rename(tx, (Names::Conversations, id.as_str()), None, request.name.as_deref())?;

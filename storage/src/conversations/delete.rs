@@ -19,7 +19,7 @@ use crate::{Fault, files, imports, members, streams, version};
 
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     let tail = tx.live(id)?.tail;
-    files::due::list_deleted(tx, id, tail)?;
+    files::gc_index::list_deleted(tx, id, tail)?;
     holders::set_picture(tx, files::keys::conversation_picture(id), None)?;
     imports::corrections::note_deletion(tx, id)?;
     index::forget_conversation(tx, id)?;

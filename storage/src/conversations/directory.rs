@@ -18,10 +18,10 @@ use crate::store::{View, records};
 use crate::users::query::DeletionLookup;
 use crate::{Fault, store, version};
 
-/// Entries that are read after a jump, since another may follow at once.
+/// Entries read after a seek. Few, since another seek may follow at once.
 const READ_AFTER_JUMP: usize = 8;
 
-/// Which users or conversations are listed, in the order of that text.
+/// A list's prefix filter. The matched field is also the sort key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Prefix<'a> {
     /// Matches by ID prefix.
@@ -32,7 +32,7 @@ pub enum Prefix<'a> {
     Key(&'a str),
 }
 
-/// A page of a list. It may be short, even empty, where it passed over many that were deleted.
+/// A page of a list. It may be short or empty if the scan skipped many deleted entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listing<T> {
     /// The IDs.
@@ -82,8 +82,8 @@ impl View<'_> {
         self.list(&prefix, after, limit, |_, _| None, |id| Ok(self.conversation(id)?.is_some()))
     }
 
-    /// A page of users in the order of their names, with ASCII in lower case. `skip` gives `None` for a name that is wanted,
-    /// and otherwise the next one that could be.
+    /// A page of users sorted by name, with ASCII in lower case. `skip` returns `None` for a matching name, and
+    /// otherwise the name to seek to.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

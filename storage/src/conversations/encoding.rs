@@ -1,4 +1,6 @@
 //! The stored form of a conversation. New fields are further variants of an enum, so older records keep their bytes.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use serde::ser::SerializeStruct as _;
 use serde::{Deserialize, Serialize, Serializer};
@@ -17,7 +19,7 @@ pub(super) struct StoredConversation {
     end: StoredExistence,
 }
 
-/// The end of a stored conversation; the first three are an [`Existence`].
+/// The last field of a stored conversation. The first three variants encode like [`Existence`].
 #[derive(Serialize, Deserialize)]
 enum StoredExistence {
     Lasting,
@@ -25,12 +27,12 @@ enum StoredExistence {
     Renewed {
         after: u64,
     },
-    /// Since version 4.
+    /// Adds the permissions. Since version 4.
     Under {
         terms: Terms,
         existence: Existence,
     },
-    /// Since version 5.
+    /// Adds the extent of the messages that retention has deleted. Since version 5.
     Reduced {
         let_go: Released,
         terms: Terms,
@@ -81,7 +83,7 @@ impl Serialize for ConversationRecord {
 #[derive(Serialize, Deserialize)]
 pub(super) struct StoredTerms([Option<Who>; 3], TermsEnd);
 
-/// The first two are what the optional `hides_past` was.
+/// The last field of stored permissions. The first two variants encode like the former `hides_past: Option<bool>`.
 #[derive(Serialize, Deserialize)]
 enum TermsEnd {
     Unset,

@@ -1,4 +1,5 @@
-//! The indexes of conversation keys, and of the names of conversations and users.
+//! Maintains the secondary indexes that find a conversation by its application-defined key, and a conversation or user
+//! by name.
 
 use compact_str::CompactString;
 

@@ -1,11 +1,11 @@
-//! The metadata keys of conversations.
+//! Storage keys for conversation descriptions, application-defined conversation keys and the name index.
 
 use super::limits::MAX_NAME_BYTES;
 use crate::catalogue::Kind;
 use crate::model::ConversationId;
 use crate::store::keys::key_for;
 
-/// Whose names an index has.
+/// Selects the name index of users or of conversations.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Names {
     Conversations,

@@ -41,7 +41,7 @@ pub struct ConversationRecord {
     pub existence: Existence,
     /// Its permissions.
     pub terms: Terms,
-    /// Its released messages.
+    /// How many of its oldest messages were deleted (*released*) by retention or eviction.
     pub let_go: Released,
 }
 

@@ -170,7 +170,7 @@ impl View<'_> {
         Ok(Some(summary))
     }
 
-    /// When time alone next changes a summary that was read at `now_ms`: a message in it expires, or a mute ends.
+    /// When a summary read at `now_ms` becomes stale without any write, because a message or a mute expires.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

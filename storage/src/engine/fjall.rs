@@ -154,7 +154,7 @@ fn open_keyspace(
         .manual_journal_persist(true)
         .worker_threads_unchecked(0);
     let db = builder.open().map_err(failed)?;
-    let namesakes = keyspaces::older_namesakes(&db, path)?;
+    let namesakes = keyspaces::older_duplicates(&db, path)?;
     if !namesakes.is_empty() {
         drop(db);
         for folder in namesakes {
@@ -163,7 +163,7 @@ fn open_keyspace(
         }
         return open_keyspace(path, cache_bytes, options);
     }
-    keyspaces::count_on(&db, path)
+    keyspaces::restore_seqno(&db, path)
         .map_err(|error| Fault::io("list fjall's version files", error))?;
     let had_older = db.keyspace_count() > 1;
     let keyspace = keyspaces::newest(&db, options)?;

@@ -1,7 +1,8 @@
-//! The attempts of an upload: the requests that may add to it.
+//! Upload attempts. Each request that writes to an upload is a numbered attempt, which acts as a fencing token.
 //!
-//! An attempt is admitted before it writes a part, and its parts carry its number. So the state says which uncommitted parts
-//! can never be committed, and a failed request ends only itself.
+//! The replicated state admits an attempt before it writes a part (a chunk of the file), and each part carries the
+//! attempt's number. Nodes can therefore tell which uncommitted parts are garbage, and a failed request does not affect
+//! its retry.
 
 use compact_str::CompactString;
 

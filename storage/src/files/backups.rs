@@ -1,14 +1,15 @@
 //! Retention of deleted files for backups.
 //!
-//! A backup holds the files that a range of log entries completed. Deleting such a file removes its record and owner,
-//! but it is *kept*: its parts stay in the state, and so on every node. Once no hold needs it, it is *erased*.
+//! A backup takes a *hold*: a lease on the files whose uploads completed in a range of log entries. Deleting such a file
+//! removes its record and owner, but the file is *kept*: its parts (chunks) stay on every node. Once no hold needs it,
+//! it is *erased*.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use super::due::entry_index;
+use super::gc_index::entry_index;
 use super::limits::{DROPPED_PARTS, FILES_PER_STEP, MAX_BACKUP_HOLDS};
 use super::model::{FileId, FileRecord, Keeping, Part};
 use super::query::{FileLookup as _, decode};
@@ -23,7 +24,7 @@ use crate::store::metadata::{self, Metadata as _, put_value};
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, version};
 
-/// The ID of the hold for the entries that the schedule's log backups have yet to save.
+/// The ID of the hold that covers the entries which scheduled log backups have not saved yet.
 pub const LOG_HOLD: u64 = 0;
 
 /// The files that one backup protects from deletion.
@@ -52,7 +53,7 @@ pub(super) struct Kept {
 }
 
 impl Kept {
-    /// Its hold, while that needs it.
+    /// The hold that still needs this file, if any.
     fn held_by<'a>(&self, holds: &'a Holds) -> Option<&'a BackupHold> {
         holds.get(&self.hold).filter(|hold| hold.entries.contains(&self.completed))
     }
@@ -211,8 +212,8 @@ impl View<'_> {
         Ok(completed.is_some_and(|at| holds.values().any(|hold| hold.entries.contains(&at))))
     }
 
-    /// What to do about a part that a full backup names, or the log `after` an entry. This store must have all that the backup
-    /// has. A full backup knows its complete files, and must skip no part of those.
+    /// Whether a backup must save a part listed by a full backup, or by the log `after` an entry. This store must be at
+    /// least as new as the backup. A full backup must skip no part of a file that is complete in its snapshot.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

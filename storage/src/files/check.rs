@@ -1,4 +1,5 @@
-//! The part of a [recount](crate::store::recount) that checks files: each has its parts, and counts the holders that it has.
+//! Integrity check of files during a [full scan](crate::store::recount): every file has its parts and a correct
+//! reference count.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +9,7 @@ use serde::de::DeserializeOwned;
 use super::backups::Kept;
 use super::model::{Delivered, FileId, FileRecord, FileUsage, Keeping, Part};
 use super::query::decode;
-use super::{bucket, due, keys};
+use super::{bucket, gc_index, keys};
 use crate::catalogue::Kind;
 use crate::cold::Pairs;
 use crate::messages::Message;
@@ -17,7 +18,7 @@ use crate::store::records;
 use crate::store::recount::each_pair;
 use crate::{Fault, store};
 
-/// Collects what holds files, and then compares it with their records.
+/// Counts the references to each file, and then compares the counts with the file records.
 #[derive(Default)]
 pub(crate) struct FileCheck {
     holders: BTreeMap<FileId, u64>,
@@ -52,7 +53,7 @@ impl FileCheck {
     pub(crate) fn finish(mut self, cold: &dyn Pairs, is_indexed: bool) -> Result<(), Fault> {
         let mut listed = BTreeSet::new();
         each(cold, keys::all_delivered(), |key, delivered: Delivered| {
-            listed.insert(due::delivered_key(key, &delivered));
+            listed.insert(gc_index::delivered_key(key, &delivered));
             delivered.files.into_iter().for_each(|id| self.hold(id));
             Ok(())
         })?;
@@ -92,15 +93,15 @@ impl FileCheck {
         each(cold, keys::all_files(), |_, record: FileRecord| {
             let id = record.upload.file.id;
             let found = (self.holders.remove(&id), unheld.remove(&id));
-            let due = match record.keeping {
+            let expected_state = match record.keeping {
                 Keeping::Unsent(until_ms) => (None, Some(until_ms)),
                 Keeping::Held(holders) => (Some(holders), None),
                 Keeping::Over => (None, found.1.or(Some(0))),
             };
             let kind =
                 if record.keeping == Keeping::Over { Kind::EndedFile } else { Kind::UnsentByTime };
-            listed.extend(due.1.map(|at| keys::due(kind, at, &id.0)));
-            if found != due {
+            listed.extend(expected_state.1.map(|at| keys::index_entry(kind, at, &id.0)));
+            if found != expected_state {
                 return Err(wrong(id, "counts other holders than it has"));
             }
             if received.remove(&id).unwrap_or(0) != record.received {
@@ -118,8 +119,8 @@ impl FileCheck {
         for (owner, sum) in usage {
             let mut is_right = false;
             let key = keys::file_usage(owner.as_ref());
-            each(cold, key, |_, noted: FileUsage| {
-                is_right = noted == sum;
+            each(cold, key, |_, recorded: FileUsage| {
+                is_right = recorded == sum;
                 Ok(())
             })?;
             if !is_right {

@@ -1,4 +1,8 @@
-//! The commands of [`FILE_LIFECYCLE`](crate::version::FILE_LIFECYCLE). Their order is the log's format.
+//! Commands for upload attempts, file removal, quotas and backup holds, added in
+//! [`FILE_LIFECYCLE`](crate::version::FILE_LIFECYCLE). Variant order is the log format.
+//!
+//! An *attempt* is one request that writes to an upload. A *hold* is a backup's lease, which keeps the bytes of deleted
+//! files.
 
 use std::ops::RangeInclusive;
 
@@ -6,7 +10,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::model::{FileId, Upload};
-use super::{attempts, backups, due, removal, uploads};
+use super::{attempts, backups, gc_index, removal, uploads};
 use crate::command::{Actor, Reply};
 use crate::model::UserId;
 use crate::store::tx::{Refusal, Tx};
@@ -28,9 +32,9 @@ pub enum FileCommand {
     Admit { id: FileId, attempt: u64 },
     /// Renews an attempt whose request is still running.
     Renew { id: FileId, attempt: u64 },
-    /// Ends an attempt. The last one takes along an incomplete upload that cannot be resumed.
+    /// Ends an attempt. Ending the last one also cancels an incomplete, non-resumable upload.
     Abandon { id: FileId, attempt: u64 },
-    /// Deletes a file at once, whatever holds it. A user removes only its own.
+    /// Deletes a file at once, even if it is referenced. A user may delete only their own.
     Remove { actor: Actor, id: FileId },
     /// Sets a user's quota in bytes; `None` returns to the default.
     SetQuota { user: UserId, quota: Option<u64> },
@@ -45,7 +49,7 @@ pub enum FileCommand {
 }
 
 impl FileCommand {
-    /// Its cost, as an equivalent fan-out.
+    /// The command's cost, as an equivalent number of queue writes.
     pub(crate) fn work(&self) -> usize {
         match self {
             Self::Remove { .. }
@@ -69,7 +73,7 @@ impl FileCommand {
             Self::EvictUnsent { files } => removal::evict_unsent(tx, &files),
             Self::Hold { id, entries, ttl_ms } => backups::hold(tx, id, entries, ttl_ms),
             Self::ReleaseKept { files } => backups::release(tx, &files),
-            Self::Index => due::index_older(tx),
+            Self::Index => gc_index::index_older(tx),
         }
     }
 }

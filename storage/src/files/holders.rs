@@ -1,11 +1,12 @@
-//! File reference counting. The holders are messages, delivered messages and pictures.
+//! File reference counting. A *holder* is anything that references a file: a message, a profile or conversation picture,
+//! or a *delivered message*, which was deleted once all devices had it but keeps its files for a while.
 
 use super::jobs::has_ended;
 use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
 use super::model::{Attachment, Delivered, FileId, FileRecord, FileRef, Files, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{no_file, put_record};
-use super::{bucket, due, keys, uploads};
+use super::{bucket, gc_index, keys, uploads};
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
 use crate::imports::corrections;
@@ -90,7 +91,7 @@ pub(crate) fn check_asked(files: &Files) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// The files that a sender asks for, as the message will have them.
+/// Resolves a sender's file references to the attachments that the message stores.
 pub(crate) fn attached(tx: &Tx<'_>, sender: &UserId, files: &Files) -> Result<Files, Refusal> {
     attached_by(tx, Some(sender), files)
 }
@@ -107,7 +108,7 @@ pub(crate) fn attached_by(
     Ok(Files::Attached(files.collect::<Result<_, _>>()?))
 }
 
-/// Holds the files of a new message.
+/// Increments the reference counts of a new message's files.
 pub(crate) fn hold_all(
     tx: &mut Tx<'_>,
     id: &ConversationId,
@@ -115,7 +116,7 @@ pub(crate) fn hold_all(
     files: &Files,
 ) -> Result<(), Fault> {
     if !files.attached().is_empty() {
-        due::list(tx, keys::message(id, seq))?;
+        gc_index::list(tx, keys::message(id, seq))?;
     }
     files.attached().iter().try_for_each(|file| {
         hold(tx, file.id)?;
@@ -123,7 +124,7 @@ pub(crate) fn hold_all(
     })
 }
 
-/// Releases the files of a message whose content goes.
+/// Decrements the reference counts of a message's files when its content is removed.
 pub(crate) fn release_all(
     tx: &mut Tx<'_>,
     id: &ConversationId,
@@ -167,7 +168,7 @@ pub(crate) fn release_oldest(
     }
     let key = keys::delivered(id, message.seq);
     metadata::put(tx, keys::message(id, message.seq), None)?;
-    due::list(tx, due::delivered_key(&key, &delivered))?;
+    gc_index::list(tx, gc_index::delivered_key(&key, &delivered))?;
     put_value(tx, keys::sent_delivered(&message.sender, &key), Some(&()))?;
     put_value(tx, key, Some(&delivered))
 }
@@ -221,13 +222,14 @@ fn remove_delivered(tx: &mut Tx<'_>, key: &[u8], delivered: &Delivered) -> Resul
     if let Some(sender) = &delivered.sender {
         metadata::put(tx, keys::sent_delivered(sender, key), None)?;
     }
-    metadata::put(tx, due::delivered_key(key, delivered), None)?;
+    metadata::put(tx, gc_index::delivered_key(key, delivered), None)?;
     metadata::put(tx, key.to_vec(), None)?;
-    due::relist_deleted(tx, key)?;
+    gc_index::relist_deleted(tx, key)?;
     delivered.files.iter().try_for_each(|id| release(tx, *id))
 }
 
-/// Checks that a user, or a backend, may have a file as the picture under `key`. It may always stay what it is.
+/// Checks that a user or backend may set a file as the picture under `key`. Keeping the current picture is always
+/// allowed.
 pub(crate) fn check_picture(
     tx: &Tx<'_>,
     user: Option<&UserId>,

@@ -1,10 +1,11 @@
-//! The leader's file scans, which release delivered messages' files and delete unreferenced files.
+//! File garbage collection: the leader's scan for unreferenced files, and for expired attachments of *delivered
+//! messages* (those deleted once all devices had them). The scan returns commands to propose.
 
 use super::backups::Holds;
 use super::limits::FILES_PER_STEP;
 use super::model::Delivered;
 use super::query::decode;
-use super::{FileCommand, due, keys};
+use super::{FileCommand, gc_index, keys};
 use crate::catalogue::Kind;
 use crate::command::Command;
 use crate::model::ConversationId;
@@ -14,8 +15,8 @@ use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::{Fault, store, version};
 
-/// Most elements that one search takes from an index.
-const DUE_PER_SEARCH: usize = 4 * FILES_PER_STEP;
+/// Maximum index entries that one scan reads from each index.
+const MAX_ENTRIES_PER_SCAN: usize = 4 * FILES_PER_STEP;
 /// Every nth scan reads the indexes from the start, to find entries that a clock change put there.
 const FROM_START_EVERY: u32 = 60;
 
@@ -26,25 +27,29 @@ pub struct FileSearch {
     after: Vec<u8>,
     has_seen_delivered: bool,
     ended: bool,
-    clear: Clear,
+    clear: EmptyRanges,
 }
 
 /// Ranges that earlier scans found empty. Scanning them again would step over every tombstone.
 #[derive(Debug, Default)]
-struct Clear {
+struct EmptyRanges {
     searches: u32,
     to_index: u64,
     to_ms: u64,
-    /// The holds under which every kept file was needed.
+    /// The backup holds as of the last scan that found no deleted file to erase.
     holds: Option<Holds>,
 }
 
 impl FileSearch {
-    /// The search that follows this one.
+    /// Starts the next scan.
     #[must_use]
     pub fn again(self) -> Self {
         let searches = (self.clear.searches + 1) % FROM_START_EVERY;
-        let clear = if searches == 0 { Clear::default() } else { Clear { searches, ..self.clear } };
+        let clear = if searches == 0 {
+            EmptyRanges::default()
+        } else {
+            EmptyRanges { searches, ..self.clear }
+        };
         Self { clear, ..Self::default() }
     }
 
@@ -121,12 +126,14 @@ impl View<'_> {
     }
 
     /// Reads only what the indexes list as due.
-    fn due_files(&self, clear: &mut Clear, now_ms: u64) -> Result<Vec<Command>, Fault> {
+    fn due_files(&self, clear: &mut EmptyRanges, now_ms: u64) -> Result<Vec<Command>, Fault> {
         let applied = self.state().applied.map_or(0, |last| last.index);
         let listed = |kind, from: u64, to: u64| {
-            let (start, end) =
-                (keys::due(kind, from.min(to), &[]), keys::due(kind, to.saturating_add(1), &[]));
-            let entries = self.metadata_before(&start, end, DUE_PER_SEARCH)?;
+            let (start, end) = (
+                keys::index_entry(kind, from.min(to), &[]),
+                keys::index_entry(kind, to.saturating_add(1), &[]),
+            );
+            let entries = self.metadata_before(&start, end, MAX_ENTRIES_PER_SCAN)?;
             Ok::<_, Fault>(entries.into_iter().map(move |(key, _)| key[start.len()..].to_vec()))
         };
         let files = listed(Kind::EndedFile, clear.to_index, u64::MAX)?.chain(listed(
@@ -141,7 +148,9 @@ impl View<'_> {
         let deleted = keys::root(Kind::DeliveredInDeleted);
         for (key, _) in self.metadata_after(deleted.clone(), &[], FILES_PER_STEP)? {
             let prefix = keys::delivered_in(&store::keys::id(&key[deleted.len()..])?);
-            for (key, _) in self.metadata_after(prefix, &[], DUE_PER_SEARCH - messages.len())? {
+            for (key, _) in
+                self.metadata_after(prefix, &[], MAX_ENTRIES_PER_SCAN - messages.len())?
+            {
                 messages.push(keys::delivered_message(&key)?);
             }
         }
@@ -154,7 +163,9 @@ impl View<'_> {
         found.extend(
             files.chunks(FILES_PER_STEP).map(|some| Command::DropFiles { files: some.to_vec() }),
         );
-        found.extend(due::migration(self)?.flatten().map(|_| Command::File(FileCommand::Index)));
+        found.extend(
+            gc_index::migration(self)?.flatten().map(|_| Command::File(FileCommand::Index)),
+        );
         if found.is_empty() {
             (clear.to_index, clear.to_ms) = (applied, now_ms);
         }

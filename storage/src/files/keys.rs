@@ -1,4 +1,6 @@
-//! The metadata keys of files.
+//! Storage keys for file records, their parts (chunks), quotas and garbage collection indexes.
+//!
+//! A *delivered message* was deleted once all devices had it, but keeps its files for a while.
 
 use super::model::FileId;
 use crate::Fault;
@@ -21,7 +23,7 @@ pub(super) fn file(id: FileId) -> Vec<u8> {
     with_id(all_files(), id)
 }
 
-/// The prefix of these.
+/// The prefix of the `file` keys.
 pub(super) fn all_files() -> Vec<u8> {
     key_for(Kind::File, "", "")
 }
@@ -37,22 +39,22 @@ pub(super) fn part_of(key: &[u8]) -> Result<(FileId, u32), Fault> {
     Ok((last_file(file)?, u32::from_be_bytes(*number)))
 }
 
-/// The prefix of these for a file.
+/// The prefix of the `part` keys for a file.
 pub(super) fn parts_of(id: FileId) -> Vec<u8> {
     with_id(all_parts(), id)
 }
 
-/// The prefix of these for all files.
+/// The prefix of the `part` keys for all files.
 pub(super) fn all_parts() -> Vec<u8> {
     key_for(Kind::FilePart, "", "")
 }
 
-/// When a file that nothing holds may be deleted.
+/// When an unreferenced file may be deleted.
 pub(super) fn unheld(id: FileId) -> Vec<u8> {
     with_id(all_unheld(), id)
 }
 
-/// The prefix of these.
+/// The prefix of the `unheld` keys.
 pub(super) fn all_unheld() -> Vec<u8> {
     key_for(Kind::UnheldFile, "", "")
 }
@@ -62,7 +64,7 @@ pub(super) fn owned(owner: &UserId, id: FileId) -> Vec<u8> {
     with_id(owned_by(owner), id)
 }
 
-/// The prefix of these for a user.
+/// The prefix of the `owned` keys for a user.
 pub(super) fn owned_by(owner: &UserId) -> Vec<u8> {
     key_for(Kind::FileByOwner, owner.as_str(), "")
 }
@@ -82,12 +84,12 @@ pub(super) fn delivered(id: &ConversationId, seq: u64) -> Vec<u8> {
     with_number(delivered_in(id), seq)
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `delivered` keys for a conversation.
 pub(super) fn delivered_in(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::DeliveredFiles, id.as_str(), "")
 }
 
-/// The prefix of these.
+/// The prefix of the `delivered` keys.
 pub(crate) fn all_delivered() -> Vec<u8> {
     all_of(Kind::DeliveredFiles)
 }
@@ -103,7 +105,7 @@ pub(super) fn sent_delivered(sender: &UserId, message: &[u8]) -> Vec<u8> {
     [&delivered_of(sender), message].concat()
 }
 
-/// The prefix of these for a user.
+/// The prefix of the `sent_delivered` keys for a user.
 pub(super) fn delivered_of(sender: &UserId) -> Vec<u8> {
     key_for(Kind::DeliveredBySender, sender.as_str(), "")
 }
@@ -118,7 +120,7 @@ pub(crate) fn conversation_picture(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::Picture, "c", id.as_str())
 }
 
-/// The prefix of both.
+/// The prefix of all profile and conversation picture keys.
 pub(super) fn all_pictures() -> Vec<u8> {
     all_of(Kind::Picture)
 }
@@ -134,21 +136,21 @@ pub(super) fn of_file(kind: Kind, id: FileId) -> Vec<u8> {
 }
 
 /// An element of an index that is sorted by a time or a log index.
-pub(super) fn due(kind: Kind, at: u64, what: &[u8]) -> Vec<u8> {
+pub(super) fn index_entry(kind: Kind, at: u64, what: &[u8]) -> Vec<u8> {
     [&with_number(root(kind), at), what].concat()
 }
 
-/// That a deleted conversation still has delivered messages with files.
+/// Records that a deleted conversation still has delivered messages with files.
 pub(super) fn delivered_in_deleted(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::DeliveredInDeleted, "", id.as_str())
 }
 
-/// That a message has files.
+/// Records that a message has files.
 pub(super) fn message(id: &ConversationId, seq: u64) -> Vec<u8> {
     with_number(messages_in(id), seq)
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `message` keys for a conversation.
 pub(super) fn messages_in(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::MessageWithFiles, id.as_str(), "")
 }
@@ -158,7 +160,7 @@ pub(super) fn quota(user: &UserId) -> Vec<u8> {
     key_for(Kind::FileQuota, user.as_str(), "")
 }
 
-/// That a hold keeps a deleted file, which that log entry completed.
+/// Indexes a deleted file by the backup hold that retains it, and by the log entry that completed its upload.
 pub(super) fn kept_by(hold: u64, completed: u64, id: FileId) -> Vec<u8> {
-    with_id(due(Kind::KeptByHold, hold, &completed.to_be_bytes()), id)
+    with_id(index_entry(Kind::KeptByHold, hold, &completed.to_be_bytes()), id)
 }

@@ -1,4 +1,4 @@
-//! The limits of files.
+//! Size limits and timeouts for uploaded files, which are stored in chunks called *parts*.
 
 /// Maximum files of one message.
 pub const MAX_FILES_PER_MESSAGE: usize = 10;
@@ -18,11 +18,11 @@ pub const UNSENT_FILE_MS: u64 = 24 * 60 * 60 * 1_000;
 pub const STALLED_UPLOAD_MS: u64 = 60 * 60 * 1_000;
 /// How long a message's files are kept after all devices have the message, with `until_delivered` (seven days).
 pub const DELIVERED_FILE_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
-/// Files or delivered messages read in one step of the scan for unheld files.
+/// Records read in one step of the scan for unreferenced files.
 pub const FILES_PER_STEP: usize = 500;
-/// Parts after which a command deletes no further file.
+/// A command stops deleting files once it has removed this many parts.
 pub const DROPPED_PARTS: u32 = 2_048;
-/// How long an upload that cannot be resumed outlasts the last sign of its request, in milliseconds.
+/// How long a non-resumable upload survives without a lease renewal, in milliseconds.
 pub const UPLOAD_LEASE_MS: u64 = 40_000;
 /// Maximum attempts that may add to one upload at a time. A further one replaces the oldest.
 pub const MAX_UPLOAD_ATTEMPTS: usize = 3;
@@ -30,5 +30,5 @@ pub const MAX_UPLOAD_ATTEMPTS: usize = 3;
 pub const MAX_UPLOAD_METADATA_BYTES: usize = 4_096;
 /// How long after its last progress an unsent file is safe from eviction, in milliseconds.
 pub const UNSENT_GRACE_MS: u64 = 60_000;
-/// Maximum backups that hold files at a time, besides the schedule's log.
+/// Maximum concurrent backups that protect files from deletion, besides the scheduled log backup.
 pub const MAX_BACKUP_HOLDS: usize = 16;

@@ -1,11 +1,11 @@
-//! Lists of files: a user's, a conversation's, and those that eviction takes first.
+//! File listings: by owner, by conversation, and the unsent files that are evicted first when a disk fills.
 
 use std::collections::BTreeMap;
 
 use super::limits::FILES_PER_STEP;
 use super::model::{FileId, FileRecord, Keeping};
 use super::query::FileLookup as _;
-use super::{due, keys, removal};
+use super::{gc_index, keys, removal};
 use crate::model::{ConversationId, UserId};
 use crate::parts::BLOCK_BYTES;
 use crate::retention::retained::Retained as _;
@@ -14,7 +14,7 @@ use crate::store::keys::{last_number, with_number};
 use crate::store::lookup::Lookup;
 use crate::{Fault, version};
 
-/// Messages from before the index that one page looks through.
+/// Maximum messages scanned per page among those that predate the file index.
 const UNINDEXED_PER_PAGE: u64 = 1_000;
 
 /// A page of a conversation's files.
@@ -27,11 +27,11 @@ pub struct ConversationFiles {
     pub next: Option<u64>,
 }
 
-/// How files share a node's disk.
+/// Disk usage of files, for planning eviction.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct FileSpace {
-    /// The bytes that messages and pictures hold, except those that a bucket takes.
+    /// Bytes of files referenced by messages and pictures, except those that move to the bucket.
     pub held: u64,
     /// The unsent files that may be evicted, with their bytes, the oldest first.
     pub idle: Vec<(FileId, u64)>,
@@ -79,7 +79,7 @@ impl View<'_> {
         };
         let (after, limit) = (after.clamp(record.deleted_to(), record.tail), limit.max(1));
         let mut messages = listed(keys::messages_in(id), after, limit + 1)?;
-        if !self.state().since(version::FILE_LIFECYCLE) || due::migration(self)?.is_some() {
+        if !self.state().since(version::FILE_LIFECYCLE) || gc_index::migration(self)?.is_some() {
             let first = after.max(record.gone_to()) + 1;
             let older_to =
                 listed(keys::messages_in(id), 0, 1)?.pop().map_or(record.tail, |seq| seq - 1);

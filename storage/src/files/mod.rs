@@ -1,4 +1,5 @@
-//! Files in the replicated state. Their bytes are [parts](crate::parts) beside it.
+//! Replicated metadata of uploaded files. Their contents are stored outside the log, in chunks called
+//! [parts](crate::parts).
 
 pub(crate) mod model;
 mod limits;
@@ -12,7 +13,7 @@ pub(crate) mod backups;
 pub mod bucket;
 pub(crate) mod query;
 mod lists;
-pub(crate) mod due;
+pub(crate) mod gc_index;
 mod jobs;
 pub(crate) mod check;
 

@@ -1,4 +1,6 @@
 //! The records of files and uploads.
+//!
+//! A file is stored in chunks called *parts*. A *holder* is a message or picture that references it.
 
 use std::fmt;
 use std::str::FromStr;
@@ -120,12 +122,12 @@ pub struct Upload {
     pub client_id: Option<ClientId>,
 }
 
-/// Why a file is kept.
+/// A file's retention state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Keeping {
-    /// Nothing has held it yet. It is deleted after this time, in milliseconds since the Unix epoch.
+    /// Never referenced so far. The file is deleted after this time, in milliseconds since the Unix epoch.
     Unsent(u64),
-    /// The number of holders.
+    /// The reference count.
     Held(u64),
     /// Its last holder is gone, or its upload was cancelled. It only waits for its deletion.
     Over,

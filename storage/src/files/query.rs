@@ -126,7 +126,7 @@ pub(crate) trait FileLookup: Rights + Sized {
         self.decoded_or_default("what files take", &keys::file_usage(owner))
     }
 
-    /// Whether something holds a file, and a reader sees that at `now_ms`. A backend is no member of anything, and sees all.
+    /// Whether the holder references the file and is visible to the reader at `now_ms`. A backend sees everything.
     fn shows(
         &self,
         reader: Option<&UserId>,

@@ -1,6 +1,8 @@
 //! Early file removal, on request or for lack of disk space.
 //!
 //! Messages that refer to a removed file are not rewritten. Only their count is kept, until the last is gone.
+//!
+//! Terminology: `goes` means that eviction is enabled.
 
 use super::keys;
 use super::limits::{FILES_PER_STEP, UNSENT_FILE_MS, UNSENT_GRACE_MS};

@@ -6,7 +6,7 @@ use super::limits::{
 };
 use super::model::{Attachment, FileDetails, FileId, FileRecord, FileRef, Keeping, Part, Upload};
 use super::query::FileLookup as _;
-use super::{backups, due, holders, keys};
+use super::{backups, gc_index, holders, keys};
 use crate::catalogue::Kind;
 use crate::command::{Effect, Rejection, Reply};
 use crate::messages::MAX_CONTENT_TYPE_BYTES;
@@ -28,9 +28,9 @@ fn bad(why: &str) -> Refusal {
     Rejection::BadRequest(why.to_owned()).into()
 }
 
-/// Stores a file's record, and lists the file as unheld if it is.
+/// Stores a file's record, and indexes the file for garbage collection if it is unreferenced.
 pub(super) fn put_record(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
-    due::list_file(tx, record.upload.file.id, Some(record.keeping))?;
+    gc_index::list_file(tx, record.upload.file.id, Some(record.keeping))?;
     put_value(tx, keys::file(record.upload.file.id), Some(record))
 }
 
@@ -183,7 +183,7 @@ pub(crate) fn add_parts(
         put_details(
             tx,
             id,
-            &FileDetails { attempts: None, completed: due::entry_index(tx), ..details },
+            &FileDetails { attempts: None, completed: gc_index::entry_index(tx), ..details },
         )?;
     }
     tx.write(|to| to.emit(Effect::FileChanged { id }));
@@ -227,7 +227,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     backups::dispose(tx, record)?;
     disown(tx, record)?;
     count(tx, None, size, false)?;
-    due::list_file(tx, id, None)?;
+    gc_index::list_file(tx, id, None)?;
     metadata::put(tx, keys::file(id), None)?;
     put_details(tx, id, &FileDetails::default())?;
     let Some(thumbnail) = thumbnail else { return Ok(()) };
@@ -252,7 +252,7 @@ fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
     let Attachment { id, size, .. } = record.upload.file;
     if let Some(client_id) = &record.upload.client_id {
         let key = keys::named_upload(owner, client_id);
-        // The name was free again once the file was over.
+        // The client ID may have been reused since this file ended.
         if tx.file_metadata(&key)? == Some(id) {
             metadata::put(tx, key, None)?;
         }

@@ -1,4 +1,5 @@
-//! The migration to [`BOT_REPLIES`](crate::version::BOT_REPLIES).
+//! Upgrade to [`BOT_REPLIES`](crate::version::BOT_REPLIES): marks the events that bots have already acknowledged as
+//! replied to.
 
 use crate::bots::put_answered;
 use crate::store::tx::Tx;

@@ -20,7 +20,7 @@ const CONVERSATION_WORK: u64 = 4;
 /// The next message to be indexed.
 type Position = (ConversationId, u64);
 
-/// Records that there are older messages to be indexed, if this version is the first that does.
+/// Schedules the backfill, when the version that introduced the expiry index is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
     if version >= version::EXPIRY_INDEX && !tx.ledger.state.since(version::EXPIRY_INDEX) {
         let first = next_conversation(tx, None)?;

@@ -3,7 +3,7 @@
 use crate::catalogue::Kind;
 use crate::store::keys::key_for;
 
-/// Records that the traces of users in data from before version 6 are not all recorded yet.
+/// Present until the backfill of references to users in data from before version 6 has finished.
 pub(super) fn unindexed() -> Vec<u8> {
     key_for(Kind::TraceMigration, "", "")
 }

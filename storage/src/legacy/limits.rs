@@ -4,5 +4,5 @@
 pub const MAX_MEMBERS_WITHOUT_STREAMS: usize = 100_000;
 /// Names from before version 10 that one command indexes.
 pub const NAMES_PER_STEP: usize = 500;
-/// Maximum traces of users that one command records.
+/// Maximum references to users (*traces*) that one backfill command indexes.
 pub const MAX_TRACES: usize = 1_000;

@@ -24,7 +24,7 @@ enum Indexed {
     Users(Vec<u8>),
 }
 
-/// Records that there are older names to be indexed, if this version is the first that does.
+/// Schedules the backfill, when the version that introduced the name index is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
     let state = &tx.ledger.state;
     if version >= version::DIRECTORY

@@ -1,4 +1,5 @@
-//! The migration that finds users in data from before [`version::FULL_DELETION`].
+//! Backfills the index of references to users (*traces*), which user deletion needs, for data from before
+//! [`version::FULL_DELETION`].
 //!
 //! A deletion follows the user's memberships, departures, relations and [traces](Trace). Data from before version 6
 //! lacks some of these: version 1 recorded no departures, and none recorded bans and remarks by whom they name. So
@@ -58,7 +59,7 @@ impl TraceSearch {
     }
 }
 
-/// Records that there is older data to be searched, if this version is the first that records traces.
+/// Schedules the backfill, when the version that introduced traces is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
     let state = &tx.ledger.state;
     if version >= version::FULL_DELETION
@@ -70,7 +71,7 @@ pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault
     Ok(())
 }
 
-/// Whether that search has not ended yet.
+/// Whether the backfill is unfinished.
 pub(crate) fn are_missing(tx: &Tx<'_>) -> Result<bool, Fault> {
     Ok(tx.ledger.state.since(version::FULL_DELETION)
         && tx.metadata_at(&keys::unindexed())?.is_some())
@@ -99,7 +100,7 @@ pub(crate) fn index(
     Ok(Reply::Done)
 }
 
-/// Records a trace if it is true; says whether it was.
+/// Records a trace if it is still valid, and returns whether it was.
 fn record(tx: &mut Tx<'_>, user: &UserId, trace: &Trace) -> Result<bool, Fault> {
     let exists = match trace {
         Trace::Wrote(id) => {
@@ -161,7 +162,7 @@ impl View<'_> {
             && self.metadata_at(&keys::unindexed())?.is_none())
     }
 
-    /// The numbers among which are those of all groups and channels.
+    /// A range that includes the numbers of all groups and channels.
     pub(crate) fn group_numbers(&self) -> Range<u64> {
         1..self.in_hot(|hot| hot.state.assigned) + 1
     }

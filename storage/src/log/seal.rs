@@ -1,4 +1,5 @@
-//! Erasing old entries. A purge alone leaves their bytes in the active segment, and in files that are kept for reuse.
+//! Sealing the log, so that old entries are physically erased. A purge alone leaves their bytes in the active segment
+//! and in recycled files.
 
 use super::queue::Call;
 use super::{Done, Log};

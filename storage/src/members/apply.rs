@@ -1,4 +1,7 @@
 //! Membership commands: joining, leaving and removal.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins; `rules` holds the state machine version and the state
+//! added in version 2.
 
 use std::collections::BTreeSet;
 
@@ -83,7 +86,8 @@ fn admit(
     Ok(members_reply(others + new.len()))
 }
 
-/// Refuses too many new members, or gives the conversation the stream that they need. Returns how many members it has so far.
+/// Checks the member limit, and creates a shared event stream if the conversation becomes large. Returns the current
+/// member count.
 pub(crate) fn ensure_capacity(
     tx: &mut Tx<'_>,
     (conversation, head): (&ConversationId, &Head),
@@ -105,7 +109,7 @@ pub(crate) fn ensure_capacity(
     Ok(others)
 }
 
-/// Refuses members for whom a send would have to write more references than one command may.
+/// Rejects new members if a send would then exceed the fan-out limit.
 fn check_written(
     tx: &Tx<'_>,
     conversation: &ConversationId,

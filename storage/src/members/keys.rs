@@ -1,4 +1,4 @@
-//! The metadata keys of members.
+//! Storage keys for members, bans, mutes and membership periods (*stays*).
 
 use crate::catalogue::Kind;
 use crate::model::{ConversationId, UserId};
@@ -14,7 +14,7 @@ pub(crate) fn muted(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::Mute, conversation.as_str(), user.as_str())
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `muted` keys for a conversation.
 pub(crate) fn muted_in(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Mute, conversation.as_str(), "")
 }
@@ -24,7 +24,7 @@ pub(crate) fn stay(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::Stay, conversation.as_str(), user.as_str())
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `stay` keys for a conversation.
 pub(crate) fn stays_in(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Stay, conversation.as_str(), "")
 }
@@ -34,7 +34,7 @@ pub(crate) fn cleared(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::ClearedHistory, conversation.as_str(), user.as_str())
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `cleared` keys for a conversation.
 pub(crate) fn cleared_in(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::ClearedHistory, conversation.as_str(), "")
 }
@@ -49,12 +49,12 @@ pub(crate) fn member(conversation: &ConversationId, user: &UserId) -> Vec<u8> {
     key_for(Kind::Member, conversation.as_str(), user.as_str())
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `member` keys for a conversation.
 pub(crate) fn members_of(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Member, conversation.as_str(), "")
 }
 
-/// The bounds of all of these.
+/// The key range of all conversations' member records.
 pub(crate) fn members_of_all() -> (Vec<u8>, Vec<u8>) {
     (all_of(Kind::Member), after_prefix(all_of(Kind::Member)))
 }

@@ -6,7 +6,7 @@ pub const MAX_MEMBERS_PER_COMMAND: usize = 1_000;
 pub const MAX_MEMBERS: usize = 200_000;
 /// Up to this many members, all are notified of joins and departures. Before version 4 this was the member limit.
 pub const MAX_MEMBERS_TOLD_OF_CHANGES: usize = 5_000;
-/// Members up to which a conversation keeps one list of them; with more, each has a record of its own.
+/// Up to this many members are stored as one list. Above it, each member has a separate record.
 pub const MAX_LISTED_MEMBERS: usize = 1_024;
 /// Maximum users that are banned from a conversation.
 pub const MAX_BANNED: usize = 1_000;

@@ -1,4 +1,4 @@
-//! Roles, mutes and bans.
+//! Command handlers that change a member's role, and that mute or ban (*restrain*) a user.
 
 use std::collections::BTreeSet;
 

@@ -2,6 +2,8 @@
 //!
 //! [`Action::rule`] lists what each action requires: a role, the conversation's permissions, and no mute or block.
 //! [`Rights::hidden_to`] says which messages are hidden from a member, for every action.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use super::keys;
 use super::model::Role;
@@ -43,10 +45,10 @@ pub(crate) enum Action {
     Restrain,
 }
 
-/// The role that an act needs.
+/// The role that an action requires.
 #[derive(Debug, Clone, Copy)]
 enum Needs {
-    /// Any.
+    /// Any member.
     Member,
     /// The role set by one of the conversation's permissions.
     Term(Option<Who>),
@@ -55,14 +57,15 @@ enum Needs {
     Owner,
 }
 
-/// One row of the table.
+/// The requirements of one action.
 struct Rule {
     needs: Needs,
-    /// Whether a direct conversation has this act at all.
+    /// Whether the action exists in direct conversations.
     in_direct: bool,
-    /// Whether a mute or a block refuses it with its own reason. No term lets a muted member do anything either.
+    /// Whether a mute or block is reported as the reason for a rejection. No permission setting admits a muted member
+    /// anyway.
     unmuted: bool,
-    /// What follows "only" when the role is not enough.
+    /// The error text after "only", for an insufficient role.
     only: &'static str,
 }
 
@@ -93,7 +96,7 @@ impl Action {
     }
 }
 
-/// When a decision is made.
+/// The time and version under which an action is authorized.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct DecisionContext {
     /// In milliseconds since the Unix epoch.
@@ -170,7 +173,7 @@ pub(crate) trait Rights: Metadata + Direct {
         Ok(self.past(id, terms, user)?.max(self.preferences(id, user)?.cleared_to))
     }
 
-    /// The newest message from before a member joined, where the terms hide those.
+    /// The last message before a member joined, if the permissions (`terms`) hide earlier history.
     fn past(&self, id: &ConversationId, terms: Terms, user: &UserId) -> Result<u64, Fault> {
         if terms.hides_past == Some(true) { Ok(self.stay(id, user)?.after) } else { Ok(0) }
     }
@@ -227,7 +230,7 @@ fn check_kind(head: &Head, act: Action) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Lets an actor with the role `own`, who may remove members, remove this one.
+/// Checks that an actor with the role `own`, who may remove members, may remove this one.
 pub(super) fn permit_removal(
     (actor, own): (&Actor, Role),
     (user, role): (&UserId, Role),
@@ -243,7 +246,7 @@ pub(super) fn permit_removal(
     }
 }
 
-/// Lets a member who may mute and ban do so to a user with this role.
+/// Checks that a user with this role may be muted or banned.
 pub(super) fn permit_mute_or_ban(role: Option<Role>) -> Result<(), Refusal> {
     if role.is_some_and(Role::runs) {
         return Err(forbidden("its owner and admins are neither muted nor banned"));
@@ -270,7 +273,7 @@ pub(crate) fn moment(tx: &Tx<'_>) -> DecisionContext {
     }
 }
 
-/// Lets a user, or without one a backend, do something in a conversation; returns the conversation and their role.
+/// Authorizes a user, or a backend if there is none. Returns the conversation and the actor's role.
 pub(crate) fn permit(
     tx: &Tx<'_>,
     actor: Option<&UserId>,

@@ -1,4 +1,5 @@
-//! The metadata that begins or ends with a membership.
+//! Updates per-member metadata when a user joins or leaves. A *stay* is the range of messages during which the user was
+//! a member.
 
 use super::keys;
 use super::model::{Role, Stay};

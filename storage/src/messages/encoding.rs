@@ -9,7 +9,7 @@ use super::extras::MessageDetails;
 use super::model::{Change, Message};
 use crate::model::{ClientId, UserId};
 
-/// A message in the tables: the first release knew no changes, and its bytes stay.
+/// A stored message. One that uses no later feature keeps the first release's encoding.
 #[derive(Deserialize)]
 pub(super) struct StoredMessage {
     seq: u64,
@@ -21,7 +21,8 @@ pub(super) struct StoredMessage {
     end: StoredEnd,
 }
 
-/// The end of a stored message; the first two are what an optional time was. The writer borrows its [`MessageDetails`].
+/// The last field of a stored message. The first two variants encode like the former optional expiry time. Serialization
+/// borrows the [`MessageDetails`].
 #[derive(Serialize, Deserialize)]
 enum StoredEnd<M = Box<MessageDetails>> {
     Never,

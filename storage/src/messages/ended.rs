@@ -1,5 +1,9 @@
-//! Skipping and counting recalled and expired messages by their [endings]. Long runs use block summaries, without
-//! reading messages or blocks.
+//! Unread counts and history cursors that skip *ended* (recalled or expired) messages.
+//!
+//! They use the index of message end times ([endings]). Long runs are skipped by block summaries, without reading
+//! messages or blocks.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,7 +21,7 @@ use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::metadata::Metadata as _;
 
-/// Blocks that a reader takes one by one before it asks for the summaries of all.
+/// Blocks read individually before switching to block summaries.
 const FEW_BLOCKS: u64 = 2;
 
 /// The direction of a scan through a conversation.
@@ -32,7 +36,7 @@ pub(crate) struct Ended<'a> {
     view: &'a View<'a>,
     id: &'a ConversationId,
     now_ms: u64,
-    /// Up to this message a recorded end may be that of an earlier retention, which no longer holds.
+    /// Up to this sequence, an indexed end time may come from a retention setting that has since changed.
     doubtful_to: u64,
     block: Option<(u64, Arc<EndingBlock>)>,
     summaries: Option<BTreeMap<u64, BlockSummary>>,
@@ -89,7 +93,7 @@ impl<'a> Ended<'a> {
             passed += 1;
             let summary = self.summaries.as_ref().and_then(|all| all.get(&first));
             if summary.is_some_and(|it| {
-                it.noted == ENDINGS_BLOCK && it.hidden_ms <= self.trusted_ms(first)
+                it.entry_count == ENDINGS_BLOCK && it.hidden_ms <= self.trusted_ms(first)
             }) {
                 continue;
             }
@@ -181,7 +185,7 @@ impl View<'_> {
         for (&block, summary) in self.block_summaries(id)?.range(blocks) {
             let is_inside = from <= block && block + ENDINGS_BLOCK <= tail;
             if is_inside && !(summary.first_ms..summary.last_ms).contains(&now_ms) {
-                unread.end(summary.noted - summary.timed, 0, now_ms);
+                unread.end(summary.entry_count - summary.timed, 0, now_ms);
                 let ends_ms =
                     if summary.first_ms > now_ms { summary.first_ms } else { summary.last_ms };
                 unread.end(summary.timed, ends_ms, now_ms);

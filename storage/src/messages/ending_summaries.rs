@@ -39,7 +39,7 @@ impl EndingSummaries {
         self.kept.insert(id.clone(), (blocks, bytes));
     }
 
-    /// Takes in a generation that the cold tier has, before it leaves the hot tier.
+    /// Merges a checkpointed generation into the cache, before it leaves the hot tier.
     pub(crate) fn checkpointed(&self, generation: &Generation) {
         let mut checkpoints = self.checkpoints.lock();
         *checkpoints += 1;
@@ -47,7 +47,7 @@ impl EndingSummaries {
             if let Some((_, (blocks, _))) = self.kept.remove(id) {
                 let mut blocks = Arc::unwrap_or_clone(blocks);
                 blocks.extend(changed.iter().map(|(first, block)| (*first, block.summary())));
-                blocks.retain(|_, summary| summary.noted > 0);
+                blocks.retain(|_, summary| summary.entry_count > 0);
                 self.keep(id, Arc::new(blocks));
             }
         }

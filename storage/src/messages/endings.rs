@@ -34,12 +34,12 @@ pub(crate) fn never_counted(ends_ms: Option<u64>) -> u64 {
     ends_ms.map_or(NEVER_COUNTED, |ends_ms| ends_ms | UNCOUNTED)
 }
 
-/// From when on the message with this entry is known not to be shown.
+/// The time from which the message with this index entry is hidden.
 pub(super) fn hidden_from_ms(entry: u64) -> u64 {
     if entry == NEVER_COUNTED { u64::MAX } else { entry & !UNCOUNTED }
 }
 
-/// From when on it does not count as unread.
+/// The time from which the message with this index entry no longer counts as unread.
 pub(super) fn uncounted_from_ms(entry: u64) -> u64 {
     if entry == NEVER_COUNTED || entry & UNCOUNTED != 0 { 0 } else { entry }
 }
@@ -52,8 +52,8 @@ pub(crate) fn block_of(seq: u64) -> u64 {
 /// A block's summary, which suffices for most reads. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BlockSummary {
-    /// Its entries.
-    pub(crate) noted: u64,
+    /// The number of entries in the block.
+    pub(crate) entry_count: u64,
     /// The time from which all their messages are hidden.
     pub(super) hidden_ms: u64,
     /// The entries that count as unread until some time, and the first and the last of these times.
@@ -66,7 +66,7 @@ impl BlockSummary {
     pub(crate) fn of(ends: &Endings) -> Self {
         let timed = || ends.values().map(|entry| uncounted_from_ms(*entry)).filter(|ms| *ms > 0);
         Self {
-            noted: ends.len() as u64,
+            entry_count: ends.len() as u64,
             hidden_ms: ends.values().map(|entry| hidden_from_ms(*entry)).max().unwrap_or(0),
             timed: timed().count() as u64,
             first_ms: timed().min().unwrap_or(u64::MAX),

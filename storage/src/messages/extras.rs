@@ -79,7 +79,7 @@ pub enum Progress {
     },
 }
 
-/// The last field of encoded [`Extras`]. Fields are encoded by position, so what came later is in further variants of it.
+/// The last field of encoded [`Extras`]. Encoding is positional, so newer fields are added as variants here.
 #[derive(Serialize, Deserialize)]
 enum Ending<R, A, F> {
     Normal,

@@ -1,4 +1,4 @@
-//! The metadata keys of messages.
+//! Storage keys for the metadata of messages.
 
 use crate::catalogue::Kind;
 use crate::model::{ConversationId, UserId};

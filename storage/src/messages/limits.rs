@@ -10,13 +10,14 @@ pub const MAX_TTL_MS: u64 = 10 * 365 * 24 * 60 * 60 * 1_000;
 pub const MAX_MENTIONS: usize = 50;
 /// Maximum bytes of the application's own data that a message has, names included.
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
-/// Mentions that are remembered of each member.
+/// Mentions stored per member.
 pub const MAX_MENTIONS_KEPT: usize = 100;
-/// Messages covered by one block of endings.
+/// Messages per block of the index of recall and expiry times.
 pub const ENDINGS_BLOCK: u64 = 1_024;
-/// How many ended messages from before the endings index a conversation list skips to find the newest visible one.
+/// Maximum recalled or expired messages that predate that index which are skipped to find a conversation's last visible
+/// message.
 pub const LAST_MESSAGE_LOOKBACK: u64 = 1_024;
 /// How many of a member's own messages above its read position are left out of its unread count.
 pub const MAX_OWN_UNREAD: usize = 1_000;
-/// Messages that a command looks through to find one that a reply answers.
+/// Maximum messages scanned backwards to find the one that a reply answers.
 pub const REPLY_LOOKBACK: usize = 32;

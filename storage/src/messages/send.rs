@@ -1,4 +1,6 @@
-//! Sends: a message into its conversation, a reference into every member's queue.
+//! Command handlers for sending: each stores the message once, and appends a reference to every member's queue.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use bytes::Bytes;
 use compact_str::CompactString;
@@ -45,7 +47,7 @@ pub(crate) struct Content {
     pub(crate) keeps_unread: bool,
 }
 
-/// The earlier messages that a message names.
+/// The earlier messages that a send refers to: its reply target and thread root.
 #[derive(Clone, Copy)]
 struct Answered {
     quoted: Option<u64>,
@@ -84,7 +86,8 @@ impl Content {
                 dedup::extras_fingerprint(sha256(), &self.extras)
             }
             None if tx.ledger.state.since(version::BLAKE3_FINGERPRINTS) => {
-                // The first attempt has the other one if it came before the upgrade, or if the filter rewrote it.
+                // The first attempt has the other kind of fingerprint if it preceded the upgrade, or if the filter
+                // rewrote it.
                 let blake3 =
                     dedup::blake3_send_fingerprint(conversation, body, content_type, ttl_ms);
                 return tx.admit_either(key, blake3, &sha256, attempt);
@@ -212,8 +215,8 @@ pub(crate) fn send(
     expiry::index(tx, &conversation, &message)?;
     mention(tx, &conversation, &message)?;
     let stays_behind = content.keeps_unread && keep_unread(tx, sender, &conversation, seq)?;
-    if let Some(noted) = threads::IndexEntries::of(&message) {
-        noted.set(tx, &conversation, true)?;
+    if let Some(index_entries) = threads::IndexEntries::of(&message) {
+        index_entries.set(tx, &conversation, true)?;
     }
     Ok(tx.write(|to| {
         if let Some(ends_ms) = ends_ms {

@@ -1,4 +1,7 @@
-//! Stopping a streaming message: who may stop it, and which edits are rejected afterwards.
+//! Stopping a streaming message (one whose text arrives incrementally, such as a bot's reply): who may stop it, and
+//! which edits are rejected afterwards.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -12,7 +15,7 @@ use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::{Fault, signals, threads};
 
-/// An edit that may end a streaming message. The shown text is soft state, so the proposer compares it.
+/// An edit that may end a streaming message. The text streamed so far is not in the log, so the proposer supplies it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct StreamingEnd {
@@ -104,7 +107,7 @@ impl Message {
 }
 
 impl View<'_> {
-    /// Why a message takes no piece; `None` while it is streaming.
+    /// Why no more text can be appended to a message; `None` while it is streaming.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

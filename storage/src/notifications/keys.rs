@@ -1,4 +1,4 @@
-//! The metadata keys of notifications.
+//! Storage keys for the metadata of notifications.
 
 use crate::catalogue::Kind;
 use crate::command::Fingerprint;
@@ -18,7 +18,7 @@ pub(crate) fn preferences(conversation: &ConversationId, user: &UserId) -> Vec<u
     key_for(Kind::Preferences, conversation.as_str(), user.as_str())
 }
 
-/// The prefix of these for a conversation.
+/// The prefix of the `preferences` keys for a conversation.
 pub(super) fn preferences_in(conversation: &ConversationId) -> Vec<u8> {
     key_for(Kind::Preferences, conversation.as_str(), "")
 }

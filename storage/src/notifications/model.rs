@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 /// A member's preferences for a conversation, shared by all of its devices.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Preferences {
-    /// Whether it is not notified of messages.
+    /// Whether notifications are muted.
     pub is_quiet: bool,
-    /// Whether it stands at the top of the list.
+    /// Whether the conversation is pinned to the top of the list.
     pub is_pinned: bool,
-    /// The newest message when it was hidden. It stays hidden until the next message.
+    /// The last sequence when the conversation was hidden. The next message unhides it.
     pub hidden_at: Option<u64>,
     /// The read position when it was marked unread. The mark lasts until more is read.
     pub unread_at: Option<u64>,

@@ -135,7 +135,7 @@ impl View<'_> {
         entries.into_iter().map(metadata::named).collect()
     }
 
-    /// The released name of [`Self::device_metadata`].
+    /// A compatibility alias of [`Self::device_metadata`].
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

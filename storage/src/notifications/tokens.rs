@@ -1,4 +1,5 @@
-//! When each push token was registered, since a push service may report that it was invalid before that.
+//! Records when each push token was registered, so that a push service's older invalidation does not remove a newer
+//! token.
 
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
@@ -13,7 +14,7 @@ fn key(user: &UserId, device: &DeviceId) -> Vec<u8> {
     key_for(Kind::PushTokenTime, user.as_str(), device.as_str())
 }
 
-/// Keeps the time in step with a record that is set or removed, if that is a push token.
+/// Updates the registration time when a push token's record is set or removed. Ignores other records.
 pub(crate) fn stamp(
     tx: &mut Tx<'_>,
     metadata_key: &MetadataKey,

@@ -1,5 +1,7 @@
 //! Fan-out of a reference to all members of a conversation: into each member's own queue, or for subscribers as one
 //! event in the conversation's [stream](crate::streams).
+//!
+//! Only large conversations have a stream. A member who does not subscribe to one is called *written*.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +67,7 @@ impl Writer<'_> {
         self.broadcast_to_subscribers(conversation, content);
     }
 
-    /// The part of a broadcast that reaches subscribers. It comes after the written references, which seal.
+    /// Appends the event to the stream. Call after the per-member writes, which first materialize pending stream events.
     pub(crate) fn broadcast_to_subscribers(&mut self, conversation: usize, content: &HotContent) {
         if self.streams.is_empty() {
             return;

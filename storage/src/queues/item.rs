@@ -1,4 +1,6 @@
 //! The kinds of queue items: how each is stored and hashed, and what a reader gets. A new kind is added here.
+//!
+//! A queue stores references to events. A *span* is one or more consecutive references.
 
 use std::convert::Infallible;
 
@@ -161,9 +163,9 @@ pub(crate) enum Resolution<'a> {
 pub(crate) enum MessageEvent<'a> {
     /// It was sent.
     New,
-    /// That it changed.
+    /// It was edited or recalled.
     Revision,
-    /// That it stopped streaming.
+    /// It stopped streaming.
     Finished,
     /// This user added or removed a reaction.
     Reaction { user: &'a UserId, place: u8, on: bool },
@@ -331,7 +333,7 @@ impl SpanContent {
         }
     }
 
-    /// The conversation that must be there for it, and the newest message that it must have.
+    /// The conversation and the highest message sequence that must exist for this span to resolve.
     pub(crate) fn needs(&self) -> Option<(&ConversationId, u64)> {
         match self {
             Self::Messages { conversation, first_seq, count } => {
@@ -441,7 +443,7 @@ impl SpanContent<u128, u128> {
                     fields.byte(22).number(id);
                 }));
             }
-            // Or sealing would cost as much as all that the stretch stands for.
+            // Hash the stretch as a whole. Otherwise writing it would cost as much as writing each of its events.
             Self::Stretch(ref runs) => each(digest::stretch(user, first, runs)),
         }
     }

@@ -1,4 +1,5 @@
-//! Each user's queue: its items, how they are stored, and how they are read.
+//! Per-user queues: the ordered inbox of events that all of a user's devices read. Covers item types, storage and
+//! queries.
 
 pub(crate) mod item;
 pub(crate) mod runs;

@@ -1,4 +1,4 @@
-//! Pages of a queue.
+//! Reads pages of a user's queue, resolving stored references to the content that the user may currently see.
 
 use std::collections::BTreeMap;
 
@@ -56,13 +56,13 @@ struct Visibility {
 
 impl Visibility {
     /// Whether a message is gone, or its current content was written while the owner was not a member.
-    fn hides(&self, message: &Message, tells: MessageEvent<'_>) -> bool {
+    fn hides(&self, message: &Message, message_event: MessageEvent<'_>) -> bool {
         let changed = message.changed.zip(self.left_since(message));
         let changed = changed.is_some_and(|(changed, left)| changed >= left);
         // A recall still reaches devices that have not dropped a cleared message yet.
         let cleared_to = self.cleared_to.filter(|_| !message.is_recalled()).unwrap_or(0);
         let is_past =
-            message.seq <= self.past.max(cleared_to) && !matches!(tells, MessageEvent::New);
+            message.seq <= self.past.max(cleared_to) && !matches!(message_event, MessageEvent::New);
         message.seq <= self.gone_to || changed || is_past
     }
 
@@ -160,11 +160,11 @@ fn expired(span: &Span) -> impl Iterator<Item = Item> {
 fn content(
     conversation: &ConversationId,
     message: Message,
-    tells: MessageEvent<'_>,
+    message_event: MessageEvent<'_>,
     now_ms: u64,
 ) -> ItemContent {
     let conversation = conversation.clone();
-    match tells {
+    match message_event {
         MessageEvent::New | MessageEvent::Revision | MessageEvent::Finished
             if message.is_recalled() =>
         {

@@ -1,4 +1,5 @@
-//! The queue references added in one generation, as spans with slots instead of IDs.
+//! In-memory queue references added since the last checkpoint (one *generation*). They are run-length encoded as spans,
+//! and identify users and conversations by index (*slot*).
 //!
 //! Fan-out appends to every member's queue, so this is the hottest path in `apply`. Consecutive messages of one
 //! conversation share a span, which grows by an integer increment.

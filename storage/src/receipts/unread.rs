@@ -26,7 +26,8 @@ impl View<'_> {
         Ok(self.unread_of(user, id, now_ms)?.count)
     }
 
-    /// Whether a device has not acknowledged a message of the user's queue. One that is far behind has not.
+    /// Whether a device has yet to acknowledge a message in the user's queue. Assumed true for a device that is far
+    /// behind.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -1,4 +1,4 @@
-//! A user's unread total: the sum over its conversations, of which only those that changed are counted again.
+//! A user's total unread count. It is cached, and only conversations that changed are recounted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub(crate) struct UnreadTotal {
     total: u64,
     /// Those that have unread messages, or had them at some time.
     counts: BTreeMap<ConversationId, Unread>,
-    /// The counts that hold only from some time on, and only until one, by these times.
+    /// Counts indexed by the start and the end of their validity period.
     starts: BTreeSet<(u64, ConversationId)>,
     ends: BTreeSet<(u64, ConversationId)>,
 }
@@ -109,7 +109,7 @@ impl View<'_> {
         }
     }
 
-    /// Counts those conversations again that have changed; `None` if the queue no longer tells which.
+    /// Recounts the conversations that changed; `None` if the queue can no longer identify them.
     fn update_total(
         &self,
         user: &UserId,

@@ -20,7 +20,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::tx::{Head, Refusal, Tx};
 use crate::users::query::DeletionLookup as _;
 
-/// The key in the data of a report's copy for [`MessageReport::text`], if the copy does not confirm that.
+/// The `data` key under which the evidence stores an unconfirmed [`MessageReport::text`].
 pub const REPORTER_TEXT: &str = "roost.reporter_text";
 
 /// A request to report a message.
@@ -84,7 +84,7 @@ fn is_replaced(message: &Message) -> bool {
     message.is_recalled() || message.more.as_ref().is_some_and(|it| it.edited_at_ms.is_some())
 }
 
-/// Whether the deletion of its sender may have removed it. No report brings such a text back.
+/// Whether the message may have been erased with its deleted sender. A report must not restore such text.
 fn is_erased(tx: &Tx<'_>, message: &Message) -> Result<bool, Fault> {
     Ok(message.is_recalled() && tx.deletion(&message.sender)?.is_some())
 }
@@ -115,7 +115,7 @@ fn stored_copy(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refusal> 
     })
 }
 
-/// Refuses a message that the reporter cannot have received. Returns since when it is not notified of changes to it.
+/// Rejects a message that the reporter cannot have received. Returns when the reporter stopped receiving its changes.
 fn check_received(
     tx: &Tx<'_>,
     report: &MessageReport,

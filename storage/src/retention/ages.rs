@@ -1,4 +1,5 @@
-//! When released messages were sent, so that the queue items that refer to them still have an age.
+//! Approximate send times of messages that retention has deleted (*released*), so that their queue items can still be
+//! trimmed by age.
 //!
 //! Each conversation keeps a short list of marks: "all messages up to this one were sent by then". Older marks are
 //! merged, so a message seems younger than it is by at most a second or an eighth of its age, and never older.

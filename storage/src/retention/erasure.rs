@@ -1,10 +1,13 @@
-//! Erasure: deleted text leaves every file of a node within a deadline. This is its setting, and the store's part of a pass.
+//! Physical erasure: deleted text must be gone from all of a node's files within a deadline.
+//!
+//! This module has the deadline setting and the store's stages of an erasure pass: wait for deletions, checkpoint, and
+//! compact.
 
 use serde::{Deserialize, Serialize};
 
 use super::ExpirySearch;
-use super::due::{Backlogs, DeletionPolicy, Reasons};
 use super::limits::{EXPIRED_KEPT_MS, RELEASE_STEP};
+use super::policy::{Backlogs, DeletionPolicy, Reasons};
 use super::retained::Retained as _;
 use crate::engine::{Compacted, Goal};
 use crate::model::{ConversationId, SettingId};
@@ -54,7 +57,7 @@ pub enum Stage {
     /// Waits for the leader to finish deleted users and expired messages.
     #[default]
     Deletions,
-    /// Waits for it to release the messages of the conversations after this one.
+    /// Waits for the leader to apply retention to the conversations after this one.
     Releases(Option<ConversationId>),
     /// Writes those deletions to the engine.
     Checkpoint,
@@ -149,7 +152,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     #[doc(hidden)]
     pub fn erasure_setting(&self) -> Result<Setting, Fault> {
-        let stored = self.note(&Setting::key())?;
+        let stored = self.metadata(&Setting::key())?;
         Ok(stored.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default())
     }
 
@@ -175,7 +178,7 @@ impl View<'_> {
         cutoff_ms: u64,
     ) -> Result<bool, Fault> {
         let (state, mut backlogs) = (self.state(), Backlogs::default());
-        let due = DeletionPolicy::new(
+        let policy = DeletionPolicy::new(
             self,
             &state,
             Reasons::Settings,
@@ -184,7 +187,7 @@ impl View<'_> {
         for id in self.stored_conversations(after.as_ref(), RELEASE_STEP)? {
             if let Some(record) = Lookup::conversation(self, &id)? {
                 let next = record.gone_to() + 1;
-                let is_due = due.messages_to(&id, &record, next, Some(&mut backlogs))? == next
+                let is_due = policy.messages_to(&id, &record, next, Some(&mut backlogs))? == next
                     && self.messages_left(&id, next, next)?.iter().any(|it| it.at_ms <= cutoff_ms);
                 if is_due || self.has_remains(&id, &record, record.gone_to())? {
                     return Ok(false);

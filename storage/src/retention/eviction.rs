@@ -3,6 +3,8 @@
 //! Eviction goes in rounds. A node that is short of space begins one by naming a cutoff time. The leader deletes what
 //! is older and finishes the round. The node then reclaims the space, and says when it has it back. All of this is in
 //! the log, so neither a restart nor a new leader deletes twice for one shortage.
+//!
+//! Terminology: `note()` encodes a setting as a metadata record; `goes` means that eviction is enabled.
 
 use serde::{Deserialize, Serialize};
 

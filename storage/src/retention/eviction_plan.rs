@@ -1,4 +1,6 @@
 //! Planning an [eviction](crate::retention::eviction) round: how far the cutoff must go to free a number of bytes on disk.
+//!
+//! Terminology: `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 

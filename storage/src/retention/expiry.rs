@@ -1,4 +1,4 @@
-//! Expiry: finds expired messages and removes their content. Their slots remain.
+//! Finds expired messages and removes their content, leaving tombstones.
 //!
 //! An index lists messages with their own lifetime by expiry time, until their content is removed.
 

@@ -1,4 +1,5 @@
-//! The metadata keys of retention.
+//! Storage keys for queue limits, eviction and the expiry index. To *release* messages is to delete a conversation's
+//! oldest ones.
 
 use bytes::Buf as _;
 
@@ -6,12 +7,12 @@ use crate::catalogue::Kind;
 use crate::model::ConversationId;
 use crate::store::keys::{key_for, with_number};
 
-/// The prefix of all records about single queues.
+/// The prefix of all per-user queue limits.
 pub(super) fn all_queue_limits() -> Vec<u8> {
     key_for(Kind::QueueLimits, "", "")
 }
 
-/// The key of a conversation's marks.
+/// The approximate send times of a conversation's released messages.
 pub(super) fn release_times(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::ReleaseTimes, "", id.as_str())
 }

@@ -1,4 +1,4 @@
-//! The limits of retention.
+//! Batch sizes and grace periods for expiring messages, deleting (*releasing*) the oldest ones, and trimming queues.
 
 /// How long a message's content stays after its lifetime, in milliseconds (a minute): a reader who began before
 /// must not find it half gone.

@@ -1,10 +1,15 @@
-//! Retention: message expiry and release, queue trimming, and eviction.
+//! Retention, which deletes data in four ways:
+//!
+//! - *Expiry* removes the content of a message whose lifetime has ended.
+//! - *Release* deletes a conversation's oldest messages.
+//! - *Trimming* deletes a queue's oldest items.
+//! - *Eviction* releases and trims early when a disk fills.
 
 pub(crate) mod model;
 mod limits;
 mod keys;
 pub(crate) mod retained;
-pub(crate) mod due;
+pub(crate) mod policy;
 pub(crate) mod ages;
 pub(crate) mod expiry;
 pub(crate) mod release;

@@ -43,12 +43,12 @@ impl Retention {
     }
 }
 
-/// The messages that a conversation has released. Since version 5.
+/// The prefix of a conversation's messages that retention or eviction has deleted (*released*). Since version 5.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Released {
     /// How many of its oldest messages were removed from the store.
     pub places: u64,
-    /// The newest released message. Its slot may still be stored.
+    /// The newest released message. Its tombstone may still be stored.
     pub to: u64,
     /// The last message that may have the conversation's lifetime stored in it, as before version 5, and that lifetime
     /// in milliseconds. Recorded when retention changes, and since version 6 also when a sender requests the same

@@ -1,8 +1,10 @@
-//! Changing a conversation's retention, and finding and releasing the messages that it no longer keeps.
+//! Changes a conversation's retention, and finds and deletes (*releases*) the oldest messages that it no longer keeps.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
-use super::due::{Backlogs, DeletionPolicy, Reasons};
 use super::limits::{RELEASE_STEP, RELEASED_PER_COMMAND};
 use super::model::{Released, Retention};
+use super::policy::{Backlogs, DeletionPolicy, Reasons};
 use super::retained::Retained as _;
 use super::{ages, expiry, keys};
 use crate::command::{Actor, Command, Rejection, Reply};
@@ -65,15 +67,15 @@ impl ReleaseSearch {
     }
 }
 
-/// The newest message that a conversation no longer needs, as far as one step of the search goes.
-fn needless_to(
-    due: &DeletionPolicy<'_, View<'_>>,
+/// The highest sequence that one scan step may release in a conversation.
+fn releasable_to(
+    policy: &DeletionPolicy<'_, View<'_>>,
     cache: &mut Backlogs,
     id: &ConversationId,
     record: &ConversationRecord,
 ) -> Result<u64, Fault> {
     let gone_to = record.gone_to();
-    if due.messages_to(id, record, gone_to + 1, Some(cache))? == gone_to {
+    if policy.messages_to(id, record, gone_to + 1, Some(cache))? == gone_to {
         return Ok(gone_to);
     }
     if planted::is(Bug::StaleRelease)
@@ -82,7 +84,7 @@ fn needless_to(
         return Ok(record.tail);
     }
     // The cache may be older than the messages, so fresh evidence decides.
-    due.messages_to(id, record, gone_to + MAX_TRIMS as u64 * RELEASED_PER_COMMAND, None)
+    policy.messages_to(id, record, gone_to + MAX_TRIMS as u64 * RELEASED_PER_COMMAND, None)
 }
 
 /// Changes a conversation's retention, including for existing messages.
@@ -148,10 +150,10 @@ pub(crate) fn release_due(
     let missing = || Rejection::NotFound("conversation".to_owned());
     let record = tx.conversation(conversation)?.ok_or_else(missing)?;
     let last = to.min(record.tail).min(record.head() + (RELEASED_PER_COMMAND - 1));
-    let due = DeletionPolicy::new(&*tx, state, Reasons::All, state.settled_ms())?;
+    let policy = DeletionPolicy::new(&*tx, state, Reasons::All, state.settled_ms())?;
     let to = match record.retention {
         Retention::UntilDelivered { .. } if planted::is(Bug::StaleRelease) => last,
-        _ => due.messages_to(conversation, &record, last, None)?,
+        _ => policy.messages_to(conversation, &record, last, None)?,
     };
     // The newest message keeps its slot, and so its time.
     let unplaced = to.min(record.tail.saturating_sub(1));
@@ -226,14 +228,14 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn needless(&self, search: &mut ReleaseSearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
         let state = self.state();
-        let due = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
+        let policy = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
         let step = search.step.unwrap_or(RELEASE_STEP);
         let ids = self.stored_conversations(search.after.as_ref(), step)?;
         search.ended = ids.len() < step;
         let mut found = Vec::new();
         for id in ids {
             if let Some(record) = Lookup::conversation(self, &id)? {
-                let to = needless_to(&due, &mut search.backlogs, &id, &record)?;
+                let to = releasable_to(&policy, &mut search.backlogs, &id, &record)?;
                 if to > record.gone_to()
                     || search.reasons == Reasons::Settings && self.has_remains(&id, &record, to)?
                 {
@@ -263,7 +265,7 @@ impl View<'_> {
         Ok(found)
     }
 
-    /// Whether something is left of the messages up to `to`, which are gone: a place, or the newest one's content and files.
+    /// Whether the deleted messages up to `to` still use storage: a tombstone, or the newest one's content and files.
     pub(super) fn has_remains(
         &self,
         id: &ConversationId,
@@ -279,8 +281,7 @@ impl View<'_> {
         })
     }
 
-    /// How many of a conversation's messages that its retention keeps at `now_ms` would go with another one; `None`
-    /// if there is no such conversation.
+    /// How many more messages a different retention would delete at `now_ms`; `None` if the conversation does not exist.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -297,7 +298,7 @@ impl View<'_> {
         let changed =
             ConversationRecord { retention, let_go: Released { to, ..record.let_go }, ..record };
         let state = self.state();
-        let due = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
-        Ok(Some(due.messages_to(id, &changed, changed.tail, None)? + 1 - first))
+        let policy = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
+        Ok(Some(policy.messages_to(id, &changed, changed.tail, None)? + 1 - first))
     }
 }

@@ -1,10 +1,10 @@
 //! Finding queues that exceed their limits, and removing their oldest items.
 
 use super::ages::SentBy;
-use super::due::{DeletionPolicy, Reasons};
 use super::limits::{TRIM_STEP, TRIM_STEP_USERS};
 use super::model::Kept;
-use super::{ages, due, keys};
+use super::policy::{DeletionPolicy, Reasons};
+use super::{ages, keys, policy};
 use crate::command::{Command, Rejection, Reply};
 use crate::limits::{MAX_PAGE, STEP_COMMANDS};
 use crate::model::UserId;
@@ -93,7 +93,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn kept(&self, user: &UserId) -> Result<Kept, Fault> {
-        due::kept(self, user)
+        policy::kept(self, user)
     }
 
     /// Scans the next queues. Returns the commands that trim them to their limits at `now_ms`.
@@ -102,17 +102,18 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn overfull(&self, search: &mut TrimSearch, now_ms: u64) -> Result<Vec<Command>, Fault> {
         let state = self.state();
-        let due = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
+        let policy = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
         let after = search.after.as_ref();
-        let all = search.reasons == Reasons::Eviction || self.note(&MetadataKey::Queues)?.is_some();
+        let all =
+            search.reasons == Reasons::Eviction || self.metadata(&MetadataKey::Queues)?.is_some();
         let users = match all {
             true => self.users_after(after, TRIM_STEP_USERS)?,
-            false => self.users_kept_otherwise(after, TRIM_STEP_USERS)?,
+            false => self.users_with_own_limits(after, TRIM_STEP_USERS)?,
         };
         search.ended = users.len() < TRIM_STEP_USERS;
         let mut found = Vec::new();
         for user in users {
-            let (first, head) = self.surplus(&due, &user, self.kept(&user)?)?;
+            let (first, head) = self.surplus(&policy, &user, self.kept(&user)?)?;
             for _ in 0..(head - first).div_ceil(TRIM_STEP) {
                 if found.len() == STEP_COMMANDS {
                     // The next step goes on with this user.
@@ -140,8 +141,8 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn would_trim(&self, user: &UserId, kept: Kept, now_ms: u64) -> Result<u64, Fault> {
         let state = self.state();
-        let due = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
-        self.surplus(&due, user, kept).map(|(first, head)| head - first)
+        let policy = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
+        self.surplus(&policy, user, kept).map(|(first, head)| head - first)
     }
 
     /// Like [`Self::would_trim`], for each of the next queues without limits of their own.
@@ -158,7 +159,7 @@ impl View<'_> {
         search.ended = users.len() < TRIM_STEP_USERS;
         let mut counts = Vec::new();
         for user in &users {
-            if self.note(&MetadataKey::Queue(user.clone()))?.is_none() {
+            if self.metadata(&MetadataKey::Queue(user.clone()))?.is_none() {
                 counts.push(self.would_trim(user, kept, now_ms)?);
             }
         }
@@ -172,7 +173,7 @@ impl View<'_> {
     }
 
     /// The next users who have their own queue limits.
-    fn users_kept_otherwise(
+    fn users_with_own_limits(
         &self,
         after: Option<&UserId>,
         limit: usize,
@@ -184,20 +185,20 @@ impl View<'_> {
         entries.into_iter().map(|value| Ok(metadata::named(value)?.0)).collect()
     }
 
-    /// A queue's head, and the one that it may have under these limits.
+    /// A queue's current head, and its head after trimming to these limits.
     fn surplus(
         &self,
-        due: &DeletionPolicy<'_, Self>,
+        policy: &DeletionPolicy<'_, Self>,
         user: &UserId,
         kept: Kept,
     ) -> Result<(u64, u64), Fault> {
         let Some(record) = self.user(user)?.filter(|_| !user.is_feed()) else { return Ok((0, 0)) };
-        let (mut low, past_ms) = due.queue_limits(record, kept);
+        let (mut low, past_ms) = policy.queue_limits(record, kept);
         let Some(past_ms) = past_ms else { return Ok((record.head, low)) };
         // The oldest item is usually new enough.
         let (mut middle, mut high, mut is_first) = (low, record.tail + 1, true);
         while low < high {
-            match self.next_message(due, user, middle, high - 1)? {
+            match self.next_message(policy, user, middle, high - 1)? {
                 Some((seq, sent)) if sent.at_ms <= past_ms => low = seq + 1,
                 // Its time is only an upper bound: a later item may prove that it is old enough.
                 Some((_, sent)) if !sent.is_exact && is_first => {}
@@ -213,7 +214,7 @@ impl View<'_> {
     /// message: then the items stay until that one is old enough.
     fn next_message(
         &self,
-        due: &DeletionPolicy<'_, Self>,
+        policy: &DeletionPolicy<'_, Self>,
         user: &UserId,
         mut from: u64,
         to: u64,
@@ -221,7 +222,7 @@ impl View<'_> {
         let (start, mut page) = (from, 8);
         while from <= to {
             let last = to.min(from + page - 1);
-            for span in due.spans_left(user, from, last)? {
+            for span in policy.spans_left(user, from, last)? {
                 if let SpanContent::Messages { conversation, first_seq, .. } = &span.content {
                     return Ok(Some((span.first, ages::sent_by(self, conversation, *first_seq)?)));
                 }

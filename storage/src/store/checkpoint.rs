@@ -1,4 +1,5 @@
-//! Converts a frozen generation into cold tier changes.
+//! Converts the in-memory changes since the last checkpoint (a frozen *generation*) into writes to the on-disk cold
+//! tier.
 //!
 //! The newest segment of a queue or conversation is extended while it is below the engine's threshold, so that a slowly
 //! growing queue does not get a key per reference. Changes are written in key order, which readers rely on (see
@@ -24,9 +25,9 @@ use crate::{Fault, codec, planted};
 /// Stored segments removed at a time. A checkpoint removes at most this many dedup segments, and always adds fewer.
 const SEGMENTS_REMOVED: usize = 32_768;
 
-/// Gives the changes that bring the cold tier from the last checkpoint to the end of `generation`, in
-/// the order of their keys; returns how many bytes of content nothing needs any more. A burst extends no segment
-/// on an engine with cheap keys: finding each would cost more than the rest of the checkpoint.
+/// Emits, in key order, the changes that bring the cold tier up to the end of `generation`. Returns the bytes made
+/// obsolete. During a write burst, an engine with cheap keys extends no segments: finding them would cost more than the
+/// rest of the checkpoint.
 pub(super) fn pack(
     cold: &Cold,
     generation: &Generation,
@@ -38,8 +39,13 @@ pub(super) fn pack(
     let users = ordered(&generation.users, |id| by_length_first(id.as_str()));
     let has_cheap_keys = cold.merge_bytes() < QUEUE_SEGMENT_MERGE_BYTES;
     let merge_bytes = if is_burst && has_cheap_keys { 0 } else { cold.merge_bytes() };
-    let mut pack =
-        Pack { cold, merge_bytes, sink, value: Vec::new(), let_go: generation.let_go as u64 };
+    let mut pack = Pack {
+        cold,
+        merge_bytes,
+        sink,
+        value: Vec::new(),
+        obsolete_bytes: generation.obsolete_bytes as u64,
+    };
     for (id, entry) in &conversations {
         let revised: Vec<_> = revised(generation, id, entry).map(|(_, message)| message).collect();
         pack.messages(id, entry, &revised)?;
@@ -93,10 +99,10 @@ pub(super) fn pack(
             pack.put(&keys::departure(id, conversation), change)?;
         }
     }
-    for (key, value) in &generation.notes {
+    for (key, value) in &generation.metadata_records {
         pack.set(key, value.as_ref())?;
     }
-    Ok(pack.let_go)
+    Ok(pack.obsolete_bytes)
 }
 
 /// New versions of a conversation's older messages, except released ones.
@@ -140,7 +146,7 @@ struct Pack<'a, 'b> {
     /// The value that was encoded last.
     value: Vec<u8>,
     /// Bytes of stored content that were removed.
-    let_go: u64,
+    obsolete_bytes: u64,
 }
 
 impl Pack<'_, '_> {
@@ -171,7 +177,7 @@ impl Pack<'_, '_> {
         let has_released = head > entry.head;
         if has_released && let Some(mut oldest) = self.remove_messages(id, entry)? {
             let here = revised.partition_point(|message| message.seq < head + oldest.len() as u64);
-            self.let_go += empty(&mut oldest, &revised[..here]);
+            self.obsolete_bytes += empty(&mut oldest, &revised[..here]);
             revised = &revised[here..];
             self.put(&keys::messages(id, head), &oldest)?;
         }
@@ -192,12 +198,12 @@ impl Pack<'_, '_> {
             let (first, mut stored) = lookup::stored_run(self.cold, id, next.seq)?;
             let end = first + stored.len() as u64;
             let here = revised.partition_point(|message| message.seq < end);
-            self.let_go += empty(&mut stored, &revised[..here]);
+            self.obsolete_bytes += empty(&mut stored, &revised[..here]);
             revised = &revised[here..];
             self.put(&keys::messages(id, first), &stored)?;
         }
         if !revised.is_empty() {
-            self.let_go += empty(run.to_mut(), revised);
+            self.obsolete_bytes += empty(run.to_mut(), revised);
         }
         for segment in message_segments(&run, run.len() - new.len()) {
             self.put(&keys::messages(id, segment[0].seq), segment)?;

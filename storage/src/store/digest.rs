@@ -6,6 +6,8 @@
 //! the digest only compares honest nodes.
 //!
 //! Checkpoints store the sum, so changing any hash changes the storage format.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_128;

@@ -1,4 +1,7 @@
 //! The active [state machine version](crate::version), and the cluster's history: its epochs and removed nodes.
+//!
+//! Some stored and public names differ: `rules` holds the version, a `life` is an epoch, and a `mark` is a client's
+//! resume token.
 
 use std::sync::Arc;
 
@@ -15,9 +18,9 @@ use crate::version;
 pub const FIRST_VERSION: u32 = version::INITIAL;
 /// The newest state machine version that this build knows.
 pub const NEWEST_VERSION: u32 = version::NEWEST;
-/// The released name of [`FIRST_VERSION`].
+/// A compatibility alias of [`FIRST_VERSION`].
 pub const FIRST_RULES: u32 = FIRST_VERSION;
-/// The released name of [`NEWEST_VERSION`].
+/// A compatibility alias of [`NEWEST_VERSION`].
 pub const NEWEST_RULES: u32 = NEWEST_VERSION;
 
 /// The active version, and the state added in version 2.

@@ -16,13 +16,13 @@ pub(crate) struct Health {
 /// What a fault implies about the store's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Diagnosis {
-    /// They are damaged.
+    /// The files are corrupt.
     Damage,
     /// The engine failed without giving a cause.
     Engine,
     /// Records contradict each other or a limit; the files may be intact.
     Invariant,
-    /// Nothing.
+    /// The fault says nothing about the files.
     Other,
 }
 
@@ -34,7 +34,7 @@ impl Health {
 
     /// The diagnosis of the first fault.
     pub(super) fn diagnosis(&self) -> Option<Diagnosis> {
-        self.fault.get().map(|(_, blame)| *blame)
+        self.fault.get().map(|(_, diagnosis)| *diagnosis)
     }
 
     /// Refuses everything after a fault.
@@ -54,24 +54,24 @@ impl Health {
         Ok(())
     }
 
-    /// Notes a fault; the first one stays.
+    /// Records a fault; the first one stays.
     pub(super) fn fail(&self, fault: &Fault) {
-        let blame = match fault {
+        let diagnosis = match fault {
             fault if fault.is_damage() => Diagnosis::Damage,
             Fault::Engine(_) => Diagnosis::Engine,
             Fault::Invariant(_) => Diagnosis::Invariant,
             _ => Diagnosis::Other,
         };
-        self.note(fault.to_string(), blame);
+        self.record(fault.to_string(), diagnosis);
     }
 
     /// Records that a panic interrupted an operation.
     pub(super) fn panicked(&self, when: &str) {
-        self.note(format!("a panic {when}"), Diagnosis::Other);
+        self.record(format!("a panic {when}"), Diagnosis::Other);
     }
 
-    fn note(&self, what: String, blame: Diagnosis) {
-        if self.fault.set((what, blame)).is_ok() {
+    fn record(&self, what: String, diagnosis: Diagnosis) {
+        if self.fault.set((what, diagnosis)).is_ok() {
             tracing::error!(fault = self.fault(), "the store is stopping");
         }
     }
@@ -88,8 +88,8 @@ pub(crate) struct AbortGuard<F: Fn()>(F);
 
 impl<F: Fn()> AbortGuard<F> {
     /// Arms the guard.
-    pub(super) fn arm(broken_off: F) -> Self {
-        Self(broken_off)
+    pub(super) fn arm(on_abort: F) -> Self {
+        Self(on_abort)
     }
 
     /// Disarms the guard.

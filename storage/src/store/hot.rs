@@ -1,4 +1,4 @@
-//! The hot tier: recent changes, in generations.
+//! The hot tier: recent changes in memory. Like a memtable, each *generation* holds the changes between two checkpoints.
 //!
 //! ```text
 //! active    takes all changes; lookups start here
@@ -188,7 +188,7 @@ pub(crate) struct Generation {
     /// Blocks of [endings](crate::messages::endings) that changed, whole.
     pub(crate) endings: BTreeMap<ConversationId, BTreeMap<u64, Arc<EndingBlock>>>,
     /// Metadata records by key; `None` for a removed one.
-    pub(crate) notes: BTreeMap<Vec<u8>, Option<Bytes>>,
+    pub(crate) metadata_records: BTreeMap<Vec<u8>, Option<Bytes>>,
     /// The keys of the users and conversations that were created in this generation, for lists in their order.
     pub(crate) created: BTreeSet<Vec<u8>>,
     /// Memberships, `None` for one that ended; users' entries lead to them.
@@ -199,7 +199,7 @@ pub(crate) struct Generation {
     /// Approximate memory use.
     pub(crate) bytes: usize,
     /// Approximate bytes made obsolete in older generations and the cold tier.
-    pub(crate) let_go: usize,
+    pub(crate) obsolete_bytes: usize,
 }
 
 /// One conversation in a generation.
@@ -407,7 +407,7 @@ impl Generation {
         let fixed = TREE_RECORD_BYTES + key.len();
         let size = |value: &Option<Bytes>| fixed + value.as_ref().map_or(0, Bytes::len);
         self.bytes += size(&value);
-        self.bytes -= self.notes.insert(key, value).as_ref().map_or(0, size);
+        self.bytes -= self.metadata_records.insert(key, value).as_ref().map_or(0, size);
     }
 
     /// Appends a message to a loaded conversation.

@@ -1,8 +1,10 @@
-//! Which history a state belongs to.
+//! A state's lineage: the epochs (`lives`) that led to it, which show whether one state descends from another.
 //!
 //! Clusters restored from one backup use the same terms and indexes for different entries, but their random
 //! [epochs](crate::store::epochs) differ. Backup files include the epochs, so that none is mistaken for the continuation
 //! of another history.
+//!
+//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use std::path::Path;
 

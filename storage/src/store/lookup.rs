@@ -178,7 +178,7 @@ pub(crate) trait Lookup {
     /// The metadata record with this key.
     fn metadata_at(&self, key: &[u8]) -> Result<Option<Bytes>, Fault> {
         self.count_read(1);
-        match self.in_hot(|hot| hot.find(|tier| tier.notes.get(key).cloned())) {
+        match self.in_hot(|hot| hot.find(|tier| tier.metadata_records.get(key).cloned())) {
             Some(record) => Ok(record),
             None => stored(self.cold(), "a note", key),
         }
@@ -202,7 +202,9 @@ pub(crate) trait Lookup {
             self.in_hot(|hot| {
                 let range = (Bound::Included(&*start), Bound::Excluded(&*end));
                 for tier in hot.generations().rev() {
-                    for (index, (key, record)) in tier.notes.range::<[u8], _>(range).enumerate() {
+                    for (index, (key, record)) in
+                        tier.metadata_records.range::<[u8], _>(range).enumerate()
+                    {
                         if index == step {
                             known_to = known_to.clone().min(key.clone());
                             break;
@@ -244,7 +246,7 @@ pub(crate) trait Lookup {
             self.in_hot(|hot| {
                 let range = (Bound::Included(start), Bound::Excluded(&*end));
                 for tier in hot.generations().rev() {
-                    let last = tier.notes.range::<[u8], _>(range).rev().take(step);
+                    let last = tier.metadata_records.range::<[u8], _>(range).rev().take(step);
                     for (count, (key, record)) in (1..).zip(last) {
                         records.insert(key.clone(), record.clone());
                         if count == step && *key > known_from {

@@ -92,15 +92,16 @@ impl Store {
         let previous_ms = self.checkpointed.read().now_ms;
         let is_burst =
             self.hot.read().in_step && state.now_ms < previous_ms.saturating_add(BURST_MS);
-        let (mut pace, mut let_go) = (Pace::here(), 0);
+        let (mut pace, mut obsolete_bytes) = (Pace::here(), 0);
         self.cold.checkpoint(&meta.encode(), |sink| {
-            let_go = checkpoint::pack(&self.cold, &frozen, &state, is_burst, &mut |change| {
-                pace.step(|| self.is_checkpoint_urgent());
-                sink(change)
-            })?;
+            obsolete_bytes =
+                checkpoint::pack(&self.cold, &frozen, &state, is_burst, &mut |change| {
+                    pace.step(|| self.is_checkpoint_urgent());
+                    sink(change)
+                })?;
             Ok(())
         })?;
-        self.let_go.fetch_add(let_go, Ordering::Relaxed);
+        self.let_go.fetch_add(obsolete_bytes, Ordering::Relaxed);
         // Until the generation leaves the hot tier, it overrides the older cached versions.
         if !frozen.revised.is_empty() && !planted::is(Bug::StaleSegment) {
             self.segments.lock().forget(|conversation| frozen.revised.contains_key(conversation));

@@ -91,9 +91,9 @@ pub(crate) trait Metadata: Lookup {
         let begins = prefix.len();
         let after = after.map(|after| [&prefix, after.as_str().as_bytes()].concat());
         let entries = self.metadata_after(prefix, &after.unwrap_or_default(), limit)?;
-        let noted =
+        let decode_entry =
             |(key, bytes): (Vec<u8>, _)| Ok((keys::id(&key[begins..])?, read(what, &bytes)?));
-        entries.into_iter().map(noted).collect()
+        entries.into_iter().map(decode_entry).collect()
     }
 }
 
@@ -248,7 +248,7 @@ impl View<'_> {
         self.metadata_at(&keys::metadata(key))
     }
 
-    /// The released name of [`Self::metadata`].
+    /// A compatibility alias of [`Self::metadata`].
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -33,7 +33,8 @@ impl Store {
         self.reclaim_for(Goal::Space)
     }
 
-    /// [`Store::reclaim`] for any goal. If a snapshot, a full disk or a shutdown interrupts it, the bytes stay due.
+    /// [`Store::reclaim`] for any goal. If a snapshot, a full disk or a shutdown interrupts it, the bytes still count as
+    /// unreclaimed.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
@@ -78,7 +79,7 @@ impl Store {
     pub fn letting_go_bytes(&self) -> u64 {
         let hot = self.hot.read();
         let generations = std::iter::once(&hot.active).chain(hot.frozen.as_deref());
-        let to_write: usize = generations.map(|generation| generation.let_go).sum();
+        let to_write: usize = generations.map(|generation| generation.obsolete_bytes).sum();
         to_write as u64
             + self.let_go.load(Ordering::Relaxed)
             + self.reclaiming.load(Ordering::Relaxed)

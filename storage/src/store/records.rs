@@ -2,6 +2,8 @@
 //!
 //! Values use the codec and carry its version byte. The records of [`model`](crate::model) are stored as they are; this
 //! file adds the types for segments and checkpoints.
+//!
+//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use std::sync::Arc;
 

@@ -64,7 +64,7 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     scan.dedup(state)?;
     scan.endings()?;
     scan.departures()?;
-    scan.notes()?;
+    scan.metadata_records()?;
     scan.leads()?;
     scan.streams.finish(cold, state.turn, |id| ends.get(id).map(|(_, tail)| *tail))?;
     scan.files.finish(cold, state.since(crate::version::FILE_LIFECYCLE))?;
@@ -219,10 +219,10 @@ impl Scan<'_> {
                 finish(next.take(), &mut found)?;
                 next = Some((id.clone(), head));
             }
-            let (_, due) = next.as_mut().expect("set above");
+            let (_, expected) = next.as_mut().expect("set above");
             // The oldest segment may begin with released messages.
-            if first != *due && !(*due == head && first < head) {
-                return Err(Fault::corrupt(format!("conversation {id} has a gap at {due}")));
+            if first != *expected && !(*expected == head && first < head) {
+                return Err(Fault::corrupt(format!("conversation {id} has a gap at {expected}")));
             }
             let hash = digest::id(id.as_str());
             let kept = records::messages(first, value)?.into_iter();
@@ -236,7 +236,7 @@ impl Scan<'_> {
                     scan.leads.insert(signals::keys::streaming(&id, now.seq));
                 }
                 scan.counts.messages += 1;
-                *due += 1;
+                *expected += 1;
             }
             Ok(())
         })?;
@@ -343,7 +343,7 @@ impl Scan<'_> {
         })
     }
 
-    fn notes(&mut self) -> Result<(), Fault> {
+    fn metadata_records(&mut self) -> Result<(), Fault> {
         self.each_between(keys::table(Table::Metadata), |scan, key, value| {
             let record: Bytes = records::record("a note", value)?;
             scan.sum.add(digest::metadata(key, &record));

@@ -1,4 +1,5 @@
-//! When a checkpoint or reclaiming is due, other than under memory pressure. The caller provides the time.
+//! Schedules checkpoints and disk space reclamation by time and log size. Memory pressure is handled elsewhere. The
+//! caller provides the time.
 //!
 //! The log is already durable, so a checkpoint only shortens it and the next start. Each one rewrites the records of every
 //! user and conversation that changed, so a quiet node writes few.
@@ -36,7 +37,7 @@ pub struct LogTail {
 pub enum Chore {
     /// [`Store::checkpoint`].
     Checkpoint,
-    /// That, and then [`Store::reclaim_for`].
+    /// A checkpoint, followed by [`Store::reclaim_for`].
     Reclaim(Goal),
 }
 
@@ -50,7 +51,7 @@ pub struct Schedule {
     reclaimed: Duration,
     /// When disk space was last scarce.
     low_space_at: Option<Duration>,
-    /// Whether the garbage that routine reclaiming tolerates is still to be removed for this shortage.
+    /// Whether the current disk shortage still needs a compaction of the garbage that routine reclamation leaves.
     owes_space: bool,
 }
 
@@ -60,12 +61,12 @@ impl Schedule {
         Self { max_entries, keep_entries, ..Self::default() }
     }
 
-    /// Notes a checkpoint.
+    /// Records a checkpoint.
     pub fn checkpointed(&mut self, now: Duration) {
         self.checkpointed = now;
     }
 
-    /// Notes that reclaiming is still running.
+    /// Records that reclaiming is still running.
     pub fn reclaiming(&mut self, now: Duration) {
         self.reclaimed = now;
     }

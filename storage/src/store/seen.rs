@@ -34,7 +34,7 @@ const BITS_PER_RECORD: usize = 12;
 /// Bits that a record sets. The best for a full part would be 8; fewer cost less.
 const HASHES: u32 = 6;
 /// Keys of the index that are in memory at a time.
-const LEARN_KEYS: usize = 16 * 1024;
+const LOAD_BATCH_KEYS: usize = 16 * 1024;
 
 /// A Bloom filter over the dedup window.
 #[derive(Debug, Default)]
@@ -164,8 +164,8 @@ impl FilterLoader {
             return Ok(true);
         }
         let (_, end) = keys::table(Table::Dedup);
-        for _ in 0..LEARN_STEP_RECORDS / LEARN_KEYS {
-            let found = cold.keys(&self.next, &end, LEARN_KEYS)?;
+        for _ in 0..LEARN_STEP_RECORDS / LOAD_BATCH_KEYS {
+            let found = cold.keys(&self.next, &end, LOAD_BATCH_KEYS)?;
             let Some(last) = found.last() else { return Ok(true) };
             self.next = keys::after(last.clone());
             for key in &found {

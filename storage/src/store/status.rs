@@ -1,4 +1,7 @@
-//! The store's non-record state: its version, times, resume tokens and removed nodes.
+//! Accessors for store-wide state: the state machine version, log time, read counters, epochs and removed nodes.
+//!
+//! An *epoch* is a random ID that a process logs when it first leads. A client's resume token ([`Mark`]) includes one,
+//! which reveals whether the cluster was since restored from a backup.
 
 use std::sync::atomic::Ordering;
 
@@ -14,7 +17,7 @@ impl Store {
         self.hot.read().state.rules.version.max(FIRST_VERSION)
     }
 
-    /// The released name of [`Self::active_version`].
+    /// An alias of [`Self::active_version`], kept for compatibility.
     pub fn rules(&self) -> u32 {
         self.active_version()
     }
@@ -32,13 +35,13 @@ impl Store {
         state.assigned
     }
 
-    /// The times of the newest applied entry.
+    /// The log's clocks as of the last applied entry.
     pub fn times(&self) -> Times {
         let state = &self.hot.read().state;
         Times { now_ms: state.now_ms, settled_ms: state.settled_ms() }
     }
 
-    /// How many records entries and queries have read since the store was opened, from memory or from disk.
+    /// The number of records read by `apply` and by queries since the store was opened, from memory or disk.
     pub fn records_read(&self) -> u64 {
         self.records_read_in_foreground() + self.records_read_by_jobs.load(Ordering::Relaxed)
     }
@@ -48,12 +51,12 @@ impl Store {
         self.records_read.load(Ordering::Relaxed)
     }
 
-    /// Whether any conversation has a stream.
+    /// Whether any conversation is large enough to use a shared [event stream](crate::streams).
     pub fn has_streams(&self) -> bool {
         !self.hot.read().streams.is_empty()
     }
 
-    /// Whether the log has named this epoch.
+    /// Whether the epoch with this ID is recorded in the state. `life` is the public API's name for an epoch.
     pub fn knows_life(&self, id: u64) -> bool {
         self.hot.read().state.knows_life(id)
     }
@@ -76,8 +79,8 @@ impl View<'_> {
         self.in_hot(|hot| hot.state.mark())
     }
 
-    /// Whether this state or an ancestor issued that resume token. A lagging node does not know the newest, so call this
-    /// after a read barrier.
+    /// Whether the resume token belongs to this state's history. A lagging node does not know the newest tokens, so call
+    /// this after a read barrier.
     pub fn gave(&self, mark: Mark) -> bool {
         self.in_hot(|hot| hot.state.gave(mark))
     }

@@ -15,25 +15,25 @@ use crate::streams::{MAX_SUBSCRIPTIONS, STREAM_BLOCK_EVENTS, STREAM_MEMBERS};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Thresholds {
-    /// A conversation with more members gets a stream.
+    /// A conversation with more members uses a shared event stream instead of per-member fan-out.
     pub stream_members: usize,
     /// Most streams that a user subscribes to.
     pub subscriptions: usize,
     /// Events in one stored block of a new stream.
     pub stream_block_events: u64,
-    /// Members up to which a conversation keeps one list of them.
+    /// Up to this many members are stored as one list.
     pub listed_members: usize,
     /// Names from before an upgrade that one command indexes.
     pub names_per_step: usize,
-    /// Most records that one entry removes because what they belonged to is gone.
+    /// Maximum orphaned records that one log entry removes.
     pub garbage_per_entry: usize,
     /// Metadata records that a scan reads from each tier at a time, at least.
     pub(crate) scan_step: usize,
-    /// Entries that a journal of the summaries keeps.
+    /// Capacity of each change journal that updates the query caches.
     pub(super) journal_entries: usize,
-    /// With fewer conversations, a user's summary is not worth its memory.
+    /// Query results are cached only for users with at least this many conversations.
     pub(crate) summary_conversations: usize,
-    /// Bytes that one step of the search for traces of users reads, about.
+    /// Approximate bytes read per step when backfilling references to users.
     pub(crate) trace_step_bytes: usize,
 }
 

@@ -13,6 +13,8 @@
 //! Stamps roll back past the settled time only if a majority confirms that. A dedup record stamped before a rollback
 //! counts as no later than the rollback. Otherwise the oldest record would block the expiry of all others until its
 //! stamp was reached.
+//!
+//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use std::sync::Arc;
 

@@ -32,7 +32,7 @@ pub struct StoreOptions {
     pub verify: bool,
     /// Whether positions may leave indexes out. Raft never does; openraft's storage suite does.
     pub index_gaps: bool,
-    /// The shipped ones, except in tests.
+    /// The production values, except in tests.
     pub thresholds: Thresholds,
 }
 

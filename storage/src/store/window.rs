@@ -1,4 +1,4 @@
-//! One generation's part of the dedup window: new records by number and by hash, and expired ones.
+//! The in-memory part of the request deduplication window: the records added and expired between two checkpoints.
 
 use std::collections::HashMap;
 

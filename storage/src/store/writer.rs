@@ -123,7 +123,7 @@ impl<'a> Writer<'a> {
         self.report_conversation(conversation, ConversationChange::Created);
     }
 
-    /// Notes when a message ends, whose block of endings is loaded.
+    /// Records when a message ends, whose block of endings is loaded.
     pub(crate) fn set_ending(&mut self, conversation: usize, seq: u64, ends_ms: u64) {
         let (id, hash) = self.conversation(conversation);
         let old = self.active.set_ending(&id, seq, ends_ms);
@@ -267,7 +267,7 @@ impl<'a> Writer<'a> {
             }
         }
         self.journals.fewer_unread.push(id, self.thresholds);
-        self.active.let_go += messages.iter().map(memory_of).sum::<usize>();
+        self.active.obsolete_bytes += messages.iter().map(memory_of).sum::<usize>();
     }
 
     /// Removes `spans`, a queue's oldest references, so that it begins at `head`. A stretch counts in the digest until

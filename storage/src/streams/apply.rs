@@ -1,4 +1,5 @@
-//! Maintenance commands for [streams](crate::streams): converting members, and removing events that no queue needs.
+//! Maintenance commands for the shared [event streams](crate::streams) of large conversations: switching members from
+//! per-queue fan-out to subscriptions (*conversion*), and removing events that no queue needs.
 
 use super::jobs::{has_unused_block, is_unused};
 use super::keys;
@@ -58,7 +59,7 @@ pub(crate) fn convert(
     Ok(Reply::Done)
 }
 
-/// Records that a stretch has left its queue.
+/// Drops the block references of a range of stream events that was trimmed from a queue.
 pub(crate) fn release(tx: &mut Tx<'_>, stretch: &[Run]) -> Result<(), Fault> {
     for Run { stream, first, .. } in stretch {
         let unheld = || Fault::invariant(format!("the stream of {stream} does not count a queue"));

@@ -1,5 +1,7 @@
-//! The part of a [recount](crate::store::recount) that checks streams: every subscription and stretch must find its
-//! events, and every member must get each event in exactly one way.
+//! Integrity check of large conversations' event streams, during a [full scan](crate::store::recount).
+//!
+//! Every subscription and *stretch* (a range of stream events in a queue) must refer to stored events. Every member must
+//! get each event exactly once: by subscription, or written to their queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -76,7 +78,7 @@ impl StreamCheck {
         Ok(found)
     }
 
-    /// Compares. `tail_of` gives a conversation's newest message.
+    /// Compares the collected references with the streams. `tail_of` returns a conversation's last sequence.
     pub(crate) fn finish(
         self,
         cold: &dyn Pairs,
@@ -121,15 +123,16 @@ fn check_holders(
     record: &StreamRecord,
     found: &Found,
 ) -> Result<(), Fault> {
-    let mut noted = Vec::new();
+    let mut recorded = Vec::new();
     each_record(cold, keys::holders_of_blocks(id), |number, bytes| {
-        noted.push((number.to_vec(), records::record("a block's holders", &bytes)?));
+        recorded.push((number.to_vec(), records::record("a block's holders", &bytes)?));
         Ok(())
     })?;
     let open = (record.open_block().to_be_bytes().to_vec(), record.holders);
-    noted.extend(Some(open).filter(|(_, holders)| *holders > 0));
-    let due = found.holders.iter().map(|(block, count)| (block.to_be_bytes().to_vec(), *count));
-    if due.eq(noted) { Ok(()) } else { Err(wrong(id, "miscounts the queues that need it")) }
+    recorded.extend(Some(open).filter(|(_, holders)| *holders > 0));
+    let expected =
+        found.holders.iter().map(|(block, count)| (block.to_be_bytes().to_vec(), *count));
+    if expected.eq(recorded) { Ok(()) } else { Err(wrong(id, "miscounts the queues that need it")) }
 }
 
 fn check_members(
@@ -149,10 +152,10 @@ fn check_members(
     let check = |prefix, is_listed: &dyn Fn(&UserId, Role) -> bool| {
         let mut listed: Vec<UserId> = Vec::new();
         each_record(cold, prefix, |user, _| store::keys::id(user).map(|user| listed.push(user)))?;
-        let due = members
+        let expected = members
             .iter()
             .filter(|(user, role)| record.stage.indexes(user) && is_listed(user, **role));
-        let is_right = due.map(|(user, _)| user).eq(&listed);
+        let is_right = expected.map(|(user, _)| user).eq(&listed);
         if is_right { Ok(()) } else { Err(wrong(id, "has a wrong index of members")) }
     };
     check(keys::written_members(id), &|user, _| !subscribers.contains(user))?;

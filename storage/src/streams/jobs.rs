@@ -1,4 +1,5 @@
-//! The leader's stream jobs: conversion, deletion steps, and the removal of old events.
+//! The leader's scans that maintain large conversations: subscribing members to the shared event stream (*conversion*),
+//! deleting such a conversation in steps, and removing old events.
 
 use super::keys;
 use super::limits::MEMBERS_PER_STEP;

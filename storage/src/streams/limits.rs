@@ -1,12 +1,13 @@
-//! The limits of streams.
+//! Limits for streams. A *stream* is a large conversation's shared event log. Members subscribe to it, so that a send is
+//! stored once instead of being fanned out to every member's queue.
 
-/// A conversation with more members gets a stream.
+/// The member count above which a conversation uses a stream.
 pub const STREAM_MEMBERS: usize = 5_000;
-/// Maximum streams that a user subscribes to. In further large conversations it gets references of its own.
+/// Maximum stream subscriptions per user. Further large conversations reach the user by ordinary fan-out.
 pub const MAX_SUBSCRIPTIONS: usize = 64;
-/// Events in one stored block of a new stream.
+/// Events per storage block, fixed when a stream is created.
 pub const STREAM_BLOCK_EVENTS: u64 = 64;
-/// Blocks that a stream removes at a time.
+/// Maximum old blocks that one command removes from a stream.
 pub const TRIMMED_BLOCKS: usize = 256;
-/// Most members, or records about them, that one step of a conversion or of a conversation's deletion takes.
+/// Maximum members or member records processed per command, when switching a conversation to a stream or deleting it.
 pub const MEMBERS_PER_STEP: u32 = 250;

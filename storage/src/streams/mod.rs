@@ -1,4 +1,5 @@
-//! Large conversations, which store each event once. [`model`] explains how.
+//! Fan-out on read for large conversations: each event is stored once, in a *stream* that members subscribe to.
+//! [`model`] explains how.
 
 pub(crate) mod model;
 mod limits;

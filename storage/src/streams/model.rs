@@ -191,7 +191,7 @@ impl Streams {
         self.ended.contains(id)
     }
 
-    /// All of these.
+    /// The deleted conversations whose memberships may still be stored.
     pub(crate) fn ended(&self) -> Arc<BTreeSet<ConversationId>> {
         Arc::clone(&self.ended)
     }
@@ -212,7 +212,7 @@ impl Streams {
         self.moved(subscriptions).map(|(.., count)| count).sum()
     }
 
-    /// Those items; empty if there are none.
+    /// The stream events that follow a queue's written items; empty if there are none.
     pub(super) fn computed_end(&self, subscriptions: &Subscriptions) -> Stretch {
         let run =
             |(id, first, count): (&ConversationId, _, _)| Run { stream: id.clone(), first, count };

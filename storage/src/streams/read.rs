@@ -1,4 +1,7 @@
-//! Reading the streams' part of a queue, and the members of a conversation that has a stream.
+//! Fan-out on read: merges the event streams of large conversations into a user's queue, and looks up their members.
+//!
+//! Events are merged by *turn*, a sequence number shared by all streams. A *run* is a range of one stream's events, and
+//! a *stretch* is a set of runs. A *written* member has no subscription, and gets ordinary fan-out.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -19,7 +22,7 @@ use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::{Fault, planted, store};
 
-/// The events of a run that were not passed yet.
+/// A cursor over a run's remaining events.
 struct Reader<'a> {
     stream: &'a ConversationId,
     next: u64,
@@ -175,7 +178,7 @@ pub(crate) trait StreamLookup: Lookup {
         Ok(self.with_user(user, |_, subscriptions, _| subscriptions.clone())?.unwrap_or_default())
     }
 
-    /// How far the members of a conversation's stream have come; `None` without a stream.
+    /// The progress of a stream's conversion or deletion; `None` without a stream.
     fn stage(&self, id: &ConversationId) -> Option<Stage> {
         self.in_hot(|hot| Some(hot.streams.record(id)?.stage.clone()))
     }
@@ -188,7 +191,7 @@ pub(crate) trait StreamLookup: Lookup {
             .saturating_sub(self.in_hot(|hot| hot.streams.subscribers(id))))
     }
 
-    /// Those members, in the order of their ids. Of a converted conversation it reads no others.
+    /// The members without a subscription, in ID order. After conversion, no other members are read.
     fn written_members(&self, id: &ConversationId) -> Result<Vec<UserId>, Fault> {
         let Some(stage) = self.stage(id) else {
             return Ok(MemberLookup::members(self, id)?.keys().cloned().collect());

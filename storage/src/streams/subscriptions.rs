@@ -1,4 +1,5 @@
-//! A user's subscriptions. They share a stored value with the queue's bounds, so that both are read atomically.
+//! A user's subscriptions to the event streams of large conversations. They are stored in one value with the queue's
+//! bounds, so that both are read atomically.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,12 +11,12 @@ use crate::devices::MAX_DEVICES_PER_USER;
 use crate::model::ConversationId;
 use crate::users::UserRecord;
 
-/// Added to the stored number of devices where subscriptions follow.
+/// A flag in the stored device count, which means that subscriptions follow.
 const HAS_SUBSCRIPTIONS: u32 = 128;
 
 const _: () = assert!(MAX_DEVICES_PER_USER < HAS_SUBSCRIPTIONS as usize);
 
-/// A stream, and how many of its events the written queue covers.
+/// A stream, and how many of its events are already materialized in the user's queue.
 type Subscription = (ConversationId, u64);
 
 /// A user's subscriptions, in the order of their streams' ids. Most users have none.

@@ -1,4 +1,9 @@
-//! Changes of streams and subscriptions. As everywhere in a [`Writer`], nothing here can fail.
+//! Infallible [`Writer`] methods for the event streams of large conversations, and for subscriptions to them.
+//!
+//! A subscriber's newest queue items are computed from its streams on reading; *sealing* materializes them. A *written*
+//! member has no subscription, and gets ordinary fan-out.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::sync::Arc;
 
@@ -13,7 +18,7 @@ use crate::model::{ConversationId, UserId};
 use crate::queues::item::SpanContent;
 use crate::store::writer::{UserSlot, Writer};
 
-/// The value of an index's record, whose key says it all.
+/// The empty value of an index entry.
 const LISTED: Bytes = Bytes::from_static(&[]);
 
 impl Writer<'_> {
@@ -94,7 +99,7 @@ impl Writer<'_> {
         entry.record.tail + self.streams.computed(&entry.subscriptions)
     }
 
-    /// Writes the computed end of a user's queue as one span. No reader can tell.
+    /// Materializes a user's pending stream events as one span. The queue's visible contents do not change.
     #[inline]
     pub(crate) fn seal(&mut self, user: usize) {
         if !self.active.users[user].subscriptions.is_empty() {

@@ -1,4 +1,4 @@
-//! The unexpired replies of a thread in which many have expired, as a [summary](crate::store::summaries).
+//! A [cache](crate::store::summaries) of a thread's unexpired replies, so that reads need not skip many expired ones.
 
 use std::collections::BTreeSet;
 

@@ -289,7 +289,7 @@ fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<StepResult, Refusal> 
     ))
 }
 
-/// Removes some files or reports, or of some of the queue; then of what is recorded about the user.
+/// Removes the next batch of the user's files, reports or queue items, and finally its metadata.
 fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<StepResult, Fault> {
     for cleanup in USER_CLEANUPS {
         if let removed @ 1.. = cleanup(tx, user, deletion)? {

@@ -1,4 +1,4 @@
-//! The metadata keys of users.
+//! Storage keys for user deletion, name reuse, suspension and sign-outs.
 
 use super::model::Trace;
 use crate::catalogue::Kind;
@@ -15,7 +15,7 @@ pub(super) fn erasing(user: &UserId) -> Vec<u8> {
     key_for(Kind::DeletionStep, "", user.as_str())
 }
 
-/// The prefix of these.
+/// The prefix of the `erasing` keys.
 pub(super) fn all_erasing() -> Vec<u8> {
     key_for(Kind::DeletionStep, "", "")
 }
@@ -35,7 +35,7 @@ pub(super) fn trace(user: &UserId, trace: &Trace) -> Vec<u8> {
     [&traces_of(user), &[kind][..], id.as_bytes()].concat()
 }
 
-/// The prefix of these for a user.
+/// The prefix of the `trace` keys for a user.
 pub(super) fn traces_of(user: &UserId) -> Vec<u8> {
     key_for(Kind::Trace, user.as_str(), "")
 }
@@ -50,7 +50,7 @@ pub(crate) fn signed_out(user: &UserId, device: &DeviceId) -> Vec<u8> {
     key_for(Kind::SignOut, user.as_str(), device.as_str())
 }
 
-/// The prefix of these for a user.
+/// The prefix of the `signed_out` keys for a user.
 pub(crate) fn signed_out_of(user: &UserId) -> Vec<u8> {
     key_for(Kind::SignOut, user.as_str(), "")
 }

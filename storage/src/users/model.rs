@@ -40,15 +40,15 @@ pub struct Deletion {
 /// The next stage of a user's deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Erasing {
-    /// It leaves a conversation.
+    /// Removing the user from its conversations.
     Conversations,
-    /// Its messages in this conversation lose its name, or their content, from this one on.
+    /// Anonymizing or recalling the user's messages in this conversation, from this sequence on.
     Messages(ConversationId, u64),
-    /// Its relations end.
+    /// Removing the user's relations.
     Relations,
     /// Removing the user's queue and metadata.
     Queue,
-    /// It leaves the next conversation after this one: since version 6.
+    /// Removing the user from the conversations after this one. Since version 6.
     Leaving(ConversationId),
 }
 
@@ -70,6 +70,6 @@ pub enum Trace {
     Wrote(ConversationId),
     /// A ban from this conversation.
     Banned(ConversationId),
-    /// This user's remark on it.
+    /// A remark (contact nickname) that this other user has set.
     Remarked(UserId),
 }

@@ -1,4 +1,4 @@
-//! Reading deletions, and finding their next steps.
+//! Queries about deleted users, and the commands that continue unfinished user deletions.
 
 use super::keys;
 use super::limits::ERASE_WORK;

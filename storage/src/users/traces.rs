@@ -1,4 +1,5 @@
-//! The index of bans and remarks by the user whom they name, so that its deletion finds them.
+//! A reverse index from a user to the bans and remarks (contact nicknames) that refer to it, so that user deletion can
+//! find them. Each entry is a *trace*.
 
 use super::keys;
 use super::limits::ERASED_RELATIONS;
@@ -12,7 +13,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{metadata, records};
 use crate::{Fault, codec, version};
 
-/// Records a ban or a remark by whom it names, or that it has ended.
+/// Adds or removes a trace.
 pub(crate) fn set(
     tx: &mut Tx<'_>,
     user: &UserId,

@@ -44,7 +44,7 @@ struct Mark {
 }
 
 impl Feed {
-    /// The first event that is to stay of a queue with these ends.
+    /// The oldest event that retention keeps, given the queue's bounds.
     fn first_kept(&self, record: UserRecord, now_ms: u64) -> u64 {
         let Some(kept) = self.kept else { return record.tail + 1 };
         let is_old = |mark: &&Mark| mark.at_ms.saturating_add(kept.ms) <= now_ms;
@@ -52,7 +52,7 @@ impl Feed {
         by_time.max((record.tail + 1).saturating_sub(kept.events)).max(record.head)
     }
 
-    /// Whether it is time to record where the queue ends.
+    /// Whether the next sample of the queue's tail is due.
     fn wants_mark(&self, now_ms: u64) -> bool {
         let Some(kept) = self.kept else { return false };
         let due = |mark: &Mark| mark.at_ms.saturating_add(kept.ms / FEED_MARKS as u64) <= now_ms;
@@ -207,8 +207,8 @@ pub(crate) fn forget_reader(tx: &mut Tx<'_>, user: &UserId) -> Vec<WebhookId> {
     gone
 }
 
-/// Records that a receiver took all events up to `taken`, and that its next call has those up to `next`. Tells in whose
-/// name its answers are sent, if they are due, and after which event the call that they answer began.
+/// Records that a receiver acknowledged the events up to `taken`, and that its next call ends at `next`. If its replies
+/// are to be sent, returns the bot's user and the position at which the acknowledged call began.
 pub(crate) fn deliver(
     tx: &mut Tx<'_>,
     id: &WebhookId,

@@ -26,13 +26,13 @@ pub const PAUSED_BY_RESTORE: &str = "the cluster was restored from a backup";
 /// A webhook's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookSettings {
-    /// Whose queue it gets, answering in that user's name; `None` for the feed.
+    /// The bot user whose queue the webhook reads and as whom it replies; `None` for the event feed.
     pub user: Option<UserId>,
     /// The address that is called.
     pub url: String,
     /// Signing secrets, newest first. Older ones stay valid for receivers that have not rotated yet.
     pub secrets: Vec<String>,
-    /// Kinds of events that it wants; empty for all.
+    /// The subscribed event kinds; empty for all.
     pub kinds: Vec<String>,
     /// The reason, if it is paused.
     pub paused: Option<String>,

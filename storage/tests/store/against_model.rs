@@ -1,5 +1,6 @@
-//! Generated commands against the store and the model, with checkpoints, restarts, snapshots, restores and background
-//! jobs in between: equal answers, equal queues, equal digests, and nothing deleted without a cause.
+//! Model-based test: runs generated commands on the store and on a reference model, with checkpoints, restarts,
+//! snapshots, restores and background jobs in between. Replies, queues and digests must match, and every deletion must
+//! be justified.
 //!
 //! In reading order: `rig` (the steps of a run), `compare`, `files`, `application`, `readers`, `jobs`, `plan` (how steps are drawn),
 //! `cases` (seeds, replay and shrinking).

@@ -1,5 +1,8 @@
-//! Years of chat at its own pace, on a simulated clock and with the node's schedule: retention, lifetimes, recalls, and
-//! deleted users and groups. The bounds are on peaks.
+//! Simulates years of chat with retention, expiry, recalls and deletions, on a node's maintenance schedule. Checks
+//! bounds on peak disk use, and that deleted text leaves the files.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
+//! encodes a setting as a metadata record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;

@@ -1,7 +1,10 @@
-//! The cost test of deletions: no log entry, and no step of a background search, grows with what is stored.
+//! Tests that the cost of each deletion's log entries and background scan steps is independent of the amount of stored
+//! data.
 //!
 //! Each scenario runs at a size that fills a step, and at four times that, with the shipped thresholds. All of the leader's
 //! jobs then run to their end. The cost is the number of records read.
+//!
+//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_storage::Fault;
 use roost_storage::command::{Actor, Command};

@@ -263,12 +263,12 @@ fn the_cost_of_a_command_is_known_before() {
         (register("bob", "tv"), 0),
         (send("alice", "g-9-9", "4", "hi"), 0),
     ];
-    for (command, due) in commands {
+    for (command, expected) in commands {
         node.store.checkpoint().unwrap();
-        assert_eq!(node.store.view(|view| view.fan_out(&command)).unwrap(), due);
+        assert_eq!(node.store.view(|view| view.fan_out(&command)).unwrap(), expected);
         let before = node.store.counts().references;
         let _ = node.run(command);
-        assert!(node.store.counts().references - before <= due as u64);
+        assert!(node.store.counts().references - before <= expected as u64);
     }
 }
 

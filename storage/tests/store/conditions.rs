@@ -1,4 +1,6 @@
 //! Conditional commands: compare-and-set on metadata, webhooks, the feed and the settings version.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record.
 
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};

@@ -1,5 +1,7 @@
 //! Records read by common queries, at one size and at ten times that: in memory, after a checkpoint, and after a
 //! restart. The first request after a start builds its summary (decision 9); those that follow are measured.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command, Target};

@@ -1,4 +1,6 @@
 //! Devices: registration, acknowledgements and the per-user limit.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use crate::commands::refused;
 use crate::support::*;
@@ -72,9 +74,9 @@ fn the_least_recently_used_device_is_evicted() {
         let phone = node.store.view(|view| view.device(&user("bob"), &device("phone")));
         phone.unwrap().unwrap().used_at_ms
     };
-    let noted = used(&node);
+    let recorded = used(&node);
     node.apply_at((logins + 3) * DAY, vec![acknowledge("bob", "phone", 1)]);
-    assert_eq!((noted, used(&node)), ((logins - 1) * DAY, (logins + 3) * DAY));
+    assert_eq!((recorded, used(&node)), ((logins - 1) * DAY, (logins + 3) * DAY));
 }
 
 #[test]

@@ -1,4 +1,7 @@
 //! The lists of all users and conversations: after an upgrade, across tiers, and past many that were deleted.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `wanted` is
+//! a command's payload.
 
 use roost_storage::command::{Actor, Command};
 use roost_storage::conversations::ConversationUpdate;

@@ -1,4 +1,8 @@
-//! Releasing, trimming and expiry stay right whatever is written between their steps, or between a search and its apply.
+//! Tests that retention (deleting old messages, trimming queues and expiry) stays correct when writes arrive between its
+//! steps, or between a scan and the commands that it proposes.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
+//! encodes a setting as a metadata record.
 
 use roost_storage::command::{Actor, Command, Reply};
 use roost_storage::feed::WebhookSettings;

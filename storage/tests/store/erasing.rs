@@ -1,4 +1,6 @@
 //! User deletion: the records and messages that remain.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::limits::{ERASE_WORK, ERASED_PER_COMMAND};

@@ -1,4 +1,6 @@
-//! The expiry index, and the store's part of an erasure pass, judged by the decompressed contents of its files.
+//! Tests the expiry index and physical erasure, by searching the store's decompressed files for marker texts.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -120,10 +122,10 @@ fn expiry_reads_only_what_is_due_and_needs_no_checkpoint() {
         node.store.checkpoint().unwrap();
         node.run(with_lifetime(marked("ann", "g-0-9", 9_999), 5_000)).unwrap();
         let before = node.store.records_read();
-        for (now_ms, due) in [(4_999, 0), (5_000, 1)] {
+        for (now_ms, expected) in [(4_999, 0), (5_000, 1)] {
             let mut search = ExpirySearch::default();
             let found = node.store.view(|view| view.expired(&mut search, now_ms + EXPIRED_KEPT_MS));
-            assert_eq!((found.unwrap().len(), search.has_ended()), (due, true));
+            assert_eq!((found.unwrap().len(), search.has_ended()), (expected, true));
         }
         node.store.records_read() - before
     });

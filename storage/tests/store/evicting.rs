@@ -1,4 +1,7 @@
-//! Eviction rounds: planned by bytes, and checked again by each command that deletes.
+//! Tests eviction of the oldest messages on a full disk: a round is planned by bytes, and each deletion is rechecked
+//! when applied.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
 //! Messages past their lifetime, and those of deleted conversations: first hidden, then gone.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 

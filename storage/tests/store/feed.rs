@@ -1,4 +1,6 @@
 //! The event feed: creation, trimming and webhook cursors.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch.
 
 use bytes::Bytes;
 use roost_storage::command::{Command, Outcome, Rejection, Reply, Target};

@@ -1,4 +1,6 @@
 //! File garbage collection: timing and scan costs.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Target};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};

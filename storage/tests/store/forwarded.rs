@@ -1,4 +1,6 @@
 //! A batch that is in the log twice is applied once.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! Full scans of a store.
+//! Tests `Store::inspect`, which reports storage usage and inconsistencies.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use roost_storage::store::Inspection;
 
 use crate::support::*;
 
-/// A node with a long talk and a short one.
+/// A node with one long and one short conversation.
 fn talkative(engine: Arc<dyn Engine>) -> (Node, String) {
     let mut node = Node::with(engine, options());
     let (busy, calm) = (node.group("alice", &["bob"]), node.group("carol", &["dave"]));

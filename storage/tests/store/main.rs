@@ -1,4 +1,4 @@
-//! The store through its public handle.
+//! Integration tests of the store, through its public API.
 
 #[cfg(test)]
 mod support;
@@ -23,7 +23,7 @@ mod expiry;
 #[cfg(test)]
 mod devices;
 #[cfg(test)]
-mod reach;
+mod sign_outs;
 #[cfg(test)]
 mod feed;
 #[cfg(test)]
@@ -49,13 +49,13 @@ mod erasure;
 #[cfg(test)]
 mod inspecting;
 #[cfg(test)]
-mod notes;
+mod metadata;
 #[cfg(test)]
 mod conditions;
 #[cfg(test)]
 mod people;
 #[cfg(test)]
-mod crowds;
+mod large_groups;
 #[cfg(test)]
 mod streams;
 #[cfg(test)]

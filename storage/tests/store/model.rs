@@ -2,6 +2,10 @@
 //!
 //! It is written from the commands' specifications, and shares only types with the store. It is deliberately simple:
 //! each queue holds every reference, and expiry is only a time comparison.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
+//! sets a metadata record; `Command::Wish` sets a member's preferences; `notes` are metadata records; `wanted` is a
+//! command's payload.
 
 mod batches;
 mod bucket;
@@ -13,7 +17,7 @@ mod deleting;
 mod describe;
 mod devices;
 mod directory;
-mod due;
+mod cleanup;
 mod erasing;
 mod feed;
 mod files;
@@ -23,7 +27,7 @@ mod imports;
 mod links;
 mod members;
 mod messages;
-mod notes;
+mod metadata;
 mod people;
 mod queries;
 mod reach;
@@ -44,7 +48,7 @@ use self::creating::New;
 use self::erasing::Deletions;
 use self::feed::{Event, Feed};
 use self::messages::Outgoing;
-use self::notes::Metadata;
+use self::metadata::Metadata;
 pub(crate) use self::rejections::kind;
 use self::rejections::{bad, forbidden, no_conversation, not_yet, too_large};
 use self::retries::Remembered;
@@ -151,7 +155,7 @@ pub(crate) struct Model {
     remembered: BTreeMap<(UserId, ClientId), Remembered>,
     relations: BTreeMap<(UserId, UserId), Relation>,
     deletions: Deletions,
-    due: due::Due,
+    cleanup: cleanup::CleanupState,
     reach: reach::Reach,
     large: deleting::Large,
     uploads: files::Uploads,
@@ -332,7 +336,7 @@ impl Model {
                 self.notes.raise_version(version);
                 self.releases_messages |= version >= version::RETENTION;
                 self.checks_all_rights |= version >= version::PERMISSIONS;
-                self.due.is_known |= version >= version::EVICTION;
+                self.cleanup.is_known |= version >= version::EVICTION;
                 self.large.is_known |= version >= version::STREAMS;
                 self.uploads.is_known |= version >= version::FILES;
                 self.threads.raise(version);

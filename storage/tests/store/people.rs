@@ -1,4 +1,6 @@
-//! User relations, member permissions and preferences.
+//! Tests contacts and blocks, member permissions (`Terms`), and per-conversation preferences (`Command::Wish`).
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
 use roost_storage::conversations::ConversationUpdate;
@@ -61,8 +63,8 @@ fn contacts_are_asked_and_say_yes_or_no() {
     assert_eq!(state(&node, "alice", "bob"), (Contact::Asked, notice.clone()));
     assert_eq!(state(&node, "bob", "alice"), (Contact::Wanted, notice));
     let items = queue(&node.store, "bob", 0);
-    let due = ItemContent::Relation { user: user("bob"), other: user("alice") };
-    assert_eq!(items.last().map(|item| &item.content), Some(&due));
+    let expected = ItemContent::Relation { user: user("bob"), other: user("alice") };
+    assert_eq!(items.last().map(|item| &item.content), Some(&expected));
     node.run(contact("bob", "alice", true, "")).unwrap();
     assert_eq!(state(&node, "alice", "bob"), (Contact::Yes, None));
     node.run(contact("alice", "bob", false, "")).unwrap();
@@ -221,10 +223,10 @@ fn of_hundreds_who_join_a_large_group_the_others_get_one_notice() {
     let names: Vec<String> = (0..200).map(|n| format!("n{n}")).collect();
     let new: Vec<&str> = names.iter().map(String::as_str).collect();
     let joins = add(by("alice"), "g-0-1", &new);
-    let due = node.store.view(|view| view.fan_out(&joins)).unwrap() as u64;
+    let expected = node.store.view(|view| view.fan_out(&joins)).unwrap() as u64;
     let references = node.store.counts().references;
     node.run(joins).unwrap();
-    assert!((1..=due).contains(&(node.store.counts().references - references)));
+    assert!((1..=expected).contains(&(node.store.counts().references - references)));
     assert_eq!((tail(&node, "alice"), tail(&node, "n7")), (before + 1, 1));
     node.run(remove(by("alice"), "g-0-1", &new)).unwrap();
     assert_eq!(tail(&node, "alice"), before + 2);

@@ -1,4 +1,6 @@
 //! Read receipts in conversations larger than the model test's: results and costs.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

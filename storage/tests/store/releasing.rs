@@ -1,4 +1,6 @@
-//! Releasing messages that have expired or were delivered to all members.
+//! Tests the deletion (*release*) of a conversation's oldest messages, once they have expired or reached all members.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! Reports: the per-user limit, and expiry.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `wanted` is
+//! a command's payload.
 
 use std::collections::BTreeMap;
 

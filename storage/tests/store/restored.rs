@@ -1,4 +1,6 @@
 //! The initial state after a restore.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;

@@ -1,4 +1,6 @@
 //! A reused user name inherits nothing, and other users lose nothing, even with data from before version 6.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::feed::WebhookSettings;

@@ -1,4 +1,7 @@
 //! The permissions of version 7, compared with version 6.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Wish` sets a member's preferences;
+//! `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection, Target};
 use roost_storage::conversations::ConversationUpdate;

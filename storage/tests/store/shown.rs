@@ -1,4 +1,6 @@
 //! Visibility and counts of recalled, expired and edited messages, for current and former members.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use crate::support::*;
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Reply};

@@ -1,4 +1,6 @@
 //! Maximum-size values survive checkpoints, reopening and snapshots.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

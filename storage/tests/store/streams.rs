@@ -1,4 +1,6 @@
 //! Large conversations with streams: their costs, and internals that the model test cannot observe.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,7 +44,7 @@ fn crowded(node: &mut Node, others: usize) -> String {
 }
 
 /// What the leader would propose next.
-fn due(node: &Node) -> Vec<Command> {
+fn pending_commands(node: &Node) -> Vec<Command> {
     let mut search = StreamSearch::default();
     let mut found = node.store.view(|view| Ok(view.stream_steps())).unwrap();
     while found.is_empty() && !search.has_ended() {
@@ -61,7 +63,7 @@ fn cost(node: &mut Node, command: Command) -> u64 {
 /// Does all that the leader would; returns the most records that one command read.
 fn settle(node: &mut Node) -> u64 {
     let mut max = 0;
-    while let Some(command) = due(node).pop() {
+    while let Some(command) = pending_commands(node).pop() {
         max = max.max(cost(node, command));
     }
     max
@@ -137,10 +139,10 @@ fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
     let (mut written, mut converted) = (under(version::PERMISSIONS), under(version::PERMISSIONS));
     let id = crowded(&mut written, LARGE);
     crowded(&mut converted, LARGE);
-    assert_eq!(due(&converted), []);
+    assert_eq!(pending_commands(&converted), []);
     converted.run(Command::Rules { version: version::STREAMS }).unwrap();
     let mut steps = 0;
-    while let Some(step) = due(&converted).pop() {
+    while let Some(step) = pending_commands(&converted).pop() {
         assert!(cost(&mut converted, step) < 4 * u64::from(MEMBERS_PER_STEP));
         steps += 1;
         let name = |what| format!("{what}{steps}");
@@ -282,13 +284,13 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
         .for_each(|who| trim(&mut node, &who));
     // Proposed anyway, like a leader's stale decision.
     let trim_stream = Command::TrimStream { conversation: conversation(&id) };
-    assert_eq!(due(&node), []);
+    assert_eq!(pending_commands(&node), []);
     node.run(trim_stream.clone()).unwrap();
     restart(&mut node);
     assert_eq!(node.queue(&member(0)), former);
 
     trim(&mut node, &member(0));
-    assert_eq!(due(&node), [trim_stream]);
+    assert_eq!(pending_commands(&node), [trim_stream]);
     let before = stored_bytes(&node);
     settle(&mut node);
     assert!(stored_bytes(&node) + 40 * SMALL.stream_block_events as usize <= before);

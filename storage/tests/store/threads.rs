@@ -1,4 +1,6 @@
 //! Threads and streaming messages, where they meet expiry and retention.
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Amendment, Attempt, Command, Outcome, Target};
 use roost_storage::limits::EXPIRED_KEPT_MS;

@@ -1,4 +1,4 @@
-//! The tiers under load: bounds, back-pressure, and readers while everything moves.
+//! Tests the in-memory and on-disk tiers under load: memory bounds, backpressure, and reads during checkpoints.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -100,7 +100,7 @@ fn dirty_state_stays_under_its_bound() {
     assert!(store.tier_stats().checkpoint.is_some());
 }
 
-/// The entries after which a checkpoint was due, each time it was, and made then.
+/// Applies a log, checkpointing whenever one is due. Returns the indexes at which that happened.
 fn due(checkpoint_early: u8, log: &[Entry], first_at: Option<u64>) -> Vec<u64> {
     let options =
         StoreOptions { dirty_bytes: 400_000, checkpoint_early, ..StoreOptions::default() };

@@ -1,4 +1,7 @@
 //! Trimming queues to their limits.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
+//! encodes a setting as a metadata record.
 
 use std::sync::Arc;
 

@@ -1,4 +1,6 @@
 //! A long-running workload on a small disk: eviction removes the oldest messages, and writes never stop.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::VecDeque;
 use std::path::Path;

@@ -96,7 +96,7 @@ pub(super) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> 
 /// lists them. If the former are empty, the next change of the list is older than the entry it replaces: a removed
 /// keyspace reappears, or a new one vanishes with its data at the next start. Each change gives the list a new version,
 /// from which a safe counter is derived.
-pub(super) fn count_on(db: &Database, database: &Path) -> io::Result<()> {
+pub(super) fn restore_seqno(db: &Database, database: &Path) -> io::Result<()> {
     let mut newest = 0;
     for entry in fs::read_dir(database.join(FOLDERS).join(LIST))? {
         let name = entry?.file_name();
@@ -109,7 +109,7 @@ pub(super) fn count_on(db: &Database, database: &Path) -> io::Result<()> {
 
 /// The directories of older duplicates of the first keyspace. Releases without numbering could leave two, and fjall
 /// opens an arbitrary one.
-pub(super) fn older_namesakes(db: &Database, database: &Path) -> Result<Vec<PathBuf>, Fault> {
+pub(super) fn older_duplicates(db: &Database, database: &Path) -> Result<Vec<PathBuf>, Fault> {
     let folders = folders(database)
         .map_err(|error| Fault::io("list the directories of fjall's keyspaces", error))?;
     // Their names are numbers, in the order in which they were made; 0 is the list's.

@@ -13,7 +13,7 @@
 
 use lsm_tree::{Table, UserKey};
 
-/// A full table has this share of a large store, which bounds the number of files.
+/// A large store is divided into about this many full tables, which bounds the number of files.
 const RANGES: u64 = 128;
 /// The input of one step, in full tables. A single larger table of an earlier release is the only exception.
 pub(super) const STEP_TABLES: u64 = 3;
@@ -23,7 +23,7 @@ const MAX_INPUTS: usize = 16;
 const MERGE_AT: usize = 4;
 /// With more tables above each other, some are merged whatever their sizes: a read may look into each.
 const MAX_STACK: usize = 6;
-/// Changes to a range get their own table from this share of a full one.
+/// A range's changes get their own table once they reach a full table's size divided by this.
 pub(super) const PIECES_PER_TABLE: u64 = 16;
 
 /// The size of a full table in a store of `store_bytes`.

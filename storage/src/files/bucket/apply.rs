@@ -1,4 +1,6 @@
-//! Applies the bucket's commands, and keeps placements in step with their files.
+//! Command handlers for moving files to and from object storage (the bucket).
+//!
+//! They maintain each file's *placement*, the record of where its bytes are.
 
 use super::keys;
 use super::model::{
@@ -8,7 +10,7 @@ use super::model::{
 use super::query::{at_stage, placement, relocation, state};
 use crate::catalogue::Kind;
 use crate::command::{Effect, Rejection, Reply};
-use crate::files::due::entry_index;
+use crate::files::gc_index::entry_index;
 use crate::files::keys::{all_files, all_pictures, of_file, root};
 use crate::files::limits::FILES_PER_STEP;
 use crate::files::model::{FileId, FileRecord, Keeping};
@@ -21,7 +23,7 @@ use crate::users::ERASE_WORK;
 use crate::{Fault, version};
 
 impl BucketCommand {
-    /// Its cost, as an equivalent fan-out.
+    /// The command's cost, as an equivalent number of queue writes.
     pub(crate) fn work(&self) -> usize {
         match self {
             Self::Step { moves, .. } => moves.len(),
@@ -220,7 +222,7 @@ fn add(tx: &mut Tx<'_>, record: &FileRecord, sent_ms: u64) -> Result<(), Fault> 
     replace(tx, None, Some(Placement { file, moves: 0, stage: Stage::Disk, sent_ms, size, parts }))
 }
 
-/// Notes that a message has a file, which may move from now on.
+/// Records that a file was sent in a message, which makes it eligible for the bucket.
 pub(in crate::files) fn sent(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     let (is_known, now_ms) = (tx.ledger.state.since(version::FILE_BUCKETS), tx.now_ms());
     tx.any_file(id)?.filter(|_| is_known).map_or(Ok(()), |record| add(tx, &record, now_ms))
@@ -232,7 +234,7 @@ pub(in crate::files) fn remove(tx: &mut Tx<'_>, id: FileId, is_kept: bool) -> Re
     replace(tx, old, None)
 }
 
-/// Records that there are older files, if this version is the first with placements.
+/// Schedules the backfill of placements for existing files, when the version that introduced them is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
     let is_first =
         version >= version::FILE_BUCKETS && !tx.ledger.state.since(version::FILE_BUCKETS);

@@ -1,4 +1,5 @@
-//! The part of a recount that checks placements against their parts, their index and the totals.
+//! Integrity check of file placements (whether a file is on disk or in the bucket) against the files' parts, the
+//! placement index and the totals. It runs during the store's full verification scan.
 
 use std::collections::BTreeMap;
 

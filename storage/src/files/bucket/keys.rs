@@ -1,22 +1,22 @@
-//! The metadata keys of the bucket.
+//! Storage keys for the index of file locations (placements), and for pending deletions of bucket objects.
 
 use super::model::{Move, Placement, Stage};
 use crate::catalogue::Kind;
-use crate::files::keys::due;
+use crate::files::keys::index_entry;
 
-/// Lists a placement by its stage and its age.
+/// A placement's index entry, sorted by stage and then by age.
 pub(super) fn listed(placement: &Placement) -> Vec<u8> {
     [&listed_at(placement.stage)[..], &placement.sent_ms.to_be_bytes(), &placement.file.0].concat()
 }
 
-/// The prefix of these for a stage.
+/// The prefix of the `listed` keys for a stage.
 pub(super) fn listed_at(stage: Stage) -> Vec<u8> {
-    due(Kind::PlacementByStage, stage as u64, &[])
+    index_entry(Kind::PlacementByStage, stage as u64, &[])
 }
 
 /// A pending deletion.
 pub(super) fn deletion(entry: u64, (file, number): Move) -> Vec<u8> {
-    due(Kind::ObjectDeletion, entry, &[&file.0[..], &number.to_be_bytes()].concat())
+    index_entry(Kind::ObjectDeletion, entry, &[&file.0[..], &number.to_be_bytes()].concat())
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Which files are in a bucket. Only the nodes' background tasks touch the bucket; the state says what they may do.
+//! Replicated state for offloading files to object storage (the bucket). Background jobs do the I/O, as this state
+//! permits.
 //!
 //! ```text
 //! Disk ─Begin→ Copying ─Finish→ Moved ─BeginReturn→ Returning ─FinishReturn→ Disk

@@ -1,4 +1,7 @@
-//! The records and commands of the bucket. The order of their fields and variants is the stored format.
+//! Records and commands for offloading files to object storage (the bucket). Field and variant order is the stored
+//! format.
+//!
+//! A *move* is one numbered attempt to put a file into the bucket, with one object for each part (chunk).
 
 use std::fmt;
 
@@ -155,7 +158,7 @@ pub struct BucketState {
     pub(super) indexing: Option<(IndexPass, Vec<u8>)>,
 }
 
-/// The passes over files from before this version, whose records do not say what holds them.
+/// The backfill passes over files that predate bucket support, whose records do not say what references them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum IndexPass {
     AddHeld,
@@ -233,7 +236,7 @@ pub enum MoveStep {
 pub enum BucketCommand {
     /// Changes the setting, if it still has this version. Without `to`, files return. `abandons` forgets pending deletions.
     Set { version: u64, to: Option<Box<Destination>>, after_ms: u64, abandons: bool },
-    /// Internal: takes a step for those of these moves that are at its start.
+    /// Internal: applies a stage transition to those of these moves that are in its source stage.
     Step { step: MoveStep, moves: Vec<Move> },
     /// Internal: the objects of these deletions, each named with its [`Deletion::entry`], are gone.
     Deleted(Vec<(u64, Move)>),
@@ -244,7 +247,7 @@ pub enum BucketCommand {
     Restore(Option<Box<Destination>>),
     /// Changes the destination, if the setting still has this version, and begins a [`Relocation`]. During one, it can only turn back.
     Relocate { version: u64, to: Box<Destination> },
-    /// Internal: the destination of this version has all objects up to this one, or without one, all.
+    /// Internal: objects up to `upto`, or all if `None`, were copied to the destination of this settings version.
     Relocated { version: u64, upto: Option<ObjectName> },
 }
 

@@ -1,4 +1,4 @@
-//! Reads of the bucket's records.
+//! Queries about object storage: the bucket setting, where each file is (its *placement*), and pending object deletions.
 
 use super::keys;
 use super::model::{BucketState, Deletion, Destination, Move, Placement, Relocation, Stage};
@@ -115,7 +115,7 @@ impl View<'_> {
         entries.iter().map(|(_, value)| decode(value)).collect()
     }
 
-    /// Whether a move may have objects: it lasts, or awaits their first deletion.
+    /// Whether a move may have objects in the bucket: it is still current, or its objects await their first deletion.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

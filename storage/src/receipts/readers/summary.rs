@@ -20,7 +20,7 @@ use crate::store::View;
 use crate::store::lookup::Lookup as _;
 use crate::store::writer::Writer;
 
-/// Changes for each member that an index follows without a query.
+/// Updates per member after which an index that nobody queries is dropped.
 const IDLE_CHANGES_PER_MEMBER: usize = 16;
 /// The cache learns an index's size only from a query. Without one it may reach this many times that size.
 const IDLE_GROWTH: usize = 2;
@@ -55,7 +55,7 @@ pub(crate) struct Subscription {
     /// `None` during the build, whose changes wait in `pending`.
     index: Option<ReadIndex>,
     pending: Vec<(UserId, PositionChange)>,
-    /// It ends at 0, and the index is stale from then on.
+    /// Updates left until the subscription ends and the index becomes stale.
     changes_left: usize,
     max_bytes: usize,
 }

@@ -1,11 +1,13 @@
-//! A forwarded batch is applied once. These are the client sessions of Raft, with the nodes as clients.
+//! Deduplicates batches forwarded to the leader. These are Raft's client sessions, with the nodes as clients.
 //!
-//! A node that gets no response forwards its batch again, perhaps to another leader, so the log may have it twice, with other
-//! nodes' commands in between. A second `AddMembers` would then undo a removal. So the state has the newest batch of each
-//! process with its replies, and a repetition gets those.
+//! A node that gets no response resends its batch, perhaps to another leader, so the log may have it twice with other
+//! commands in between. A second `AddMembers` would then undo a removal. The state therefore keeps each process's newest
+//! batch with its replies, and returns those for a duplicate.
 //!
-//! A pipelined batch is applied only after all of its predecessor. The replies to earlier batches are kept until a heading
-//! says that they are settled.
+//! A pipelined batch is applied only after all of its predecessor. Earlier replies are kept until a batch header
+//! (`heading`) marks them as *settled*: the sender will not resend them.
+//!
+//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

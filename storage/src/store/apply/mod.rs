@@ -3,6 +3,8 @@
 //! Every handler follows the same order: stateless size checks, the dedup window if the command uses it, state checks,
 //! loading, and one write. Nothing changes before the write, so a rejection leaves no trace. Nothing here reads a clock
 //! or a random number: time comes from the batch, and is made monotonic.
+//!
+//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 mod forwarded;
 pub(crate) mod restored;
@@ -107,7 +109,7 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     crate::files::bucket::apply::begin_migration(tx, version)?;
     legacy::names::begin_migration(tx, version)?;
     legacy::expiry::begin_migration(tx, version)?;
-    crate::files::due::begin_migration(tx, version)?;
+    crate::files::gc_index::begin_migration(tx, version)?;
     Ok(tx.ledger.state.raise_version(version, tx.ledger.stamped.before_ms))
 }
 

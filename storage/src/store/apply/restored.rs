@@ -3,6 +3,8 @@
 //! The lost history has gone on assigning IDs, and backends and clients still have them. Another restore of the same
 //! backup may have too. So each restore moves the counters ahead by a large random distance, and a lost ID leads
 //! nowhere.
+//!
+//! Terminology: `rules` holds the state machine version and the state added in version 2.
 
 use crate::catalogue::ID_COUNTERS;
 use crate::command::Reply;

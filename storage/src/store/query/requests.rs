@@ -1,4 +1,4 @@
-//! Queries of the dedup window.
+//! Looks up whether a client ID (idempotency key) is still in the deduplication window.
 
 use super::View;
 use crate::Fault;

@@ -47,8 +47,8 @@ impl View<'_> {
         })
     }
 
-    /// Packs what a background search has found into entries, in order. Small deletions share one, up to the work of a
-    /// large one. The others have one each.
+    /// Groups a background scan's commands into log entries, in order. Small deletions share an entry up to a work
+    /// limit. Other commands get one each.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -1,4 +1,6 @@
 //! Golden vectors for version 10 and later.
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
 use roost_storage::command::{

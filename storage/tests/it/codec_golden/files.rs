@@ -1,4 +1,4 @@
-//! The vectors of files.
+//! Golden vectors (pinned encodings) for uploaded files.
 
 use roost_storage::command::{Actor, Command};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, ObjectName, Stage};

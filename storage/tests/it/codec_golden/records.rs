@@ -1,4 +1,6 @@
 //! Golden vectors of stored records and metadata.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::BTreeMap;
 

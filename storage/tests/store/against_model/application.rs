@@ -41,8 +41,8 @@ pub(super) fn all(
             model.is_unused_import(id),
             "unused: {id}"
         );
-        let due = model.keys().iter().find(|(_, known)| known == id).map(|(key, _)| key);
-        assert_eq!(store.view(|view| view.key_of(id)).unwrap().as_ref(), due, "key: of {id}");
+        let expected = model.keys().iter().find(|(_, known)| known == id).map(|(key, _)| key);
+        assert_eq!(store.view(|view| view.key_of(id)).unwrap().as_ref(), expected, "key: of {id}");
     }
     for who in users {
         let found = store.view(|view| view.last_seen_ms(who)).unwrap();
@@ -55,9 +55,11 @@ pub(super) fn all(
             &own,
         );
         for (device, ..) in model.devices(who).into_iter().take(SAMPLE) {
-            for ((id, seq), due) in model.changes_for(who, &device).into_iter().rev().take(SAMPLE) {
+            for ((id, seq), expected) in
+                model.changes_for(who, &device).into_iter().rev().take(SAMPLE)
+            {
                 let found = store.view(|view| view.awaits_change(who, &device, id, seq)).unwrap();
-                assert_eq!(found, due, "awaited change: of {id}#{seq} by {device} of {who}");
+                assert_eq!(found, expected, "awaited change: of {id}#{seq} by {device} of {who}");
             }
         }
     }
@@ -83,20 +85,21 @@ fn threads(
     roots.sort_by_cached_key(|root| std::cmp::Reverse(model.reply_count(id, *root, 0)));
     roots.truncate(SAMPLE);
     for &root in roots.iter().chain([&tail]) {
-        let due: Vec<_> = shown.iter().filter(|it| it.thread() == Some(root)).cloned().collect();
+        let expected: Vec<_> =
+            shown.iter().filter(|it| it.thread() == Some(root)).cloned().collect();
         let page = |range: HistoryRange, limit: usize| -> HistoryPage {
             store.view(|view| view.thread((id, root), reader, range, limit, now_ms)).unwrap()
         };
-        pages(&format!("thread: {root} of {id} for {reader:?}"), page, &due);
+        pages(&format!("thread: {root} of {id} for {reader:?}"), page, &expected);
     }
     for seq in roots.into_iter().chain([0, 1, tail / 2, tail, tail + 1]) {
         let found = store.view(|view| view.message(id, reader, seq, now_ms)).unwrap().map(plain);
-        let due = shown.iter().find(|message| message.seq == seq);
-        same(&format!("message: {seq} of {id} for {reader:?}"), &[found.as_ref()], &[due]);
+        let expected = shown.iter().find(|message| message.seq == seq);
+        same(&format!("message: {seq} of {id} for {reader:?}"), &[found.as_ref()], &[expected]);
         if let Some(mut message) = found {
             store.view(|view| view.count_replies(id, &mut message, now_ms)).unwrap();
-            let due = model.reply_count(id, seq, now_ms);
-            assert_eq!(message.replies().count, due, "reply count: of {seq} in {id}");
+            let expected = model.reply_count(id, seq, now_ms);
+            assert_eq!(message.replies().count, expected, "reply count: of {seq} in {id}");
         }
     }
 }
@@ -160,12 +163,12 @@ fn lists(store: &Store, model: &Model) {
     };
     by_id_and_name("conversations", conversations, &model.listed_conversations(), is_indexed);
     for prefix in ["", "k", "k1", "K1"] {
-        let due = model.keys().iter().filter(|(key, _)| key.starts_with(prefix));
-        let due: Vec<_> = due.map(|(_, id)| id.clone()).collect();
+        let expected = model.keys().iter().filter(|(key, _)| key.starts_with(prefix));
+        let expected: Vec<_> = expected.map(|(_, id)| id.clone()).collect();
         same(
             &format!("keys: from {prefix:?}"),
-            &conversations(Prefix::Key(prefix), due.len()),
-            &due,
+            &conversations(Prefix::Key(prefix), expected.len()),
+            &expected,
         );
         let found = store.view(|view| view.keyed(prefix)).unwrap();
         assert_eq!(found.as_ref(), model.keys().get(prefix), "key: {prefix:?}");
@@ -180,9 +183,13 @@ fn by_id_and_name<T: Ord + Clone + Debug + ToString>(
     is_indexed: bool,
 ) {
     for prefix in ["", "a", "ab", "zoë", "d", "g-0-1"] {
-        let due: Vec<T> =
+        let expected: Vec<T> =
             all.keys().filter(|id| id.to_string().starts_with(prefix)).cloned().collect();
-        same(&format!("{what} by ID: {prefix:?}"), &list(Prefix::Id(prefix), due.len()), &due);
+        same(
+            &format!("{what} by ID: {prefix:?}"),
+            &list(Prefix::Id(prefix), expected.len()),
+            &expected,
+        );
     }
     let name = |id: &T| {
         all.get(id)?.as_ref().filter(|it| !it.is_empty()).map(|it| it.to_ascii_lowercase())
@@ -190,11 +197,11 @@ fn by_id_and_name<T: Ord + Clone + Debug + ToString>(
     for prefix in ["", "a", "aNn", "Ä", "bob \""] {
         let fits =
             |id: &&T| name(id).is_some_and(|it| it.starts_with(&prefix.to_ascii_lowercase()));
-        let mut due: Vec<T> = all.keys().filter(fits).cloned().collect();
-        let mut found = list(Prefix::Name(prefix), due.len());
+        let mut expected: Vec<T> = all.keys().filter(fits).cloned().collect();
+        let mut found = list(Prefix::Name(prefix), expected.len());
         assert!(found.is_sorted_by_key(name), "{what} out of order: {found:?}");
         found.sort();
-        due.retain(|id| is_indexed || found.contains(id));
-        same(&format!("{what} by name: {prefix:?}"), &found, &due);
+        expected.retain(|id| is_indexed || found.contains(id));
+        same(&format!("{what} by name: {prefix:?}"), &found, &expected);
     }
 }

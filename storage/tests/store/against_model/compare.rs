@@ -1,4 +1,6 @@
 //! Reads a store back, and compares it with the model.
+//!
+//! Terminology: `notes` are metadata records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -11,7 +13,7 @@ use roost_storage::store::{Activity, HistoryPage, HistoryRange, MetadataKey, Sto
 use crate::model::{Causes, Listed, Model};
 use crate::support::*;
 
-/// Users and conversations of which a sample has all, and as many again of the rest.
+/// A sample has this many of the largest users and conversations, and as many others.
 const SAMPLE: usize = 10;
 
 /// How thoroughly the store is compared.
@@ -35,10 +37,12 @@ pub(super) fn brief(value: &impl Debug) -> String {
 
 /// Like `assert_eq!`, but shows only the first difference: lists here have megabytes.
 #[track_caller]
-pub(super) fn same<T: PartialEq + Debug>(what: &str, found: &[T], due: &[T]) {
-    if let Some(n) = (0..found.len().max(due.len())).find(|n| found.get(*n) != due.get(*n)) {
-        let (found, due) = (brief(&found.get(n)), brief(&due.get(n)));
-        panic!("{what}: element {n} is\n  {found}, not\n  {due}");
+pub(super) fn same<T: PartialEq + Debug>(what: &str, found: &[T], expected: &[T]) {
+    if let Some(n) =
+        (0..found.len().max(expected.len())).find(|n| found.get(*n) != expected.get(*n))
+    {
+        let (found, expected) = (brief(&found.get(n)), brief(&expected.get(n)));
+        panic!("{what}: element {n} is\n  {found}, not\n  {expected}");
     }
 }
 
@@ -167,23 +171,23 @@ pub(super) fn summaries(store: &Store, model: &Model, turn: usize) {
 
 /// Compares a user's sign-outs, push tokens and badges, and what it replied to as a bot.
 fn reach(store: &Store, model: &Model, who: &UserId) {
-    let due = model.reach();
+    let expected = model.reach();
     let access = store.view(|view| view.access(who)).unwrap();
-    assert_eq!(access, due.access.get(who).copied().unwrap_or_default(), "access of {who}");
-    let signed_out = due.signed_out.keys().filter(|(user, _)| user == who);
+    assert_eq!(access, expected.access.get(who).copied().unwrap_or_default(), "access of {who}");
+    let signed_out = expected.signed_out.keys().filter(|(user, _)| user == who);
     let registered = model.devices(who).into_iter().map(|(device, ..)| device);
     for device in registered.chain(signed_out.map(|(_, device)| device.clone())) {
         let own = (who.clone(), device.clone());
         let found = store.view(|view| view.signed_out_ms(who, &device)).unwrap();
-        assert_eq!(found.as_ref(), due.signed_out.get(&own), "sign-out of {own:?}");
+        assert_eq!(found.as_ref(), expected.signed_out.get(&own), "sign-out of {own:?}");
         if let Some(record) = model.notes().get(&MetadataKey::Device(who.clone(), device.clone())) {
             let found = store.view(|view| view.is_push_token_taken(who, &device, record)).unwrap();
-            assert_eq!(found, due.push_owners.get(record).is_some_and(|last| *last != own));
+            assert_eq!(found, expected.push_owners.get(record).is_some_and(|last| *last != own));
         }
     }
     for (id, ..) in model.webhooks() {
         let found = store.view(|view| view.answered(who, &id)).unwrap();
-        assert_eq!(found, due.ranges(who, &id), "what {id} replied to as {who}");
+        assert_eq!(found, expected.ranges(who, &id), "what {id} replied to as {who}");
         let found = store.view(|view| view.badges(who, &id)).unwrap();
         let badges = model.notes().iter().filter_map(|(key, record)| match key {
             MetadataKey::Badge(user, device, hook) if (user, hook) == (who, &id) => {
@@ -249,18 +253,18 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     let found = items(store, &UserId::feed(), after, model.now_ms);
     assert_eq!(found.len() as u64, bounds.tail - after.max(bounds.head - 1), "events");
     let mut found = found.into_iter().peekable();
-    for (last, mut due) in model.feed_after(after, model.now_ms) {
+    for (last, mut expected) in model.feed_after(after, model.now_ms) {
         while let Some(item) = found.next_if(|item| item.seq <= last) {
-            let index = due.iter().position(|content| *content == item.content);
+            let index = expected.iter().position(|content| *content == item.content);
             let index =
-                index.unwrap_or_else(|| panic!("feed: {} for {}", brief(&item), brief(&due)));
-            due.remove(index);
+                index.unwrap_or_else(|| panic!("feed: {} for {}", brief(&item), brief(&expected)));
+            expected.remove(index);
         }
     }
     assert!(found.next().is_none());
 }
 
-/// Checks that the store lacks no more than the model sees a cause for. It asks the store itself, not the model's `apply`.
+/// Checks that the store has deleted only what the settings justify, independently of the model's `apply`.
 pub(super) fn losses(store: &Store, causes: &Causes) {
     for (id, max) in &causes.messages {
         let gone_to = store.conversation(id).unwrap().map_or(0, |record| record.gone_to());
@@ -304,21 +308,25 @@ fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     let found = store.view(|view| view.conversation_of(who, id, now_ms)).unwrap();
     assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
     let Some(found) = found else { return };
-    assert_eq!(found.wishes, model.wishes(who, id), "wishes of {who} in {id}");
+    assert_eq!(found.wishes, model.preferences_for(who, id), "wishes of {who} in {id}");
     let mentions_only = model.reach().mentions_only.contains(&(who.clone(), id.clone()));
     let stored = store.view(|view| view.mentions_only(id, who)).unwrap();
     assert_eq!(stored, mentions_only, "mentions only of {who} in {id}");
     let past = model.past(who, id);
     let page = store.view(|view| view.history(id, Some(who), HistoryRange::Newest, 100, now_ms));
     let seqs: Vec<u64> = page.unwrap().messages.iter().map(|message| message.seq).collect();
-    let due = model.history(id, now_ms).into_iter().map(|message| message.seq);
-    let due: Vec<u64> = due.filter(|seq| *seq > past).collect();
-    same(&format!("own history: of {who} in {id}"), &seqs, &due[due.len().saturating_sub(100)..]);
+    let expected = model.history(id, now_ms).into_iter().map(|message| message.seq);
+    let expected: Vec<u64> = expected.filter(|seq| *seq > past).collect();
+    same(
+        &format!("own history: of {who} in {id}"),
+        &seqs,
+        &expected[expected.len().saturating_sub(100)..],
+    );
 }
 
 fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
-    let mut due = model.list(who, now_ms);
-    let size = page_size(2, due.len());
+    let mut expected = model.list(who, now_ms);
+    let size = page_size(2, expected.len());
     let mut listed = Vec::new();
     loop {
         let after = listed.last().map(|last: &Listed| last.id.clone());
@@ -338,25 +346,26 @@ fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
     }
     let total = store.view(|view| view.unread_in_all(who, now_ms)).unwrap();
     let unsure: u64 =
-        due.iter().map(|each| model.revived(&each.id) + model.unnoted(&each.id)).sum();
-    let sum: u64 = due.iter().map(|each| each.unread).sum();
+        expected.iter().map(|each| model.revived(&each.id) + model.unrecorded_ends(&each.id)).sum();
+    let sum: u64 = expected.iter().map(|each| each.unread).sum();
     assert!(total.abs_diff(sum) <= unsure, "unread total: {total} of {who}, not {sum}");
-    for (due, found) in due.iter_mut().zip(&listed) {
-        let (revived, unnoted) = (model.revived(&due.id), model.unnoted(&due.id));
-        if (due.unread.saturating_sub(revived)..=due.unread + revived + unnoted)
+    for (expected, found) in expected.iter_mut().zip(&listed) {
+        let (revived, unrecorded_ends) =
+            (model.revived(&expected.id), model.unrecorded_ends(&expected.id));
+        if (expected.unread.saturating_sub(revived)..=expected.unread + revived + unrecorded_ends)
             .contains(&found.unread)
         {
-            due.unread = found.unread;
+            expected.unread = found.unread;
         }
     }
-    same(&format!("conversations: of {who}"), &listed, &due);
-    let ids: Vec<_> = due.into_iter().map(|each| each.id).collect();
+    same(&format!("conversations: of {who}"), &listed, &expected);
+    let ids: Vec<_> = expected.into_iter().map(|each| each.id).collect();
     activity(store, model, who, &ids, now_ms);
 }
 
 /// Compares the conversations in order of latest activity, and their other parties.
-fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], now_ms: u64) {
-    let size = page_size(2, due.len());
+fn activity(store: &Store, model: &Model, who: &UserId, expected: &[ConversationId], now_ms: u64) {
+    let size = page_size(2, expected.len());
     let mut listed: Vec<Activity> = Vec::new();
     loop {
         let (page, more) = store
@@ -394,14 +403,14 @@ fn activity(store: &Store, model: &Model, who: &UserId, due: &[ConversationId], 
     }
     let mut ids: Vec<_> = listed.into_iter().map(|position| position.id).collect();
     ids.sort();
-    same(&format!("active conversations: of {who}"), &ids, due);
+    same(&format!("active conversations: of {who}"), &ids, expected);
 }
 
 /// Reads a history or a thread page by page, in both directions.
 pub(super) fn pages(
     what: &str,
     read: impl Fn(HistoryRange, usize) -> HistoryPage,
-    due: &[Message],
+    expected: &[Message],
 ) {
     let page = |range, limit| {
         let mut page = read(range, limit);
@@ -409,27 +418,27 @@ pub(super) fn pages(
         page
     };
     let newest = page(HistoryRange::Newest, 5);
-    same(what, &newest.messages, &due[due.len().saturating_sub(5)..]);
-    assert_eq!(newest.more, due.len() > 5, "{what}");
+    same(what, &newest.messages, &expected[expected.len().saturating_sub(5)..]);
+    assert_eq!(newest.more, expected.len() > 5, "{what}");
     let mut up: Vec<Message> = Vec::new();
     loop {
         let after = up.last().map_or(0, |last| last.seq);
-        let next = page(HistoryRange::After(after), page_size(7, due.len()));
+        let next = page(HistoryRange::After(after), page_size(7, expected.len()));
         up.extend(next.messages);
         if !next.more {
             break;
         }
     }
-    same(what, &up, due);
+    same(what, &up, expected);
     let mut down: Vec<Message> = Vec::new();
     loop {
         let before = down.last().map_or(u64::MAX, |last| last.seq);
-        let next = page(HistoryRange::Before(before), page_size(3, due.len()));
+        let next = page(HistoryRange::Before(before), page_size(3, expected.len()));
         down.extend(next.messages.into_iter().rev());
         if !next.more {
             break;
         }
     }
     down.reverse();
-    same(what, &down, due);
+    same(what, &down, expected);
 }

@@ -11,8 +11,8 @@ use super::compare::same;
 use crate::model::Model;
 
 pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) {
-    let due: Vec<FileRecord> = model.files().map(|(record, _)| record.clone()).collect();
-    same("files", &store.view(|view| view.files(None, usize::MAX)).unwrap(), &due);
+    let expected: Vec<FileRecord> = model.files().map(|(record, _)| record.clone()).collect();
+    same("files", &store.view(|view| view.files(None, usize::MAX)).unwrap(), &expected);
     for (record, parts) in model.files() {
         let id = record.upload.file.id;
         same(&format!("parts: of {id}"), &store.view(|view| view.parts(id)).unwrap(), parts);
@@ -21,7 +21,8 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
     store.view(|view| bucket(view, model)).unwrap();
     store.view(|view| lifecycle(view, model, users, now_ms)).unwrap();
     for reader in users.iter().copied().map(Some).chain([None]) {
-        let own = due.iter().filter(|record| reader.is_none() || record.owner.as_ref() == reader);
+        let own =
+            expected.iter().filter(|record| reader.is_none() || record.owner.as_ref() == reader);
         let usage = FileUsage {
             files: own.clone().count() as u64,
             bytes: own.map(|it| it.upload.file.size).sum(),
@@ -35,21 +36,25 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
             store.view(|view| view.readable_file(reader, id, holder, now_ms)).unwrap().is_some()
         };
         for (holder, id) in &references {
-            let due = model.sees(reader, holder, *id, now_ms);
+            let expected = model.sees(reader, holder, *id, now_ms);
             assert_eq!(
                 may_read(*id, Some(holder)),
-                due,
+                expected,
                 "readable: {id} by {reader:?} at {holder:?}"
             );
         }
-        for record in &due {
+        for record in &expected {
             let is_allowed = match record.keeping {
                 Keeping::Unsent(_) => reader.is_none() || record.owner.as_ref() == reader,
                 Keeping::Held(_) => reader.is_none(),
                 Keeping::Over => false,
             };
-            let (id, due) = (record.upload.file.id, is_allowed && record.is_complete());
-            assert_eq!(may_read(id, None), due, "readable: {id} by {reader:?} without a holder");
+            let (id, expected) = (record.upload.file.id, is_allowed && record.is_complete());
+            assert_eq!(
+                may_read(id, None),
+                expected,
+                "readable: {id} by {reader:?} without a holder"
+            );
         }
     }
 }
@@ -65,15 +70,17 @@ fn bucket(view: &View<'_>, model: &Model) -> Result<(), Fault> {
     assert_eq!(view.relocation()?.map(|it| (it.from, it.copied)), known.relocation, "relocation");
     for stage in Stage::ALL {
         let there = known.placed.iter().filter(|(_, it)| it.stage == stage);
-        let mut due = Vec::from_iter(there.map(|(id, it)| (it.sent_ms, *id, it.moves, it.size)));
-        due.sort_unstable();
+        let mut expected =
+            Vec::from_iter(there.map(|(id, it)| (it.sent_ms, *id, it.moves, it.size)));
+        expected.sort_unstable();
         let found = view.placements_at(stage, None, usize::MAX)?;
         assert_eq!(
             Vec::from_iter(found.iter().map(|it| (it.sent_ms, it.file, it.moves, it.size))),
-            due,
+            expected,
             "placements: {stage:?}"
         );
-        let total = FileUsage { files: due.len() as u64, bytes: due.iter().map(|it| it.3).sum() };
+        let total =
+            FileUsage { files: expected.len() as u64, bytes: expected.iter().map(|it| it.3).sum() };
         assert_eq!(state.total(&[stage]), total, "total: {stage:?}");
     }
     let deletions = view.object_deletions(None, usize::MAX)?;
@@ -138,15 +145,15 @@ fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId], now_ms: u64) -> 
             .or_default()
             .extend(model.sees(None, &holder, file, now_ms).then_some((seq, file)));
     }
-    for (id, mut due) in lists {
-        due.sort_by_key(|(seq, _)| *seq);
+    for (id, mut expected) in lists {
+        expected.sort_by_key(|(seq, _)| *seq);
         let (mut found, mut next) = (Vec::new(), Some(0));
         while let Some(after) = next {
             let page = view.files_in(&id, after, 2, now_ms)?;
             found.extend(page.files.iter().map(|(seq, record)| (*seq, record.upload.file.id)));
             next = page.next;
         }
-        assert_eq!(found, due, "files: in {id}");
+        assert_eq!(found, expected, "files: in {id}");
     }
     Ok(())
 }

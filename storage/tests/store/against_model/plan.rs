@@ -1,4 +1,7 @@
 //! Generates a run's steps as it executes, so that the generator can observe each result.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
+//! encodes a setting as a metadata record.
 
 use roost_generator::{Burst, Generator, Kind, Options, Rng};
 use roost_storage::command::{Actor, Command};

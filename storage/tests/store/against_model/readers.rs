@@ -1,4 +1,4 @@
-//! Compares who has read a message.
+//! Compares the store's read receipts with the reference model's.
 
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{ReadersQuery, Store};

@@ -1,4 +1,5 @@
-//! Runs each step on the store, on a store that never checkpoints, and on the model.
+//! The model test's harness. It runs each step on the store, on a shadow store that never checkpoints, and on the
+//! reference model.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -82,7 +83,7 @@ pub(super) enum Step {
 }
 
 /// A node, and where its engine is.
-struct Placed {
+struct LocatedNode {
     node: Node,
     medium: Medium,
     path: PathBuf,
@@ -91,8 +92,8 @@ struct Placed {
 pub(super) struct Harness {
     /// A paused checkpoint, and the channel that resumes it.
     held: Option<(Sender<()>, JoinHandle<()>)>,
-    current: Placed,
-    left_behind: Option<Placed>,
+    current: LocatedNode,
+    left_behind: Option<LocatedNode>,
     shadow: Node,
     pub(super) model: Model,
     pub(super) jobs: Jobs,
@@ -103,7 +104,7 @@ pub(super) struct Harness {
     checks: usize,
     /// Whether anything was written under a version whose user deletion may miss it.
     has_old_data: bool,
-    /// The streams of each user, as a node knows them that goes by effects.
+    /// Each user's stream subscriptions, tracked from effects as a node would.
     streams: BTreeMap<UserId, Vec<ConversationId>>,
     /// Last, so that it is removed after the engines are closed.
     folder: TempDir,
@@ -118,7 +119,7 @@ fn open_engine(medium: Medium, path: &Path, pause: &Pause) -> Arc<dyn Engine> {
     }
 }
 
-impl Placed {
+impl LocatedNode {
     fn new(setup: &Setup, n: usize, folder: &TempDir, pause: &Pause) -> Self {
         let medium = setup.media[n % setup.media.len()];
         let path = folder.path().join(n.to_string());
@@ -136,7 +137,7 @@ impl Harness {
         let (folder, pause) = (tempfile::tempdir().unwrap(), Pause::default());
         Self {
             held: None,
-            current: Placed::new(setup, 0, &folder, &pause),
+            current: LocatedNode::new(setup, 0, &folder, &pause),
             left_behind: None,
             shadow: Node::with_thresholds(setup.thresholds),
             model: Model::new(setup.thresholds),
@@ -191,20 +192,24 @@ impl Harness {
         let at_ms = model.now_ms.saturating_add_signed(later_ms).max(model.settled_ms());
         let before: BTreeMap<UserId, u64> =
             model.users().map(|who| (who.clone(), model.tail(who))).collect();
-        let (told_before, rules) = (model.feed_tail(), self.shadow.store.active_version());
+        let (feed_tail_before, rules) = (model.feed_tail(), self.shadow.store.active_version());
         let applied = self.current.node.apply_at(at_ms, commands.to_vec());
         let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
         same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
         same("effects without checkpoints", &applied.effects, &in_memory.effects);
         model.lifecycle.entry = self.shadow.store.applied_state().applied.unwrap().index;
-        let due = model.apply(Batch { at_ms, commands: commands.to_vec() });
-        assert_eq!(applied.outcomes.len(), due.len());
-        for ((command, found), due) in commands.iter().zip(&applied.outcomes).zip(due) {
-            assert!(kind(found) == due, "outcome: {found:?}, not {due:?}, of {}", brief(command));
+        let expected = model.apply(Batch { at_ms, commands: commands.to_vec() });
+        assert_eq!(applied.outcomes.len(), expected.len());
+        for ((command, found), expected) in commands.iter().zip(&applied.outcomes).zip(expected) {
+            assert!(
+                kind(found) == expected,
+                "outcome: {found:?}, not {expected:?}, of {}",
+                brief(command)
+            );
         }
         let store = &self.current.node.store;
         self.has_old_data |= rules < version::FULL_DELETION && model.users().next().is_some();
-        compare::feed(store, model, told_before);
+        compare::feed(store, model, feed_tail_before);
         compare::effects(store, model, &before, &applied.effects, &mut self.streams);
         if self.setup.asks_often {
             compare::summaries(store, model, self.current.node.log.len());
@@ -262,7 +267,7 @@ impl Harness {
 
     fn reopen(&mut self) {
         self.release_checkpoint();
-        let Placed { node, medium, path } = &mut self.current;
+        let LocatedNode { node, medium, path } = &mut self.current;
         if matches!(medium, Medium::Fjall | Medium::Sled) {
             let Node { store, engine, .. } = Node::new();
             (node.store, node.engine) = (store, engine);
@@ -271,13 +276,13 @@ impl Harness {
         node.reopen();
     }
 
-    fn empty_store(&mut self) -> Placed {
+    fn empty_store(&mut self) -> LocatedNode {
         self.stores += 1;
-        Placed::new(&self.setup, self.stores - 1, &self.folder, &self.pause)
+        LocatedNode::new(&self.setup, self.stores - 1, &self.folder, &self.pause)
     }
 
     /// Goes on with another store, which has all entries.
-    fn move_to(&mut self, mut other: Placed) {
+    fn move_to(&mut self, mut other: LocatedNode) {
         other.node.log = std::mem::take(&mut self.current.node.log);
         assert_eq!(other.node.store.digest(), self.node().store.digest(), "digest of the copy");
         self.left_behind = Some(std::mem::replace(&mut self.current, other));

@@ -1,4 +1,4 @@
-//! The model's forwarded batches, and the beginning of a restored history.
+//! Reference model: deduplication of forwarded batches, and the first command after a restore.
 
 use std::collections::BTreeMap;
 

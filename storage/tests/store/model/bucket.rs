@@ -1,4 +1,4 @@
-//! The model's bucket. It has no totals and no index, and finds sent and deleted files by looking at all of them.
+//! Reference model: moving files to and from object storage. It scans all files instead of keeping totals and indexes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

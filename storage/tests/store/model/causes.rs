@@ -1,6 +1,8 @@
-//! Nothing disappears without a cause: how much a background job may have deleted, by the documented settings alone.
+//! An oracle for background deletion: computes the most that the documented settings allow a job to delete.
 //!
-//! It shares nothing with the model's commands that delete, so it also judges them.
+//! It shares no code with the reference model's deletion commands, so it checks those too.
+//!
+//! Terminology: `notes` are metadata records; `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,7 @@ use roost_storage::store::MetadataKey;
 use super::feed::Event;
 use super::{Model, Reference, User};
 
-/// Up to where each conversation and each queue is gone already, or has a cause to be.
+/// The position up to which each conversation and queue is deleted, or may be.
 #[derive(Debug, Default)]
 pub(crate) struct Causes {
     pub(crate) messages: BTreeMap<ConversationId, u64>,

@@ -1,4 +1,5 @@
-//! The model's clocks: the newest timestamp, and the settled time that governs deletion.
+//! Reference model: the log's two clocks. Messages get the leader's timestamp. Deletion uses the *settled* time, which
+//! follows a clock jump only once it is confirmed.
 
 use roost_storage::command::{Outcome, Reply};
 
@@ -94,7 +95,7 @@ impl Model {
         self.clocks.peak_ms
     }
 
-    /// Whether the order of stamps tells nothing of messages that are younger than this.
+    /// Whether messages younger than this may have out-of-order timestamps.
     pub(super) fn is_out_of_order(&self, age_ms: u64) -> bool {
         self.clocks.peak_ms + age_ms > self.shown_ms()
     }

@@ -1,4 +1,7 @@
-//! The model's conditional commands.
+//! Reference model: the preconditions of compare-and-set commands. `Note` compares a metadata record, and `Grounds`
+//! rechecks the facts on which a policy allowed a command.
+//!
+//! Terminology: `notes` are metadata records.
 
 use roost_storage::command::{Command, Condition, Ground, Outcome, Rejection};
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;

@@ -1,4 +1,4 @@
-//! The model's new conversations.
+//! Reference model: creating conversations.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,7 @@
-//! The model's deleted conversations. It has no streams: each member's queue has every reference, whatever the store
-//! does. Only the feed shows that a large conversation is deleted in steps.
+//! Reference model: deleting conversations.
+//!
+//! The model always fans out to every member's queue. Only the event feed shows that a large conversation is deleted in
+//! steps.
 
 use std::collections::{BTreeMap, VecDeque};
 

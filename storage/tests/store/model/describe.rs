@@ -1,4 +1,6 @@
-//! The model's conversation details and role changes.
+//! Reference model: changes to a conversation's description (`card`), permissions (`terms`) and roles.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The model's devices and their cursors.
+//! Reference model: devices and their cursors.
 
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::{DEVICE_USE_MS, MAX_DEVICES_PER_USER};

@@ -1,4 +1,6 @@
-//! The model's user and conversation lists, computed by full scans.
+//! Reference model: user and conversation lists, computed by full scans.
+//!
+//! Terminology: `notes` are metadata records.
 
 use std::collections::BTreeMap;
 

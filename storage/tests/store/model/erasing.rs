@@ -1,4 +1,4 @@
-//! The model's stepwise user deletion.
+//! Reference model: stepwise user deletion.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -124,7 +124,7 @@ impl Model {
         })
     }
 
-    /// Notes that a ban or a remark begins or ends.
+    /// Records that a ban or a remark begins or ends.
     pub(super) fn trace(&mut self, user: &UserId, trace: Trace, exists: bool) {
         if exists && self.deletions.are_thorough {
             self.deletions.traces.insert((user.clone(), trace));

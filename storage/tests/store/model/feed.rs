@@ -1,4 +1,6 @@
-//! The model's event feed. It specifies a command's events, but not their order.
+//! Reference model: event feed. It specifies a command's events, but not their order.
+//!
+//! Terminology: `notes` are metadata records.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +15,7 @@ use super::{Model, Reference, bad, not_yet};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Event {
-    Told(Reference),
+    Queued(Reference),
     Conversation(ConversationId, ConversationChange),
     User(UserId, UserChange),
     /// The revision with which a message stops streaming.
@@ -24,7 +26,7 @@ pub(super) enum Event {
 impl Event {
     /// The reference that members' queues may also contain.
     pub(super) fn reference(&self) -> Option<&Reference> {
-        if let Self::Told(reference) | Self::Finished(reference) = self {
+        if let Self::Queued(reference) | Self::Finished(reference) = self {
             Some(reference)
         } else {
             None
@@ -89,7 +91,7 @@ impl Model {
         change: MemberChange,
     ) {
         for user in users {
-            self.report(Event::Told(Reference::Member(id.clone(), user.clone(), change)));
+            self.report(Event::Queued(Reference::Member(id.clone(), user.clone(), change)));
         }
     }
 
@@ -150,7 +152,7 @@ impl Model {
     pub(crate) fn feed_after(&self, after: u64, now_ms: u64) -> Vec<(u64, Vec<ItemContent>)> {
         let Feed { events, ends, trimmed, .. } = &self.feed;
         let content = |event: &Event| match event.clone() {
-            Event::Told(reference) => self.resolve(None, &reference, now_ms),
+            Event::Queued(reference) => self.resolve(None, &reference, now_ms),
             Event::Conversation(conversation, change) => {
                 ItemContent::Conversation { conversation, change }
             }

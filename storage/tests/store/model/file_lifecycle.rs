@@ -1,4 +1,6 @@
-//! The model's attempts, quotas, removals and backup holds. It has no indexes.
+//! Reference model: upload attempts, quotas, file removal, and the holds by which backups retain deleted files.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins; `goes` means that eviction is enabled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;

@@ -1,4 +1,5 @@
-//! The model's files. It has no reference counts: it scans all possible holders after each command.
+//! Reference model: uploaded files. Instead of counting references, it scans all messages and pictures (*holders*) after
+//! each command.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The model's linked devices.
+//! Reference model: devices that are linked to an account on another service, such as WeChat.
 
 use std::collections::BTreeMap;
 

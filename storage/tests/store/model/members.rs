@@ -1,4 +1,6 @@
-//! The model's memberships: joins, departures, removals and their notifications.
+//! Reference model: memberships: joins, departures, removals and their notifications.
+//!
+//! Terminology: `notes` are metadata records; `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeSet;
 
@@ -56,14 +58,14 @@ impl Model {
     fn admit(&mut self, id: &ConversationId, new: &BTreeSet<UserId>, may_own: bool) -> Outcome {
         let old: Vec<UserId> = self.live(id)?.members.keys().cloned().collect();
         let max = if self.large.is_known { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
-        let (now_ms, is_noted) = (self.now_ms, self.notes.known().is_ok());
+        let (now_ms, is_recorded) = (self.now_ms, self.notes.known().is_ok());
         let conversation = self.live(id)?;
         if !conversation.banned.is_disjoint(new) {
             return Err(forbidden());
         }
         let count = old.len() + new.len();
         let waits = matches!(conversation.retention, Retention::UntilDelivered { .. });
-        if count > if is_noted && !waits { max } else { MAX_MEMBERS_TOLD_OF_CHANGES } {
+        if count > if is_recorded && !waits { max } else { MAX_MEMBERS_TOLD_OF_CHANGES } {
             return Err(too_large());
         }
         self.check_notices(old.len(), new.len())?;
@@ -77,7 +79,7 @@ impl Model {
                 (false, true) => Role::Muted,
                 (false, false) => Role::Member,
             };
-            if is_noted {
+            if is_recorded {
                 conversation.joined.insert(user.clone(), tail);
             }
             if let Some(cleared_to) = conversation.cleared.remove(user) {

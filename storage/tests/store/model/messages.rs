@@ -1,4 +1,6 @@
-//! The model's messages and reactions.
+//! Reference model: messages and reactions.
+//!
+//! Terminology: `notes` are metadata records; `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeSet;
 
@@ -85,8 +87,8 @@ impl Model {
             drop(self.delete_conversation(&id));
             self.make(&id, ConversationKind::Direct, Retention::Forever, &members, None);
         }
-        let (now_ms, is_v6) = (self.now_ms, self.due.is_known);
-        let (is_noted, releases) = (self.clocks.done().is_ok(), self.releases_messages);
+        let (now_ms, is_v6) = (self.now_ms, self.cleanup.is_known);
+        let (is_recorded, releases) = (self.clocks.done().is_ok(), self.releases_messages);
         let is_member = self.live(&id)?.members.contains_key(&sender);
         if !is_member && matches!(target, Target::Announcement(_)) {
             self.check_not_held(&id)?;
@@ -133,7 +135,7 @@ impl Model {
             changed: None,
             more: (more != MessageDetails::default()).then(|| Box::new(more)),
         });
-        if lifetime_ms < kept_ms && !is_noted {
+        if lifetime_ms < kept_ms && !is_recorded {
             conversation.unrecorded.insert(seq as usize - 1);
         }
         self.uploads.messages.extend(has_files.then(|| (id.clone(), seq as usize - 1)));
@@ -166,7 +168,7 @@ impl Model {
             return outcome;
         }
         let (at_ms, shown_ms) = (self.now_ms, self.shown_ms());
-        let is_noted = self.notes.known().is_ok();
+        let is_recorded = self.notes.known().is_ok();
         let event = self.event();
         if !self.live(id)?.members.contains_key(&user) {
             return Err(Rejection::NotAMember);
@@ -200,7 +202,7 @@ impl Model {
             Revision::Recall if message.sender != user && !role.runs() && !by_backend => {
                 return Err(forbidden());
             }
-            Revision::Edit { body } if is_noted => {
+            Revision::Edit { body } if is_recorded => {
                 let replaces = compares && !body.starts_with(&message.body);
                 ends = edit(message, Some(body), false, replaces, at_ms);
             }
@@ -289,7 +291,7 @@ impl Model {
                 self.notify(&recipient, reference.clone());
             }
         }
-        self.report(Event::Told(reference));
+        self.report(Event::Queued(reference));
         Ok(Reply::Done)
     }
 
@@ -299,7 +301,7 @@ impl Model {
         for member in members {
             self.notify(&member, reference.clone());
         }
-        self.report(Event::Told(reference.clone()));
+        self.report(Event::Queued(reference.clone()));
     }
 }
 

@@ -1,4 +1,6 @@
-//! The model's user relations, member permissions and preferences.
+//! Reference model: contacts and blocks, member permissions (`terms`), and per-conversation preferences.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeSet;
 
@@ -111,7 +113,7 @@ impl Model {
                 self.users.entry(whose.clone()).or_default();
             }
         }
-        self.report(Event::Told(Reference::Relation(user.clone(), other.clone())));
+        self.report(Event::Queued(Reference::Relation(user.clone(), other.clone())));
         Ok(Reply::Done)
     }
 
@@ -181,7 +183,7 @@ impl Model {
                 }
             }
         }
-        self.report(Event::Told(Reference::Changed(id.clone())));
+        self.report(Event::Queued(Reference::Changed(id.clone())));
         Ok(Reply::Done)
     }
 
@@ -289,7 +291,7 @@ impl Model {
         }
         if seq <= *read {
             let read = *read;
-            let preferences = self.wishes(user, id);
+            let preferences = self.preferences_for(user, id);
             self.set_preferences(user, id, Preferences { unread_at: None, ..preferences });
             return Ok(Reply::Read { seq: read });
         }
@@ -302,19 +304,19 @@ impl Model {
                 self.notify(&member, Reference::Read(id.clone(), user.clone(), seq));
             }
         }
-        self.report(Event::Told(Reference::Read(id.clone(), user.clone(), seq)));
+        self.report(Event::Queued(Reference::Read(id.clone(), user.clone(), seq)));
         Ok(Reply::Read { seq })
     }
 
     /// A member's preferences for a conversation.
-    pub(crate) fn wishes(&self, user: &UserId, id: &ConversationId) -> Preferences {
+    pub(crate) fn preferences_for(&self, user: &UserId, id: &ConversationId) -> Preferences {
         let known = self.conversations.get(id).and_then(|known| known.preferences.get(user));
         known.cloned().unwrap_or_default()
     }
 
     /// The newest message that a member may not see.
     pub(crate) fn past(&self, user: &UserId, id: &ConversationId) -> u64 {
-        self.joined_after(user, id).max(self.wishes(user, id).cleared_to)
+        self.joined_after(user, id).max(self.preferences_for(user, id).cleared_to)
     }
 
     /// The newest sequence at the user's last join, if history is hidden from new members.

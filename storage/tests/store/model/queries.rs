@@ -1,4 +1,4 @@
-//! The model's queries.
+//! Reference model: the expected results of the store's queries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +70,7 @@ impl Model {
                     .is_some_and(|user| !is_new && index < self.joined_after(user, &id) as usize);
                 let is_cleared = user.is_some_and(|user| {
                     let kept = conversation.cleared.get(user).copied().unwrap_or(0);
-                    let cleared_to = self.wishes(user, &id).cleared_to.max(kept);
+                    let cleared_to = self.preferences_for(user, &id).cleared_to.max(kept);
                     !is_new && index < cleared_to as usize && message.expires_at_ms != Some(0)
                 });
                 // A user who can no longer see a message gets neither its changes nor its reactions.
@@ -170,8 +170,8 @@ impl Model {
         self.conversations.iter().filter_map(listed).collect()
     }
 
-    /// Where the queue tells last of a message of each conversation, or of the user's own joining. A direct conversation
-    /// may be made without either.
+    /// For each conversation, the queue position of its last message or of the user's join. A direct conversation may
+    /// have neither.
     pub(crate) fn newest_activity(&self, user: &UserId) -> BTreeMap<&ConversationId, usize> {
         let queue = self.users.get(user).map(|user| user.queue.as_slice()).unwrap_or_default();
         let mut newest = BTreeMap::new();
@@ -201,7 +201,7 @@ impl Model {
     }
 
     /// Messages of a conversation that may count as unread though they have ended.
-    pub(crate) fn unnoted(&self, id: &ConversationId) -> u64 {
+    pub(crate) fn unrecorded_ends(&self, id: &ConversationId) -> u64 {
         self.conversations.get(id).map_or(0, |known| known.unrecorded.len() as u64)
     }
 

@@ -1,4 +1,7 @@
-//! The model's sign-outs, suspensions, owners of push tokens, mentions-only members, and what bots replied to.
+//! Reference model: the state that decides who can connect and who is notified. It covers sign-outs, suspensions, push
+//! token ownership, mentions-only members, and the events that bots have replied to.
+//!
+//! Terminology: `notes` are metadata records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -126,7 +129,7 @@ impl Model {
         if !self.live(id)?.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }
-        let preferences = Preferences { is_quiet: true, ..self.wishes(user, id) };
+        let preferences = Preferences { is_quiet: true, ..self.preferences_for(user, id) };
         self.set_mentions_only(user, id, true, &preferences);
         self.set_preferences(user, id, preferences);
         Ok(Reply::Done)
@@ -142,7 +145,7 @@ impl Model {
     ) {
         let (all, member) = (&mut self.reach.mentions_only, (user.clone(), id.clone()));
         let has_changed = if on { all.insert(member) } else { all.remove(&member) };
-        if has_changed && self.wishes(user, id) == *preferences {
+        if has_changed && self.preferences_for(user, id) == *preferences {
             self.notify(user, Reference::Changed(id.clone()));
         }
     }

@@ -1,4 +1,4 @@
-//! The model's rejections, which have no texts.
+//! Constructors for the reference model's rejections. Their messages are empty, since only the kind is compared.
 
 use roost_storage::command::{Outcome, Rejection, Reply};
 

@@ -1,4 +1,6 @@
-//! The model's message retention and release.
+//! Reference model: retention, expiry, and the deletion (*release*) of a conversation's oldest messages.
+//!
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
 use roost_storage::limits::{
@@ -9,7 +11,7 @@ use roost_storage::model::{ConversationId, ConversationKind, Message, Retention}
 
 use super::{Conversation, Model, Reference, bad, forbidden, no_conversation, not_yet, too_large};
 
-/// A conversation's retention, and up to which message an earlier one may stand in each.
+/// A conversation's retention, and the last sequence and duration of an earlier retention that messages may still carry.
 pub(super) type Lifetimes = (Retention, Option<(u64, u64)>);
 
 /// Whether a message's expiry is attributed to its conversation's earlier retention. Before version 5 that was copied
@@ -20,7 +22,7 @@ fn is_former(message: &Message, former: Option<(u64, u64)>) -> bool {
     })
 }
 
-/// A message with the end that its conversation gives it.
+/// A message with its conversation's retention applied to its expiry time.
 pub(super) fn seen(message: &Message, (retention, former): Lifetimes) -> Message {
     let kept = retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
     let own =
@@ -60,7 +62,7 @@ impl Model {
         if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
-        let (shown_ms, is_v6) = (self.shown_ms(), self.due.is_known);
+        let (shown_ms, is_v6) = (self.shown_ms(), self.cleanup.is_known);
         let old = self.live(id)?.retention;
         if old == retention {
             return Ok(Reply::Done);

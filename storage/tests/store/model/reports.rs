@@ -1,4 +1,4 @@
-//! The model's open reports.
+//! Reference model: open reports.
 
 use std::collections::BTreeMap;
 
@@ -133,7 +133,7 @@ impl Model {
         let (left, joined) = (known.departures.get(reporter), self.joined_after(reporter, id));
         let hidden_to = [
             if is_member && left.is_some() { 0 } else { joined },
-            self.wishes(reporter, id).cleared_to,
+            self.preferences_for(reporter, id).cleared_to,
             known.cleared.get(reporter).copied().unwrap_or(0),
             known.deleted_to as u64,
         ];

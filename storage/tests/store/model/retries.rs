@@ -1,4 +1,4 @@
-//! The model's request deduplication.
+//! Reference model: request deduplication.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The model's permissions added in state machine version 7.
+//! Reference model: permissions added in state machine version 7.
 
 use roost_storage::command::{Ground, Rejection};
 use roost_storage::model::{Contact, ConversationId, ConversationKind, Role, UserId};

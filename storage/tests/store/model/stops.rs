@@ -1,4 +1,7 @@
-//! The model's permissions for stopping another member's message.
+//! Reference model: who may stop another member's streaming message, such as a bot's reply in progress.
+//!
+//! Allowed are either user of a direct conversation, the owner and admins (`Role::runs`), a mentioned user, and the
+//! author of the question. The question is the quoted message, or else the latest earlier one from another sender.
 
 use roost_storage::messages::REPLY_LOOKBACK;
 use roost_storage::model::{ConversationId, ConversationKind, Message, Tone, UserId};
@@ -7,7 +10,7 @@ use super::Model;
 
 impl Model {
     pub(super) fn may_stop(&self, user: &UserId, id: &ConversationId, message: &Message) -> bool {
-        let (known, extras) =
+        let (conversation, extras) =
             (&self.conversations[id], message.more.clone().unwrap_or_default().extras);
         let mut before = extras
             .thread
@@ -16,19 +19,20 @@ impl Model {
         before.drain(..before.len().saturating_sub(REPLY_LOOKBACK));
         before.extend(extras.thread);
         let candidates = extras.reply_to.map_or(before, |quoted| vec![quoted]);
-        let question = known.messages[known.gone..]
+        let question = conversation.messages[conversation.gone..]
             .iter()
             .filter(|it| {
                 let other = it.more.clone().unwrap_or_default().extras;
-                // An emptied message no longer has its thread or tone.
+                // A message whose content was erased no longer records its thread, or whether it was a system message
+                // (`tone`).
                 extras.reply_to.is_some()
-                    || known.emptied.contains(&(it.seq as usize - 1))
+                    || conversation.emptied.contains(&(it.seq as usize - 1))
                     || [None, extras.thread].contains(&other.thread)
                         && [Tone::Normal, Tone::Silent].contains(&other.tone)
             })
             .rfind(|it| it.sender != message.sender && candidates.contains(&it.seq));
-        known.kind == ConversationKind::Direct
-            || known.members[user].0.runs()
+        conversation.kind == ConversationKind::Direct
+            || conversation.members[user].0.runs()
             || extras.mentions.contains(user)
             || question.is_some_and(|it| it.sender == *user)
     }

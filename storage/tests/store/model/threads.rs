@@ -1,4 +1,6 @@
-//! The model's threads, streaming messages and edits. It keeps no count: after each command it counts the replies again.
+//! Reference model: threads, streaming messages and edits. It keeps no count: after each command it counts the replies again.
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +91,7 @@ impl Threads {
     }
 }
 
-/// A sender says neither that its message has replies, nor that it has ended.
+/// Rejects a new message that claims to have replies, or to have finished streaming.
 pub(super) fn check_new(extras: &Extras) -> Result<(), Rejection> {
     let has_ended =
         matches!(extras.progress, Progress::Finished { .. } | Progress::Interrupted { .. });
@@ -280,7 +282,7 @@ impl Model {
         for (member, _) in self.members(id) {
             self.notify(&member, reference.clone());
         }
-        self.report(if ends { Event::Finished(reference) } else { Event::Told(reference) });
+        self.report(if ends { Event::Finished(reference) } else { Event::Queued(reference) });
     }
 
     /// Counts the stored replies of each thread.

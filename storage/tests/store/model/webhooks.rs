@@ -1,4 +1,4 @@
-//! The model's webhooks: their cursors, and their receivers' replies.
+//! Reference model: webhooks: their cursors, and their receivers' replies.
 
 use roost_storage::command::{Attempt, Outcome, Rejection, Reply};
 use roost_storage::feed::{Answer, FeedKept, FullAnswer, Webhook, WebhookSettings};

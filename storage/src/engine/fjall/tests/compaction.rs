@@ -1,4 +1,4 @@
-//! Compaction beside a map: its results, its disk space and its writes, and the migration from blob files.
+//! Tests compaction against an in-memory map: contents, disk space, write volume, and the migration from blob files.
 
 use std::collections::BTreeSet;
 

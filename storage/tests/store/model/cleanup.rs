@@ -1,4 +1,8 @@
-//! The model's commands that delete only what is due, and its state of eviction.
+//! Reference model: eviction, and the commands that delete old messages (`ReleaseDue`) and queue items (`TrimDue`) only
+//! as far as retention or eviction allows.
+//!
+//! Terminology: `note()` encodes a setting as a metadata record; `notes` are metadata records; `goes` means that
+//! eviction is enabled.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +18,7 @@ use roost_storage::store::MetadataKey;
 use super::{Model, Reference, bad, no_conversation, not_yet};
 
 #[derive(Debug, Default)]
-pub(super) struct Due {
+pub(super) struct CleanupState {
     /// Whether version 6 is active.
     pub(super) is_known: bool,
     eviction: Eviction,
@@ -24,11 +28,11 @@ pub(super) struct Due {
 
 impl Model {
     pub(crate) fn eviction(&self) -> Eviction {
-        self.due.eviction
+        self.cleanup.eviction
     }
 
-    fn due_known(&self) -> Result<(), Rejection> {
-        if self.due.is_known { Ok(()) } else { Err(not_yet()) }
+    fn require_eviction_version(&self) -> Result<(), Rejection> {
+        if self.cleanup.is_known { Ok(()) } else { Err(not_yet()) }
     }
 
     pub(super) fn oldest(&self) -> Oldest {
@@ -43,12 +47,12 @@ impl Model {
         enabled: Option<bool>,
         min_age_ms: Option<u64>,
     ) -> Outcome {
-        self.due_known()?;
+        self.require_eviction_version()?;
         if min_age_ms > Some(MAX_TTL_MS) {
             return Err(bad());
         }
         let before = self.oldest();
-        let (goes, eviction) = (enabled.unwrap_or(before.goes), &mut self.due.eviction);
+        let (goes, eviction) = (enabled.unwrap_or(before.goes), &mut self.cleanup.eviction);
         let min_age_ms = min_age_ms.unwrap_or(eviction.min_age_ms);
         if (goes, min_age_ms) != (before.goes, eviction.min_age_ms) {
             (eviction.min_age_ms, eviction.cutoff_ms, eviction.waiting) = (min_age_ms, 0, None);
@@ -58,8 +62,8 @@ impl Model {
     }
 
     pub(super) fn evict(&mut self, version: u64, step: EvictStep) -> Outcome {
-        self.due_known()?;
-        let (oldest, mut eviction) = (self.oldest(), self.due.eviction);
+        self.require_eviction_version()?;
+        let (oldest, mut eviction) = (self.oldest(), self.cleanup.eviction);
         if version != eviction.version {
             return Err(bad());
         }
@@ -75,19 +79,19 @@ impl Model {
             EvictStep::Finish => eviction.cutoff_ms = 0,
             EvictStep::Recovered => (eviction.cutoff_ms, eviction.waiting) = (0, None),
         }
-        self.due.eviction = Eviction { version: version + 1, ..eviction };
+        self.cleanup.eviction = Eviction { version: version + 1, ..eviction };
         Ok(Reply::Done)
     }
 
     /// Whether the running round covers what was sent then.
     pub(super) fn is_evicted(&self, at_ms: u64) -> bool {
-        let Eviction { cutoff_ms, min_age_ms, .. } = self.due.eviction;
+        let Eviction { cutoff_ms, min_age_ms, .. } = self.cleanup.eviction;
         let is_old_enough = min_age_ms == 0 || at_ms + min_age_ms <= self.settled_ms();
         self.oldest().goes && at_ms < cutoff_ms && cutoff_ms <= self.now_ms && is_old_enough
     }
 
     pub(super) fn release_due(&mut self, id: &ConversationId, to: u64) -> Outcome {
-        self.due_known()?;
+        self.require_eviction_version()?;
         let known = self.conversations.get(id).ok_or_else(no_conversation)?;
         let max = known.messages.len().min(known.released + RELEASED_PER_COMMAND as usize);
         let last = max.min(to as usize);
@@ -116,7 +120,7 @@ impl Model {
         }
         let unplaced = known.released..to.min(known.messages.len().saturating_sub(1));
         let sent: Vec<_> = unplaced.map(|index| (index, known.messages[index].at_ms)).collect();
-        mark(self.due.marks.entry(id.clone()).or_default(), sent);
+        mark(self.cleanup.marks.entry(id.clone()).or_default(), sent);
         self.release(id, to as u64)
     }
 
@@ -130,8 +134,8 @@ impl Model {
         known.queue.iter().skip(from).map(Some).collect()
     }
 
-    /// Where the run of these indexes ends that a reader with this backlog does not await. Of a long backlog, only the
-    /// first items are inspected, and the rest is judged by time.
+    /// The end of the prefix of these messages that a reader with this backlog has received. Only the start of a long
+    /// backlog is inspected; the rest is judged by time.
     fn delivered(
         &self,
         id: &ConversationId,
@@ -170,7 +174,7 @@ impl Model {
     }
 
     pub(super) fn trim_due(&mut self, user: &UserId, head: u64) -> Outcome {
-        self.due_known()?;
+        self.require_eviction_version()?;
         let known = self.users.get(user).ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
         let record = self
             .notes()
@@ -196,7 +200,7 @@ impl Model {
     /// When a message was sent at the latest, as far as that is still known.
     fn sent_by_ms(&self, id: &ConversationId, index: usize) -> u64 {
         let known = &self.conversations[id];
-        let mark = self.due.marks.get(id).into_iter().flatten().find(|(to, _)| index <= *to);
+        let mark = self.cleanup.marks.get(id).into_iter().flatten().find(|(to, _)| index <= *to);
         let at_ms =
             mark.map_or(known.messages[index.max(known.released)].at_ms, |(_, at_ms)| *at_ms);
         let restarted_ms = self.imports.restarted_ms.get(id).filter(|_| index < known.released);

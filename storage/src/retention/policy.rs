@@ -78,7 +78,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         Ok(Self { store, state, now_ms, by_settings: reasons != Reasons::Eviction, evicted_to_ms })
     }
 
-    /// The newest message, `last` at most, up to which a conversation's messages are gone or may go.
+    /// The highest sequence, at most `last`, up to which a conversation's messages are deleted or may be deleted.
     ///
     /// Without `cache`, the queues are read after `record` was, so the evidence is at least as new as the messages.
     pub(crate) fn messages_to(
@@ -249,7 +249,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         })
     }
 
-    /// What a queue's limits allow: the head that its item limit asks for, and the newest time of items that may go.
+    /// The head that a queue's item limit requires, and the cutoff time for trimming by age.
     pub(super) fn queue_limits(&self, record: UserRecord, kept: Kept) -> (u64, Option<u64>) {
         let Kept { items, ms } = if self.by_settings { kept } else { Kept::default() };
         let head = items.map_or(0, |items| (record.tail + 1).saturating_sub(items));
@@ -257,24 +257,24 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         (head.max(record.head), past_ms.max(self.evicted_to_ms))
     }
 
-    /// The head, `target_bytes` at most, that a queue may have. Items go for their age only if the last of them is a message
-    /// that is old enough, which takes a single lookup.
-    pub(crate) fn queue_head(&self, user: &UserId, target_bytes: u64) -> Result<u64, Fault> {
+    /// How far a queue may be trimmed, at most to `target_head`. Items are trimmed by age only if the last of them is an
+    /// old enough message, which takes a single lookup.
+    pub(crate) fn queue_head(&self, user: &UserId, target_head: u64) -> Result<u64, Fault> {
         let Some(record) = self.store.user(user)? else { return Ok(0) };
         if user.is_feed() {
             return Ok(record.head);
         }
-        let target_bytes = target_bytes.min(record.tail + 1);
+        let target_head = target_head.min(record.tail + 1);
         let (head, past_ms) = self.queue_limits(record, kept(self.store, user)?);
-        if target_bytes > head
+        if target_head > head
             && let Some(past_ms) = past_ms
-            && let Some(span) = self.spans_left(user, target_bytes - 1, target_bytes - 1)?.pop()
+            && let Some(span) = self.spans_left(user, target_head - 1, target_head - 1)?.pop()
             && let SpanContent::Messages { conversation, first_seq, .. } = &span.content
             && ages::sent_by(self.store, conversation, *first_seq)?.at_ms <= past_ms
         {
-            return Ok(target_bytes);
+            return Ok(target_head);
         }
-        Ok(head.min(target_bytes))
+        Ok(head.min(target_head))
     }
 }
 

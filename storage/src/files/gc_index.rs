@@ -1,4 +1,7 @@
-//! The indexes of what is to be deleted: ended files by log entry, and unsent files and delivered messages by time.
+//! Indexes that let file garbage collection find its work without a full scan.
+//!
+//! Unreferenced files are indexed by log index. Unsent files and [`Delivered`] records (the attachments of messages that
+//! were deleted after delivery) are indexed by expiry time.
 
 use super::limits::FILES_PER_STEP;
 use super::model::{Delivered, FileId, Keeping};
@@ -19,7 +22,7 @@ pub(super) fn entry_index(tx: &Tx<'_>) -> u64 {
     tx.ledger.state.applied.map_or(0, |last| last.index + 1)
 }
 
-/// Lists a file by why it is kept; with `None`, nowhere.
+/// Moves a file to the index for its retention state. `None` removes it from the indexes.
 pub(super) fn list_file(
     tx: &mut Tx<'_>,
     id: FileId,
@@ -35,28 +38,32 @@ pub(super) fn list_file(
     };
     if is_indexed {
         if let Some(old) = tx.file_metadata(&keys::unheld(id))? {
-            metadata::put(tx, keys::due(Kind::UnsentByTime, old, &id.0), None)?;
-            metadata::put(tx, keys::due(Kind::EndedFile, old, &id.0), None)?;
+            metadata::put(tx, keys::index_entry(Kind::UnsentByTime, old, &id.0), None)?;
+            metadata::put(tx, keys::index_entry(Kind::EndedFile, old, &id.0), None)?;
         }
         if let Some((kind, at)) = new {
-            put_value(tx, keys::due(kind, at, &id.0), Some(&()))?;
+            put_value(tx, keys::index_entry(kind, at, &id.0), Some(&()))?;
         }
     }
     put_value(tx, keys::unheld(id), new.map(|(_, at)| at).as_ref())
 }
 
-/// Where the delivered message under `key` is listed.
+/// The expiry index key for the [`Delivered`] record under `key`.
 pub(super) fn delivered_key(key: &[u8], delivered: &Delivered) -> Vec<u8> {
-    keys::due(Kind::DeliveredByTime, delivered.until_ms.saturating_add(EXPIRED_KEPT_MS), key)
+    keys::index_entry(
+        Kind::DeliveredByTime,
+        delivered.until_ms.saturating_add(EXPIRED_KEPT_MS),
+        key,
+    )
 }
 
-/// Adds an element to an index, if the active version has these.
+/// Adds an index entry, if the active version has these indexes.
 pub(super) fn list(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Fault> {
     let is_indexed = tx.ledger.state.since(version::FILE_LIFECYCLE);
     if is_indexed { put_value(tx, key, Some(&())) } else { Ok(()) }
 }
 
-/// Lists a conversation while it has delivered messages up to the one at which it was deleted.
+/// Keeps a deleted conversation indexed while it has [`Delivered`] records up to `deleted_to`.
 pub(crate) fn list_deleted(
     tx: &mut Tx<'_>,
     id: &ConversationId,
@@ -81,12 +88,12 @@ pub(super) fn relist_deleted(tx: &mut Tx<'_>, key: &[u8]) -> Result<(), Fault> {
     list_deleted(tx, &id, deleted_to)
 }
 
-/// `None` if no file is older than the indexes. Otherwise the last key that was indexed, until all are.
+/// The backfill's progress: `None` if none was needed, and otherwise the last indexed key until it finishes.
 pub(super) fn migration(store: &impl Lookup) -> Result<Option<Option<Vec<u8>>>, Fault> {
     store.file_metadata(&keys::root(Kind::FileMigration))
 }
 
-/// Records what is unknown of older files, if this version is the first with the indexes.
+/// Schedules the backfill for existing files, when the version that introduced the indexes is activated.
 pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault> {
     let state = &tx.ledger.state;
     if version < version::FILE_LIFECYCLE

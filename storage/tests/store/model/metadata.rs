@@ -1,4 +1,4 @@
-//! The model's metadata records. Each is deleted with its subject.
+//! Reference model: metadata records, such as settings, profiles and push tokens. Each is deleted with its subject.
 
 use std::collections::BTreeMap;
 

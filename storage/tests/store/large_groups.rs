@@ -1,4 +1,6 @@
 //! Conversations with thousands of members: joins, departures, roles and notifications.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 

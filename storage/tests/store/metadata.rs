@@ -1,4 +1,6 @@
-//! Metadata records, and retries of rewritten requests.
+//! Tests metadata records (`Command::Note`), and retries of requests that the message filter rewrote.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
 
 use bytes::Bytes;
 use roost_storage::command::{Attempt, Command, Effect, Rejection, Reply};

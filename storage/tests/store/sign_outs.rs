@@ -1,4 +1,6 @@
-//! Sign-outs, suspensions, and replies that a replay does not send again.
+//! Tests sign-outs, suspensions, and that replayed webhook events produce no duplicate bot replies.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 
@@ -37,18 +39,18 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
         let phone = node.store.view(|view| view.signed_out_ms(&user("bob"), &device("phone")));
         (node.store.view(|view| view.access(&user("bob"))).unwrap(), phone.unwrap())
     };
-    let due = Access {
+    let expected = Access {
         suspended_at_ms: Some(40),
         signed_out_ms: Some(10),
         device_signed_out_ms: Some(30),
     };
-    assert_eq!(found(&node), (due, Some(30)));
+    assert_eq!(found(&node), (expected, Some(30)));
 
     node.run(Command::DeleteUser { user: user("bob"), keeps_messages: true }).unwrap();
     while node.run(Command::Erase { user: user("bob") }) != Ok(Reply::Deleted) {}
     node.run(Command::RestoreUser { user: user("bob") }).unwrap();
-    let due = Access { signed_out_ms: Some(30), device_signed_out_ms: None, ..due };
-    assert_eq!(found(&node), (due, None));
+    let expected = Access { signed_out_ms: Some(30), device_signed_out_ms: None, ..expected };
+    assert_eq!(found(&node), (expected, None));
     assert_whole(&node);
 }
 
