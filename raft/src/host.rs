@@ -74,7 +74,7 @@ pub async fn run_blocking<T: Send + 'static>(
     Ok(*done.downcast().expect("it is what the work gave"))
 }
 
-/// The released name of [`run_blocking`].
+/// A compatibility alias of [`run_blocking`].
 pub use self::run_blocking as apart;
 
 type AnyResult = Box<dyn Any + Send>;

@@ -47,7 +47,7 @@ impl Pacing {
         self.bytes
     }
 
-    /// Notes that a call was answered after `time`; `bytes` includes those in flight ahead of it.
+    /// Records that a call was answered after `time`; `bytes` includes those in flight ahead of it.
     pub(crate) fn took(&mut self, bytes: usize, time: Duration) {
         // If even the smallest calls are slow, the link or the disk has become slower.
         self.fastest = if bytes <= SMALLEST { time } else { self.fastest.min(time) };

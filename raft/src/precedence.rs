@@ -57,7 +57,7 @@ impl Precedence {
         }
     }
 
-    /// Notes that this node follows a leader. Only a new one ends the wait: the old one may have lost its quorum, and
+    /// Records that this node follows a leader. Only a new one ends the wait: the old one may have lost its quorum, and
     /// still reach this node now and then.
     pub(crate) fn record_leader(&mut self, term: u64) {
         if std::mem::replace(&mut self.term, term) != term {
@@ -65,7 +65,7 @@ impl Precedence {
         }
     }
 
-    /// Notes that a peer has no leader, and returns for how long it has had none.
+    /// Records that a peer has no leader, and returns for how long it has had none.
     pub(crate) fn record_leaderless(&mut self, peer: NodeId, now: Instant) -> Duration {
         let (first, last) = self.leaderless.entry(peer).or_insert((now, now));
         if now - *last > self.timeout {

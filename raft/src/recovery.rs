@@ -12,6 +12,8 @@
 //! A crash midway leaves the old membership, or the new one without the retired IDs. Both steps can be repeated.
 //!
 //! Less is lost if only a node's state is corrupt: [`take_over`] makes its log continue from a peer's state.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -41,12 +41,12 @@ impl Timeline {
         let begun = self.0.get().map(|_| (self.clone(), SystemTime::now()));
         move || {
             if let Some((timeline, began)) = begun {
-                timeline.note(TimedStep { step, entries, time: began..SystemTime::now() });
+                timeline.record(TimedStep { step, entries, time: began..SystemTime::now() });
             }
         }
     }
 
-    fn note(&self, taken: TimedStep) {
+    fn record(&self, taken: TimedStep) {
         let Some(mut all) = self.0.get().map(Mutex::lock) else { return };
         if all.len() == MAX_STEPS {
             all.pop_front();

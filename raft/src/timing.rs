@@ -66,7 +66,7 @@ impl Timing {
         shortest..(self.allowed() * 5).max(Duration::from_millis(400))
     }
 
-    /// A timeout that is `local` on a local network, and covers round trips, syncs or an election.
+    /// Scales a timeout from its value on a local network to the expected latency.
     pub fn scale(self, local: Duration) -> Duration {
         local.mul_f64(self.latency.div_duration_f64(UNSCALED).max(1.0))
     }

@@ -1,4 +1,5 @@
-//! Functions for the currently running job. Outside a job, as in a request that shares its code, they only wait.
+//! Functions that a background job calls to wait for work and report progress to its supervisor. Called outside a job,
+//! they only wait.
 
 use std::fmt::Display;
 use std::future::{pending, poll_fn};
@@ -140,7 +141,8 @@ pub fn tick_after(interval: Duration) -> BoxFuture<'static, bool> {
     })
 }
 
-/// Whether the job is to go on: its group has not stopped, and this node leads if it must. Once `false`, it stays so for this run.
+/// Whether the job should continue: its group has not stopped, and this node leads if the job requires that. Once
+/// `false`, it stays so for this run.
 pub fn is_wanted() -> bool {
     let is_wanted = |entry: &Arc<Entry>| {
         let ends =

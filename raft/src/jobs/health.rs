@@ -1,4 +1,4 @@
-//! When a job counts as failing or overdue.
+//! Tracks a background job's errors, panics and progress, and decides when it counts as failing or overdue.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The supervisor, in virtual time.
+//! Tests of the background job supervisor, in virtual time.
 
 use std::future::pending;
 

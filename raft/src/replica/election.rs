@@ -67,7 +67,7 @@ impl Replica {
         self.options.avoid_leading
     }
 
-    /// Notes whether a peer avoids leading: this node does not let such a one go first.
+    /// Records whether a peer avoids leading. This node does not defer to such a peer in elections.
     pub fn note_avoiding(&self, peer: NodeId, avoids_leading: bool) {
         let avoiding = &mut self.precedence.lock().avoiding;
         if avoids_leading {

@@ -18,7 +18,7 @@ use crate::snapshot::membership_of;
 use crate::types::{MemberNode, NodeId, TypeConfig};
 
 /// Maximum lag at which a node becomes a voter.
-const MAX_LAG_ENTRIES: Duration = Duration::from_secs(1);
+const MAX_LAG: Duration = Duration::from_secs(1);
 /// Catch-up poll interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -164,7 +164,7 @@ impl Replica {
             if matched.is_some_and(|matched| Some(matched.index) >= round.0) {
                 return true;
             }
-            if round.1.elapsed() >= self.timing().scale(MAX_LAG_ENTRIES) {
+            if round.1.elapsed() >= self.timing().scale(MAX_LAG) {
                 round = (status.last_log, Instant::now());
             }
             if Instant::now() + POLL_INTERVAL >= deadline {

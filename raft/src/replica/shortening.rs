@@ -1,4 +1,6 @@
 //! Purging the log early: when the disk is short of space, and to erase deleted text.
+//!
+//! Terminology: `look_for_room` checks for free disk space.
 
 use std::io;
 use std::sync::atomic::Ordering;

@@ -11,7 +11,7 @@ use crate::types::NodeId;
 #[derive(Clone, Copy, Default)]
 pub(super) struct DiskState {
     is_hung: bool,
-    /// Whether it is hung, and another voter could lead.
+    /// Whether the disk is hung and another voter could lead.
     resigns: bool,
 }
 

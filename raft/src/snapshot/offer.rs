@@ -1,4 +1,5 @@
-//! Negotiation before a snapshot transfer. Earlier releases reply with a failure, and cannot resume.
+//! Messages exchanged before a snapshot transfer: the sender describes its state, and the follower reports where to
+//! resume. Earlier releases reply with a failure, and cannot resume.
 
 use roost_storage::codec;
 use roost_storage::model::LogPosition;

@@ -2,6 +2,8 @@
 //!
 //! Only a local disk fault stops the node. If the disk is full or the file is invalid, the received data is removed and
 //! the leader is notified.
+//!
+//! Terminology: `look_for_room` checks for free disk space.
 
 use std::io;
 use std::sync::Arc;

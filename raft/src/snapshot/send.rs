@@ -1,4 +1,5 @@
-//! The leader's side of a follower's transfer.
+//! The leader's side of a snapshot transfer: sends the chunks, requests installation, and then sends the log entries
+//! that follow.
 
 use std::io;
 use std::sync::Arc;
@@ -40,16 +41,16 @@ const BACKOFF_STEP: Duration = Duration::from_millis(100);
 type Sent<T> = Result<T, StreamingError<TypeConfig>>;
 
 impl SnapshotSource {
-    /// Brings a follower up to `wanted`. openraft retries a failure immediately and silently, so this logs the first in
+    /// Brings a follower up to `target`. openraft retries a failure immediately and silently, so this logs the first in
     /// a row and backs off.
     pub(crate) async fn send_or_back_off(
         &self,
         peer: &mut Peer,
         vote: Vote,
-        wanted: Option<LogId>,
+        target: Option<LogId>,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let (target, began) = (peer.target(), Instant::now());
-        let sent = self.send(peer, vote, wanted).await;
+        let sent = self.send(peer, vote, target).await;
         let before = self.failures.lock().remove(&target).unwrap_or(0);
         if let Err(error) = &sent {
             self.failures.lock().insert(target, before.saturating_add(1));

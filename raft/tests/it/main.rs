@@ -1,4 +1,4 @@
-//! Replicas on simulated disks and networks. One program, since each costs a link.
+//! Integration tests of Raft replicas on simulated disks and networks, in one binary to save link time.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 

@@ -66,7 +66,7 @@ impl Disk for NearlyFullDisk {
     }
 }
 
-/// An engine that holds no moments, as sled does not.
+/// An engine without point-in-time snapshots, like sled.
 #[derive(Debug, Default)]
 struct Plain(MemoryEngine);
 
