@@ -14,7 +14,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node's access to the cluster CA. All calls may block on disk I/O.
 pub trait Authority: Send + Sync + 'static {
-    /// Whether its key is on this machine.
+    /// Whether the CA's private key is on this machine.
     fn is_here(&self) -> bool;
 
     /// The private key of the authority with this fingerprint in PEM, if it is on this machine.

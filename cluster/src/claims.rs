@@ -1,4 +1,4 @@
-//! Device claims: best-effort notices that a device has connected here, so that peers end its older session.
+//! Device claims: best-effort notices that a device has connected to this node, so that peers close its older session.
 //!
 //! Each peer has one call in flight, and claims that arrive meanwhile form the next. A wave of reconnects thus costs few
 //! calls, and a slow or dead peer costs one task and a bounded queue.

@@ -1,4 +1,5 @@
-//! This node's [erasure](roost_storage::retention::erasure) passes: on a schedule, and when an operator asks.
+//! Runs this node's [erasure](roost_storage::retention::erasure) passes, which physically remove deleted text from its
+//! files. They run on a schedule and on an operator's request.
 //!
 //! A pass waits until the leader has carried out earlier deletions, and then clears the tables, the log and what the
 //! [`Observer`] keeps. It begins at half of the deadline, and each wait for other nodes ends before the deadline does.

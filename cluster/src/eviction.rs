@@ -1,9 +1,11 @@
-//! A node's part in [eviction](roost_storage::eviction): it returns space to its disk, and begins a round if that is
-//! not enough.
+//! A node's part in [eviction](roost_storage::eviction), which deletes the oldest messages when a disk fills. The node
+//! first reclaims space by compaction, and starts an eviction round if that is not enough.
 //!
 //! Before each round, and so also after each restart, the node reclaims what was already deleted and measures again.
 //! Only the log says whether a round runs and whose space is awaited. The leader does the deleting
 //! ([`garbage_collection`](crate::garbage_collection)).
+//!
+//! Terminology: `goes` means that eviction is enabled.
 
 use std::io;
 use std::sync::Arc;
@@ -56,9 +58,9 @@ struct Progress {
     blocked: Option<(u64, EvictionBlocked, Instant)>,
     /// The round that was running at the last poll, and the bytes that this node reclaimed during it.
     running: Option<(u64, u64)>,
-    /// When space is reclaimed for a full replica, or the log purged without eviction, again at the earliest.
+    /// The earliest time of the next compaction for a full replica, or of the next log purge without eviction.
     relieves_at: Option<Instant>,
-    /// When files are counted again, while those that nothing holds cause the shortage.
+    /// When to recount files, while unreferenced ones cause the shortage.
     counts_files_at: Option<Instant>,
 }
 
@@ -95,7 +97,7 @@ impl Progress {
                 && gauge.usage.space().is_scarce()
                 && gauge.is_progress(evictor.group.store().letting_go_bytes())
             {
-                // The round lasts, perhaps for many queues. The space of what it has deleted does not wait for them.
+                // Trimming many queues may prolong the round, so reclaim the space of what is already deleted.
                 let peak = self.reclaim(evictor, gauge, true).await?;
                 let left = evictor
                     .disks
@@ -265,8 +267,8 @@ impl Evictor {
         }
     }
 
-    /// A measurement without the parts that no message or picture holds: they are unsent, or about to go. With it come the
-    /// unsent files that may be evicted.
+    /// The disk usage without unreferenced files (unsent, or about to be deleted), and the unsent files that may be
+    /// evicted.
     async fn without_unheld(&self, gauge: Gauge) -> io::Result<(Gauge, Vec<(FileId, u64)>)> {
         let (store, stored) = (self.group.store().clone(), self.files.measured_bytes());
         if stored == 0 || !gauge.is_short() {
@@ -318,11 +320,11 @@ impl Evictor {
 
     async fn plan(&self, gauge: Gauge, eviction: Eviction) -> io::Result<Forecast> {
         let (gauge, _) = self.without_unheld(gauge).await?;
-        let (target_bytes, least) = match gauge.need() {
+        let (target_bytes, min_bytes) = match gauge.need() {
             DiskAction::Nothing => return Ok(Ok(None)),
             DiskAction::OtherFiles => return Ok(Err(EvictionBlocked::OtherFiles)),
-            DiskAction::Evict { target_bytes, least } => {
-                (gauge.usage.without_search(target_bytes), gauge.usage.without_search(least))
+            DiskAction::Evict { target_bytes, min_bytes } => {
+                (gauge.usage.without_search(target_bytes), gauge.usage.without_search(min_bytes))
             }
         };
         let store = self.group.store().clone();
@@ -334,7 +336,7 @@ impl Evictor {
             while !survey.has_ended() {
                 store.view(|view| view.survey(&mut survey))?;
             }
-            Ok::<_, Fault>(survey.plan(target_bytes).or_else(|| survey.plan(least)))
+            Ok::<_, Fault>(survey.plan(target_bytes).or_else(|| survey.plan(min_bytes)))
         };
         Ok(host::blocking(survey).await?.map(Some).ok_or(EvictionBlocked::TooFewMessages))
     }

@@ -110,7 +110,7 @@ async fn run(route: Route, queue: mpsc::Receiver<Waiting>, waiting_bytes: Arc<At
         let is_running = jobs::idle(async {
             tokio::select! {
                 biased;
-                Some(event) = window.events.next() => window.note(event),
+                Some(event) = window.events.next() => window.on_event(event),
                 next = batches.next(size_of), if is_open => {
                     let Some((commands, size)) = next else { return false };
                     waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
@@ -221,7 +221,7 @@ impl<'a> Window<'a> {
         }
     }
 
-    fn note(&mut self, event: Event) {
+    fn on_event(&mut self, event: Event) {
         let Event::Attempted(number, target, result) = event else {
             self.is_paused = false;
             return;

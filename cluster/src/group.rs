@@ -31,7 +31,7 @@ impl Group {
         self.replica.timing()
     }
 
-    /// The deadline of something that begins now, and may take `local` on a local network.
+    /// A deadline from now. `local` is the timeout on a local network, and is scaled to the configured latency.
     pub(crate) fn deadline(&self, local: Duration) -> Instant {
         Instant::now() + self.timing().scale(local)
     }

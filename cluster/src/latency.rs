@@ -119,7 +119,7 @@ fn peers(group: &Group) -> BTreeMap<NodeId, Option<MemberNode>> {
     peers
 }
 
-/// Notes the mean time of the log's syncs since `before`, which is their count and their total in seconds.
+/// Records the mean time of the log's syncs since `before`, which is their count and their total in seconds.
 fn record_syncs(group: &Group, before: &mut (u64, f64), samples: &mut Samples) {
     let syncs = group.replica.syncs();
     let now: (u64, f64) =

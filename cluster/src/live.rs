@@ -1,7 +1,7 @@
-//! Signals, and the pieces of streaming messages, between nodes: soft state, never in the log.
+//! Handles ephemeral events from peers: application signals, and the incremental text of streaming messages. They never
+//! enter the log.
 //!
-//! The node that a sender is connected to relays them to all others, in order. Each looks up the recipients in its own
-//! store.
+//! The sender's node relays them to all other nodes in order, and each looks up the recipients in its own store.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::observer::Observer;
 use crate::presence::NOTIFY_TIMEOUT;
 use crate::wire::{Answer, LiveEvent, TextRequest};
 
-/// Passes a peer's events on, once this node has applied what that one had. If it cannot do so soon, they are lost.
+/// Delivers a peer's events once this node has reached the peer's applied index. Drops them if that takes too long.
 pub(crate) async fn on_peer_events(
     group: &Group,
     observer: Arc<dyn Observer>,

@@ -11,6 +11,9 @@
 //! - While a disk is full, commands that grow the store are rejected ([`disk`](crate::disk)).
 //! - The leader activates a newer version once all members except replicas support it. It also proposes its clock
 //!   status, which permanent deletions wait for.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `most` is a disk's
+//! usage limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -47,7 +47,7 @@ pub struct ClusterOptions {
     /// The longest interval of the searches for data to delete; [`EXPIRE_EVERY`](crate::EXPIRE_EVERY)
     /// but in tests.
     pub expire_every: Duration,
-    /// Measures how full its disk is; without it, no send is refused for that.
+    /// Measures disk usage. Without it, this node's disk never counts as full.
     pub measure_room: Option<MeasureDisk>,
     /// Certifies the successors of nodes that lost their log.
     pub authority: Option<Arc<dyn Authority>>,
@@ -80,7 +80,7 @@ pub struct NodeOptions {
     pub replica: ReplicaOptions,
     /// As in [`ClusterOptions`].
     pub expire_every: Duration,
-    /// As in [`ClusterOptions`].
+    /// Measures disk usage, as in [`ClusterOptions`].
     pub measure_room: Option<MeasureDisk>,
     /// As in [`ClusterOptions`].
     pub authority: Option<Arc<dyn Authority>>,

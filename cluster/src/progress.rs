@@ -121,10 +121,10 @@ impl Progress {
     /// Returns whether the figure has changed enough to be written.
     fn record_unreclaimed(&self, store: &Store) -> bool {
         let bytes = store.letting_go_bytes();
-        let noted = &mut self.positions.lock().unreclaimed_bytes;
-        let has_changed = noted.abs_diff(bytes) >= RECLAIM_MIN_BYTES.max(*noted / 8);
+        let recorded = &mut self.positions.lock().unreclaimed_bytes;
+        let has_changed = recorded.abs_diff(bytes) >= RECLAIM_MIN_BYTES.max(*recorded / 8);
         if has_changed {
-            *noted = bytes;
+            *recorded = bytes;
         }
         has_changed
     }

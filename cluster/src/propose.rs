@@ -6,6 +6,8 @@
 //!
 //! The leader measures each batch again, since its sender may have known fewer members or run an older build. An
 //! oversized batch is split across entries.
+//!
+//! Terminology: `Command::Life` begins an epoch; `knows_life` tests whether an epoch is recorded.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! Public names from earlier releases.
+//! Aliases that keep the public names of earlier releases compiling.
 
 use roost_storage::version;
 
@@ -7,11 +7,11 @@ use crate::disk::shortage::DiskUsage;
 pub use crate::disk::MeasureDisk as MeasureRoom;
 pub use crate::disk::space::DiskSpace as Room;
 
-/// The released name of [`version::REPLICAS`].
+/// A compatibility alias of [`version::REPLICAS`].
 pub const REPLICA_RULES: u32 = version::REPLICAS;
 
 impl DiskUsage {
-    /// The released name of [`Self::space`].
+    /// A compatibility alias of [`Self::space`].
     pub fn room(self) -> Room {
         self.space()
     }

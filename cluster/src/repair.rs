@@ -203,7 +203,7 @@ async fn fetch_from(
                 Ok(Answer::State(part)) => part?,
                 Ok(Answer::Refused(why)) => return Err(why),
                 Ok(_) => return Err("unexpected response".to_owned()),
-                // A millisecond for each kB that starting again would cost.
+                // Wait one millisecond for each kB that a restart would download again.
                 Err(_)
                     if failed_at.get_or_insert_with(Instant::now).elapsed()
                         < RESUME_FOR.min(Duration::from_micros(offset)) =>

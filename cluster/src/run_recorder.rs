@@ -1,4 +1,7 @@
-//! The task that records this node's [runs](crate::runs) and announces them to its peers.
+//! The task that persists this node's progress and announces it to peers, so that they can [detect](crate::runs) a
+//! restart from a stale copy of its data directory.
+//!
+//! A *run* is one start of the node. Its *step* counter advances with the term and the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +17,7 @@ use crate::wire::Call;
 
 /// Poll interval for the term and the log.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// The least time between two steps for a log that grows. A new term is a step at once.
+/// Minimum interval between steps caused by log growth. A new term causes a step at once.
 const STEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout for announcing a step to a peer.
 const NOTIFY_TIMEOUT: Duration = Duration::from_millis(500);

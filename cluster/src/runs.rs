@@ -150,7 +150,7 @@ impl Runs {
         Greeting { hello, runs, reach: reach.unwrap_or(u64::MAX) }
     }
 
-    /// Notes what peers have acknowledged to this node, if it leads. Only committed entries count: no log drops those.
+    /// Records what peers have acknowledged to this node, if it leads. Only committed entries count: no log drops those.
     pub(crate) fn record_acknowledged(&self, status: &ReplicaStatus) {
         let mut state = self.state.lock();
         for (node, member) in &status.members {

@@ -40,7 +40,7 @@ impl Seen {
                 || self.attempts.get(&origin.batch) >= Some(&origin.attempt))
     }
 
-    fn note(&mut self, origin: Origin, settled: u64) {
+    fn record(&mut self, origin: Origin, settled: u64) {
         if self.incarnation != origin.incarnation {
             *self = Self { incarnation: origin.incarnation, ..Self::default() };
         }
@@ -76,7 +76,7 @@ impl Senders {
         // Queued under the lock, so that its successor cannot get ahead.
         seen.send_modify(|seen| {
             if !seen.has(origin) {
-                seen.note(origin, after.map_or(previous, |it| it.settled));
+                seen.record(origin, after.map_or(previous, |it| it.settled));
                 proposed = Some(self.proposer.propose(
                     Some(BatchId::of(from, origin, after)),
                     commands,

@@ -1,5 +1,7 @@
 //! Three nodes over loopback: any node takes any command, a leader's death is survived, and a
 //! wiped node is not let back in.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 #![expect(clippy::unwrap_used, reason = "a failed helper is a failed test")]
 

@@ -3,6 +3,8 @@
 //! Each node measures its disk every few seconds and reports to its peers ([`monitor`](crate::monitor)). All store the
 //! same data, so if one is full, all reject commands that grow the store. Commands that free space continue. A replica's
 //! disk does not count: it [stops serving](crate::fitness) instead.
+//!
+//! Terminology: `most` is a disk's usage limit.
 
 pub(crate) mod space;
 pub(crate) mod shortage;
@@ -97,7 +99,7 @@ impl Disks {
         *self.gauge.lock()
     }
 
-    /// Notes why this node evicts nothing although it is short of space, if so.
+    /// Records why this node evicts nothing although it is short of space, if so.
     pub(crate) fn record_blocked(&self, node: NodeId, blocked: Option<EvictionBlocked>) {
         let before = std::mem::replace(&mut *self.blocked.lock(), blocked);
         if let Some(why) = blocked.filter(|_| blocked != before) {

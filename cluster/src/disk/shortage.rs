@@ -1,6 +1,8 @@
 //! Decides whether eviction can resolve a disk shortage, and how many bytes it must free.
 //!
 //! Pure logic over a node's measurements; [`eviction`](crate::eviction) acts on the result.
+//!
+//! Terminology: `most` is a disk's usage limit.
 
 use std::fmt;
 
@@ -16,7 +18,7 @@ const EVICT_FROM: u64 = 90;
 const EVICT_TO: u64 = 75;
 /// The fallback target if there are too few messages. Freeing less is not worthwhile.
 const FALLBACK_EVICT_TO: u64 = 85;
-/// Below this, other programs' files count as part of the disk as the operator gave it to Roost.
+/// Below this usage, in percent, other programs' files are taken as the disk's baseline.
 const BASELINE_BELOW: u64 = 80;
 
 /// A breakdown of a node's disk usage, in bytes.
@@ -78,7 +80,7 @@ pub enum EvictionBlocked {
     OtherFiles,
     /// The messages that are old enough take too little space.
     TooFewMessages,
-    /// The space of the last round is not back.
+    /// The space freed by the last round has not been reclaimed yet.
     SpaceNotBack,
     /// Not all nodes run this version yet.
     Upgrading,
@@ -102,12 +104,12 @@ impl fmt::Display for EvictionBlocked {
 /// The action that a node's disk usage calls for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DiskAction {
-    /// It has enough space.
+    /// The node has enough space.
     Nothing,
-    /// It is short of space, and evicting is not the answer.
+    /// Other files cause the shortage, so eviction would not help.
     OtherFiles,
-    /// Store and log fill it: `target_bytes` bytes should go, and fewer than `least` do not help.
-    Evict { target_bytes: u64, least: u64 },
+    /// The store and log fill the disk. Eviction should free `target_bytes`; less than `min_bytes` does not help.
+    Evict { target_bytes: u64, min_bytes: u64 },
 }
 
 /// A node's newest measurement, with what it remembers of earlier ones.
@@ -179,7 +181,10 @@ impl Gauge {
         let DiskSpace { used, most } = self.usage.space();
         let is_nearly_full = used >= percent(most, EVICT_FROM);
         if planted::is(Bug::EvictsForForeignFiles) && is_nearly_full {
-            return DiskAction::Evict { target_bytes: used - percent(most, EVICT_TO), least: 1 };
+            return DiskAction::Evict {
+                target_bytes: used - percent(most, EVICT_TO),
+                min_bytes: 1,
+            };
         }
         if !self.is_short() {
             // A few small files are not the cause: eviction begins a moment later, well before writes are refused.
@@ -193,10 +198,10 @@ impl Gauge {
         }
         let above = |share| self.usage.own() - percent(self.allowance(), share);
         // It helps only if writes are accepted afterwards.
-        let least = above(FALLBACK_EVICT_TO).max(used.saturating_add(1).saturating_sub(most));
+        let min_bytes = above(FALLBACK_EVICT_TO).max(used.saturating_add(1).saturating_sub(most));
         let target_bytes = above(EVICT_TO);
-        if least <= target_bytes {
-            DiskAction::Evict { target_bytes, least }
+        if min_bytes <= target_bytes {
+            DiskAction::Evict { target_bytes, min_bytes }
         } else {
             DiskAction::OtherFiles
         }
@@ -239,15 +244,18 @@ mod tests {
     #[test]
     fn own_data_is_evicted_from_nine_tenths_down_to_three_quarters() {
         assert_eq!(need(&[(899, 0, 0)]), DiskAction::Nothing);
-        assert_eq!(need(&[(900, 0, 0)]), DiskAction::Evict { target_bytes: 150, least: 50 });
-        assert_eq!(need(&[(2_000, 0, 0)]), DiskAction::Evict { target_bytes: 1_250, least: 1_150 });
+        assert_eq!(need(&[(900, 0, 0)]), DiskAction::Evict { target_bytes: 150, min_bytes: 50 });
+        assert_eq!(
+            need(&[(2_000, 0, 0)]),
+            DiskAction::Evict { target_bytes: 1_250, min_bytes: 1_150 }
+        );
     }
 
     #[test]
     fn files_that_were_there_before_only_make_the_disk_smaller() {
         assert_eq!(
             need(&[(0, 0, 600), (360, 0, 600)]),
-            DiskAction::Evict { target_bytes: 60, least: 20 }
+            DiskAction::Evict { target_bytes: 60, min_bytes: 20 }
         );
         assert_eq!(need(&[(0, 0, 600), (360, 0, 0)]), DiskAction::Nothing, "they are gone");
     }
@@ -279,7 +287,7 @@ mod tests {
     fn nothing_is_evicted_if_the_disk_would_stay_full() {
         assert_eq!(
             need(&[(0, 0, 0), (900, 0, 200)]),
-            DiskAction::Evict { target_bytes: 150, least: 101 }
+            DiskAction::Evict { target_bytes: 150, min_bytes: 101 }
         );
         assert_eq!(need(&[(0, 0, 0), (900, 0, 250)]), DiskAction::OtherFiles);
     }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 pub struct DiskSpace {
     /// Bytes on its disk.
     pub used: u64,
-    /// The limit at which writes are rejected. Space beyond it is reserved for operations that free space.
+    /// The maximum usage in bytes, at which writes are rejected. Space beyond it is reserved for operations that free
+    /// space.
     pub most: u64,
 }
 

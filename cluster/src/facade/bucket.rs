@@ -1,4 +1,4 @@
-//! Files in a bucket.
+//! The `Cluster` methods for files in object storage (the bucket): setup, access probes, verification and restore.
 
 use std::sync::Arc;
 use std::time::Duration;

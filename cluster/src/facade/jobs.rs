@@ -1,4 +1,4 @@
-//! The cluster's background jobs.
+//! Starts the cluster layer's background jobs, and exposes their supervisor.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Members, their roles and their certificates.
+//! The `Cluster` methods for membership changes, node roles and peer certificates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,7 +36,8 @@ impl Cluster {
         self.inner.runs.outdated()
     }
 
-    /// Whether this node has durably recorded that run of a peer, and so refuses any copy from before it.
+    /// Whether this node has durably recorded that start of a peer, and so rejects any older copy of the peer's data
+    /// directory.
     pub fn has_recorded(&self, peer: NodeId, incarnation: u64) -> bool {
         self.inner.runs.has_recorded(peer, incarnation)
     }

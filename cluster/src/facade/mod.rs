@@ -45,7 +45,7 @@ pub struct Cluster {
 }
 
 struct Components {
-    // These work in background jobs.
+    // Components that run background jobs.
     group: Group,
     monitor: Monitor,
     fitness: Fitness,
@@ -56,7 +56,7 @@ struct Components {
     evictor: Evictor,
     eraser: Eraser,
 
-    // These serve requests.
+    // Components that serve requests.
     proposer: Proposer,
     submitter: Submitter,
     read_index: Arc<ReadIndex>,
@@ -67,7 +67,7 @@ struct Components {
     claims: Arc<Claims>,
     relay: Relay,
 
-    // These hold state, and call no peer.
+    // Components that hold state and call no peer.
     runs: Arc<Runs>,
     progress: Arc<Progress>,
     files: Arc<Files>,

@@ -1,4 +1,7 @@
-//! Device claims, presence, signals and traces.
+//! The `Cluster` methods that exchange ephemeral state with peers, outside the Raft log: device connections, presence,
+//! typing, streamed text and traces.
+//!
+//! The `tell_*` methods notify a peer, and the `ask_*` methods query one.
 
 use roost_raft::NodeId;
 use roost_storage::model::{ConversationId, DeviceId, UserId};

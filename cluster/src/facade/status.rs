@@ -112,12 +112,12 @@ impl Cluster {
         self.inner.group.is_leader()
     }
 
-    /// The writes that wait for this node's disk. If none completes for seconds, it is [hung](Unfit::DiskHung).
+    /// The pending disk writes. If none completes for seconds, the disk counts as [hung](Unfit::DiskHung).
     pub fn disk_writes(&self) -> &Activity {
         self.inner.group.replica.disk_writes()
     }
 
-    /// How long none has completed; zero for less than half a second.
+    /// How long disk writes have been stalled; zero below half a second.
     pub fn disk_stall(&self) -> Duration {
         self.inner.fitness.stall.time()
     }

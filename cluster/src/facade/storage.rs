@@ -1,4 +1,6 @@
-//! Files, backups and disk space.
+//! The `Cluster` methods for uploaded files, backups, snapshots and disk space.
+//!
+//! A file is stored in chunks called *parts*. A *hold* is a backup's lease, which keeps the parts of deleted files.
 
 use std::io::{self, Write};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Tracks the files that this node must still compare with its disk, and the results. Not persisted: after a start,
-//! every file is compared.
+//! The work queue of file replication: the files whose parts (chunks) on this node's disk must be compared with the
+//! replicated state, and the results. It is not persisted, so every file is compared after a start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,7 +18,7 @@ const SETTLE: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FileStatus {
-    /// The disk space that they take, in bytes.
+    /// The disk space used by file parts, in bytes.
     pub bytes: u64,
     /// Files that have yet to be compared with the disk.
     pub pending: u64,
@@ -57,10 +57,10 @@ pub(super) struct Remaining {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Counts the reasons to compare all files, and those that were dealt with. A start is the first one.
+    /// The number of the latest full pass requested, and of the latest completed. Startup requests the first.
     passes: (u64, Option<u64>),
-    /// The newest entry whose files are noted here.
-    noted: u64,
+    /// The newest log entry whose file changes are recorded here.
+    recorded_index: u64,
     due: BTreeMap<FileId, DueFile>,
     /// The [`DueFile::from`] of the files that are being compared.
     comparing: BTreeMap<FileId, u64>,
@@ -71,7 +71,7 @@ struct State {
 }
 
 impl State {
-    fn note(&mut self, id: FileId, new: DueFile) {
+    fn schedule(&mut self, id: FileId, new: DueFile) {
         let due = self.due.entry(id).or_insert(new);
         *due = DueFile { at: due.at.min(new.at), from: due.from.min(new.from) };
     }
@@ -98,10 +98,10 @@ impl Ledger {
     /// Records an applied entry. Called on the apply path.
     pub(crate) fn applied(&self, index: u64, effects: &[Effect]) {
         let mut state = self.state.lock();
-        state.noted = index;
+        state.recorded_index = index;
         for effect in effects {
             if let Effect::FileChanged { id } = effect {
-                state.note(*id, DueFile { at: Instant::now() + SETTLE, from: index });
+                state.schedule(*id, DueFile { at: Instant::now() + SETTLE, from: index });
                 self.work.notify_one();
             }
         }
@@ -114,7 +114,7 @@ impl Ledger {
 
     /// Schedules a comparison of a file with a missing or extra part.
     pub(super) fn recheck(&self, id: FileId) {
-        self.change(|state| state.note(id, DueFile { at: Instant::now() + SETTLE, from: 0 }));
+        self.change(|state| state.schedule(id, DueFile { at: Instant::now() + SETTLE, from: 0 }));
     }
 
     /// The files of which no node has all parts.
@@ -122,21 +122,21 @@ impl Ledger {
         self.state.lock().unavailable.keys().copied().collect()
     }
 
-    /// Notes that a part was written.
+    /// Records that a part was written.
     pub(super) fn written(&self, name: PartName) {
         self.change(|state| {
             state.corrupt.remove(&name);
-            state.note(name.file, DueFile { at: Instant::now() + SETTLE, from: u64::MAX });
+            state.schedule(name.file, DueFile { at: Instant::now() + SETTLE, from: u64::MAX });
         });
     }
 
-    /// Notes that a part does not match its checksum.
+    /// Records that a part does not match its checksum.
     pub(super) fn corrupt(&self, name: PartName) {
         self.change(|state| {
             if state.corrupt.insert(name) {
                 tracing::warn!(part = %name, "a part of a file is corrupt; it is fetched from a peer");
                 state.counts.corrupt += 1;
-                state.note(name.file, DueFile { at: Instant::now(), from: 0 });
+                state.schedule(name.file, DueFile { at: Instant::now(), from: 0 });
             }
         });
     }
@@ -166,7 +166,7 @@ impl Ledger {
     /// Records that a pass has marked all files that differ from the state at `index` or later.
     pub(super) fn passed(&self, number: u64, index: u64) {
         let mut state = self.state.lock();
-        (state.passes.1, state.noted) = (Some(number), state.noted.max(index));
+        (state.passes.1, state.recorded_index) = (Some(number), state.recorded_index.max(index));
         self.progress.notify_waiters();
     }
 
@@ -190,7 +190,7 @@ impl Ledger {
         let mut state = self.state.lock();
         let from = state.comparing.remove(&id).filter(|_| left.is_missing).unwrap_or(u64::MAX);
         if let Some(pause) = left.retry_in {
-            state.note(id, DueFile { at: Instant::now() + pause, from });
+            state.schedule(id, DueFile { at: Instant::now() + pause, from });
         }
         if left.unavailable == 0 {
             state.unavailable.remove(&id);
@@ -204,7 +204,7 @@ impl Ledger {
     pub(super) fn recheck_unavailable(&self) {
         self.change(|state| {
             for id in state.unavailable.keys().copied().collect::<Vec<_>>() {
-                state.note(id, DueFile { at: Instant::now(), from: 0 });
+                state.schedule(id, DueFile { at: Instant::now(), from: 0 });
             }
         });
     }
@@ -214,13 +214,13 @@ impl Ledger {
         let state = self.state.lock();
         let mut missing =
             state.due.values().map(|due| due.from).chain(state.comparing.values().copied());
-        !state.needs_pass() && state.noted >= index && missing.all(|from| from > index)
+        !state.needs_pass() && state.recorded_index >= index && missing.all(|from| from > index)
     }
 
     /// Whether each further comparison of a file sees this entry, and none of its parts is known to be corrupt.
     pub(super) fn is_settled(&self, id: FileId, index: u64) -> bool {
         let state = self.state.lock();
-        state.noted >= index
+        state.recorded_index >= index
             && !state.comparing.contains_key(&id)
             && state.corrupt.iter().all(|name| name.file != id)
     }

@@ -1,4 +1,6 @@
-//! The parts on this node's disk, and the space that they take.
+//! This node's storage for the chunks (*parts*) of uploaded files, and its disk space accounting.
+//!
+//! Terminology: `most` is a disk's usage limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +29,8 @@ pub(crate) struct Files {
     pub(crate) parts: Parts,
     pub(crate) ledger: Ledger,
     pub(crate) bucket: Bucket,
-    /// Membership changes share it. Giving up the bucket's copy of a file excludes them, since it relies on who votes.
+    /// Read-locked by membership changes. Write-locked to drop a file's bucket copy, which relies on a stable set of
+    /// voters.
     pub(crate) voters: RwLock<()>,
     /// Bounds the parts on their way to each member.
     pub(super) lanes: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
@@ -69,7 +72,8 @@ impl Files {
         self.measured_bytes.load(Ordering::Relaxed)
     }
 
-    /// Adds the parts to a measurement that leaves their folder out, and so takes them for other programs' files.
+    /// Wraps a disk measurement that skips the parts directory, so that parts count as Roost's data and not as foreign
+    /// files.
     pub(crate) fn counted_in(self: &Arc<Self>, measure: MeasureDisk) -> MeasureDisk {
         let (files, had_few) = (self.clone(), AtomicBool::new(false));
         Arc::new(move |store| {
@@ -116,8 +120,8 @@ impl Files {
     }
 }
 
-/// Makes a disk with few free inodes look that full. When parts may take no more, uploads are refused and text is not. It counts
-/// among the other files, so nothing is evicted for it.
+/// Reports inode exhaustion as disk usage, so that uploads are rejected but text messages are not. The usage counts as
+/// other files, so it triggers no eviction.
 fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
     let space = usage.space();
     let refused_from = u128::from(space.most / 100 * MAX_UPLOAD_PERCENT + 1);

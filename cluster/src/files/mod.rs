@@ -1,4 +1,4 @@
-//! File contents, which are replicated outside the Raft log.
+//! File contents, which are replicated outside the Raft log in chunks called *parts*.
 //!
 //! | | |
 //! | --- | --- |

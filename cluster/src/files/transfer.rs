@@ -1,4 +1,4 @@
-//! Storing and reading one part, on this node's disk, at a peer or in the bucket.
+//! Stores and reads one chunk (*part*) of an uploaded file: on this node's disk, at a peer, or in object storage.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Transfer {
             host::spawn(async move {
                 let _slot = tokio::select! {
                     biased;
-                    place = lane.acquire() => place,
+                    permit = lane.acquire() => permit,
                     () = stored.closed() => return,
                 };
                 let is_stored = match node == transfer.group.node_id {

@@ -1,4 +1,5 @@
-//! An upload at the node that receives it: bytes become parts, a majority syncs them, and the log commits their checksums.
+//! Writes an upload on the node that receives it. The bytes are split into chunks (*parts*), a majority syncs each, and
+//! their checksums are committed to the log.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::group::Group;
 use crate::outcome::SubmitError;
 use crate::submit::Submitter;
 
-/// Parts of one upload that are being stored at a time. With the one that fills, this bounds its memory.
+/// Parts of one upload in flight at a time. Together with the part being buffered, this bounds memory use.
 const PARTS_IN_FLIGHT: usize = 3;
 /// A slow upload commits at this interval, so that it does not count as stalled.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(10);
@@ -51,14 +52,14 @@ pub struct FileWriter {
     attempt: Option<u64>,
     /// The command to submit if the writer is dropped unfinished.
     on_drop: Option<Command>,
-    /// The committed version of the part that fills, if that is to be extended.
+    /// The committed prefix of the part being buffered, if there is one to extend.
     shorter: Option<Part>,
     size: u64,
     part_bytes: usize,
     /// The bytes committed, and the bytes received.
     committed: u64,
     taken: u64,
-    /// The part that fills, with its number.
+    /// The number and bytes of the part being buffered.
     filling: (u32, BytesMut),
     storing: VecDeque<oneshot::Receiver<Result<Stored, FileError>>>,
     stored: Vec<Stored>,

@@ -1,4 +1,5 @@
-//! Whether a majority confirms this node's clock. The leader writes that to the log, and permanent deletions wait for it.
+//! Tracks whether a majority agrees with this node's wall clock. The leader logs the result, so that a wrong clock
+//! cannot delete data early.
 
 use std::time::Duration;
 
@@ -36,7 +37,7 @@ struct Observations {
 }
 
 impl Observations {
-    /// Whether a majority has this node's time, which has not jumped since that was found.
+    /// Whether a majority confirmed this node's clock, and the clock has not jumped since.
     fn is_shared(&self) -> bool {
         let runs_on = self.compared.is_some_and(|(then, unix_ms)| {
             let expected_ms = unix_ms.saturating_add(millis(then.elapsed()));

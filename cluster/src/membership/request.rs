@@ -9,7 +9,7 @@ use crate::wire::{Answer, Call, NodeChange, NodeChangeError, NodeChanged, millis
 /// The leader's share of a request's timeout, in quarters. The rest is for the response.
 const LEADERS_QUARTERS: u32 = 3;
 
-/// Asks a node that may lead.
+/// Sends the change to the presumed leader.
 pub(crate) async fn ask_leader(
     group: &Group,
     leader: NodeId,
@@ -36,7 +36,7 @@ pub(crate) async fn ask_leader(
     }
 }
 
-/// Waits until this node knows that one as the leader.
+/// Waits until this node sees the given node as the leader.
 pub(crate) async fn led_by(
     group: &Group,
     node: NodeId,

@@ -1,4 +1,6 @@
 //! The connection handshake: identifies this node, and accepts or rejects the peer.
+//!
+//! A handshake may list a node's *runs* (its past starts), which reveal a stale copy of a data directory.
 
 use std::sync::Arc;
 

@@ -4,12 +4,13 @@ use roost_storage::files::bucket::{Destination, ObjectName};
 use roost_storage::files::{FileId, Part};
 use serde::{Deserialize, Serialize};
 
-/// A question for every member.
+/// A request about object storage, sent to every member.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum BucketCall {
-    /// Whether it can read an object that the caller has written, and with `writes`, use the bucket in every other way.
+    /// Tests that the peer can read an object that the caller wrote. With `writes`, also tests all other bucket
+    /// operations.
     Probe { at: Destination, name: ObjectName, part: Part, writes: bool },
-    /// Which of these returning files it has whole, once it has applied this entry.
+    /// Asks which of these files the peer has fully copied back to disk, once it has applied `index`.
     Holds { index: u64, files: Vec<FileId> },
     /// Requests the peer's bucket errors.
     Problems,

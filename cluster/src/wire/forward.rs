@@ -13,7 +13,7 @@ pub(crate) struct Origin {
     pub(crate) attempt: u32,
 }
 
-/// The unsettled batch that a pipelined one follows.
+/// The preceding batch, which was still in flight when a pipelined batch was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Predecessor {
     /// The sender has answered or abandoned every batch up to this number.

@@ -1,4 +1,5 @@
-//! The peer handshake.
+//! Peer handshake messages. They identify a node and list its past starts, so that peers can detect a wiped or stale
+//! data directory.
 
 use roost_raft::NodeId;
 use serde::{Deserialize, Serialize};
@@ -21,14 +22,14 @@ pub(crate) struct Hello {
 /// One start of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Run {
-    /// One more than that of the run before.
+    /// The start's sequence number.
     pub(crate) number: u64,
-    /// The incarnation: a copy reaches the same numbers with other ids.
+    /// The random incarnation ID. A copied data directory repeats sequence numbers, but with different IDs.
     pub(crate) id: u64,
     pub(crate) steps: u64,
 }
 
-/// The handshake that a node sends on connecting, and after each step.
+/// The handshake that a node sends on connecting, and whenever its recorded progress advances.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Greeting {
     pub(crate) hello: Hello,

@@ -109,11 +109,11 @@ pub struct CertificateRequest {
 /// A request from a node that lost its log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RejoinRequest {
-    /// Can you certify?
+    /// Asks whether the peer can issue certificates.
     Authority,
-    /// If you lead, add my successor as a learner, at this address.
+    /// Asks the leader to add the caller as a learner under a new ID, at this address.
     Number { peer_addr: String },
-    /// Certify my successor.
+    /// Requests a certificate for that new ID.
     Certificate { node: NodeId, request: CertificateRequest },
 }
 

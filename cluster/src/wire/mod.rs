@@ -61,11 +61,11 @@ pub(crate) enum Call {
     ReadIndex { shard: ShardId, ttl_ms: u64 },
     /// A device is connected at the calling node now.
     Claim { user: UserId, device: DeviceId, time: ClaimTime },
-    /// Which devices of these users are connected to you? Tell me of changes for a while.
+    /// Requests these users' connected devices, and subscribes to changes for a while.
     AskOnline { users: Vec<UserId> },
     /// These devices of these users are connected to the calling node now, and no others.
     Online { users: Vec<OnlineUser> },
-    /// A user is typing, at the calling node; a member, as whoever applied this index knows.
+    /// A user is typing at the calling node. The user is a member as of the index `applied`.
     Typing { shard: ShardId, applied: u64, conversation: ConversationId, user: UserId },
     /// Asks the leader to execute a membership change.
     ChangeNodes { shard: ShardId, ttl_ms: u64, change: NodeChange },
@@ -73,13 +73,13 @@ pub(crate) enum Call {
     Health { shard: ShardId },
     /// The called node does not belong to the cluster any more, for this reason.
     Removed { reason: String },
-    /// The calling node's state is damaged: it asks for the called one's from `offset` on. That must go up to `least`.
+    /// Requests the peer's state from `offset` on, to repair the caller's. The state must include the log index `least`.
     State { shard: ShardId, least: u64, offset: u64 },
     /// The caller lost its log, and asks to rejoin under a new ID.
     Rejoin { shard: ShardId, request: RejoinRequest },
-    /// These requests of the calling node are traced: report what you did for them.
+    /// Asks the peer to report its spans for these traced requests.
     Traced { shard: ShardId, requests: Vec<Traced> },
-    /// The called node is to be added, and has Raft state: where is that from?
+    /// Requests the membership history of a joining node that already has Raft state.
     NodeHistory { shard: ShardId },
     /// Replaces [`Call::Hello`]. This call and those after it need [`peer_version::RUNS`].
     Greeting(Greeting),
@@ -87,17 +87,17 @@ pub(crate) enum Call {
     Outdated { reason: String },
     /// Requests the member list. A node without data sends this instead of a handshake.
     Members,
-    /// Give me the private key of this certificate authority.
+    /// Requests the private key of this certificate authority.
     AuthorityKey { fingerprint: String },
     /// Any number of [`Call::Claim`] in one.
     Claims(Vec<Claim>),
-    /// Which latency do you expect and measure, and can you lead?
+    /// Requests the peer's latency report.
     Latency,
     /// Sync this part of a file. This call and those after it need [`FILES`](roost_storage::version::FILES).
     StorePart { shard: ShardId, name: PartName, part: Part, bytes: Bytes },
-    /// Give me this part, if you have it intact.
+    /// Requests a file part, if the peer has an intact copy.
     FetchPart { shard: ShardId, name: PartName, part: Part },
-    /// Have you every part that was committed up to this entry? Wait for that so long.
+    /// Asks whether the peer has every file part committed up to `index`, waiting up to `ttl_ms`.
     Filled { shard: ShardId, index: u64, ttl_ms: u64 },
     /// Tell your clients of these, once you have applied this index. It needs [`THREADS`](roost_storage::version::THREADS).
     Live { shard: ShardId, applied: u64, events: Vec<LiveEvent> },

@@ -1,10 +1,11 @@
-//! A confirmed read index, and its position among all others.
+//! The result of a read barrier: a Raft read index, and a logical timestamp that orders barriers across the cluster.
 
 use serde::{Deserialize, Serialize};
 
-/// When a device connected, comparable between nodes without their clocks: the leader numbers the
-/// read barriers that it confirms, so a barrier asked for after another one's end has the greater
-/// time. Barriers of one node that wait together share one.
+/// A logical timestamp that decides which of a device's connections is the newest, without wall clocks.
+///
+/// The leader numbers the read barriers that it confirms, so a barrier requested after another has finished gets a
+/// greater value. Barriers that one node batches share a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClaimTime {
     /// The leader's term.

@@ -1,4 +1,6 @@
-//! Moves to a bucket while one object is refused.
+//! Tests moving files to object storage while writes of one object fail.
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! Eviction on three nodes: only for a shortage that it can end, only as much as needed, and once.
+//! Tests eviction of old messages on three nodes: it runs only if it can resolve the disk shortage, deletes no more than
+//! needed, and does not repeat.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! The leader's job that moves files back to disk. Each node [fetches](crate::files::fill) them, and their objects are
-//! deleted once a majority has.
+//! The leader's job that moves files from object storage back to disk (a *return*). Each node
+//! [fetches](crate::files::fill) the files, and the objects are deleted once a majority has them.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::peers;
 use crate::files::error::FileError;
 use crate::wire::BucketCall;
 
-/// The bytes that return at a time.
+/// Maximum bytes being moved back at a time.
 const WINDOW_BYTES: u64 = 256 * 1024 * 1024;
 
 /// Finishes the returns that are complete, and begins more.

@@ -1,4 +1,5 @@
-//! Compares the bucket with the state, a page at a time, while files move and are deleted.
+//! Verifies the objects in the bucket against the replicated state, page by page, tolerating concurrent moves and
+//! deletions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

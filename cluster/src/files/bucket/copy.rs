@@ -21,7 +21,7 @@ use crate::files::error::FileError;
 use crate::outcome::SubmitError;
 use crate::wire::BucketCall;
 
-/// The bytes after which a batch takes no further file. Their space returns when all of it has moved.
+/// The batch size in bytes. Disk space is freed only once the whole batch has moved.
 const BATCH_BYTES: u64 = 16 * 1024 * 1024;
 /// The batch size while messages are being sent. All nodes remove a batch's parts at once, which delays their log syncs.
 const PACED_BATCH_BYTES: u64 = 512 * 1024;
@@ -168,7 +168,7 @@ fn is_urgent(mover: &Mover) -> bool {
     voters.any(|node| mover.transfer.disks.of(node).is_some_and(DiskSpace::is_scarce))
 }
 
-/// Whether messages come first.
+/// Whether copying is throttled in favour of messages.
 fn is_paced(mover: &Mover) -> bool {
     mover.files.pace.has_messages() && !is_urgent(mover)
 }

@@ -1,4 +1,7 @@
-//! The leader deletes the objects of moves that have ended. Such a move never begins again, so the reason cannot go stale.
+//! The leader's job that deletes obsolete objects from the bucket. Object names are never reused, so a late deletion is
+//! safe.
+//!
+//! Each object is deleted twice, since a put that timed out may arrive after the first deletion.
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use roost_storage::files::bucket::{BucketCommand, Deletion, ObjectName};

@@ -1,4 +1,4 @@
-//! Runs the bucket's jobs side by side, so that a long copy delays no deletion, and reports how each round ends.
+//! Runs the object storage jobs concurrently, so that a long copy delays no deletion, and reports each round's result.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ enum Work {
     BringBack,
     Relocate(Relocator),
     Delete(Deleter),
-    /// With the lost object that was read again last.
+    /// The reachability check, with the lost object that it last retried.
     Watch(Option<ObjectName>),
 }
 

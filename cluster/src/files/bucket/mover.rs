@@ -1,4 +1,6 @@
-//! State shared by the bucket jobs.
+//! State and helpers shared by the jobs that move files between the nodes' disks and object storage (the bucket).
+//!
+//! Terminology: `most` is a disk's usage limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,8 +38,9 @@ impl Mover {
         Ok(self.group.view(|view| view.bucket()).await?)
     }
 
-    /// Refuses a destination that has none of the cluster's objects: this node's variables then name another service, where
-    /// files would be lost and deletions do nothing. They cannot change while it runs.
+    /// Rejects a destination that has none of the cluster's objects. This node's environment variables then point to
+    /// another service, where files would be lost and deletions would do nothing. The variables cannot change at
+    /// runtime.
     pub(super) async fn check_folder(&self, state: &BucketState) -> Result<(), FileError> {
         let bucket = &self.files.bucket;
         let Some(at) = state.destination.as_ref().filter(|_| state.in_bucket().files > 0) else {

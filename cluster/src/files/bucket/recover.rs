@@ -1,5 +1,5 @@
-//! Online [copies](super::replicate) into the bucket: of lost objects, restored objects, and those in the previous
-//! bucket.
+//! [Copies](super::replicate) objects into the bucket while the cluster runs: to repair lost objects, to restore from a
+//! backup, and to migrate from a previous bucket.
 
 use std::collections::BTreeSet;
 

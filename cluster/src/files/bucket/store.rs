@@ -120,7 +120,7 @@ impl Bucket {
         }))
     }
 
-    /// Notes that an object could not be read, which the state still named after a later barrier.
+    /// Records that an object could not be read, which the state still named after a later barrier.
     pub(crate) fn record_lost(&self, name: ObjectName) {
         let mut lost = self.lost.lock();
         if lost.len() < MAX_LOST && lost.insert(name) {
