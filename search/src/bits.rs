@@ -1,4 +1,4 @@
-//! A set of a segment's documents.
+//! A bit set of document numbers within an index segment.
 
 /// A set of small numbers, with one bit for each.
 #[derive(Debug, Clone, Default)]

@@ -1,4 +1,5 @@
-//! The other forms of a word, in the language that its script suggests. Latin letters count as English.
+//! Stemming: matches the inflected forms of a query word. The language is inferred from the script, and Latin counts as
+//! English.
 
 use std::borrow::Cow;
 

@@ -217,7 +217,7 @@ impl Index {
         }
     }
 
-    /// Notes why all or a part of the index is discarded.
+    /// Records why all or a part of the index is discarded.
     pub(crate) fn record_problem(&self, why: &dyn std::fmt::Display) {
         tracing::warn!("rebuilding the search index: {why}");
         let mut control = self.control.lock();

@@ -2,6 +2,8 @@
 //!
 //! New documents are published in memory. They are saved once the store has a newer checkpoint, because until then a
 //! restart replays their log entries anyway.
+//!
+//! Terminology: `gave` tests whether a resume token belongs to this history.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use crate::tokens::{Kind, Tokens};
 /// A number of this many digits may be grouped in any way, and a shorter one only in thousands: `15` is not `1.5`.
 const FREELY_GROUPED: usize = 6;
 
-/// Whether a token of the text may begin at an offset in the term.
+/// Whether the text may have a token boundary at an offset in the query term.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cut {
     Never,
@@ -128,7 +128,7 @@ impl Joined {
         (ends && required == 0).then(|| tokens.source(text, first..=last, start..end))
     }
 
-    /// Whether people may leave out what stands before a token.
+    /// Whether the separator before a token is one that people often omit.
     fn is_light(&self, text: &str, tokens: &Tokens, index: usize) -> bool {
         let (token, gap) = (&tokens.all[index], tokens.gap(text, index));
         if token.kind != Kind::Word || tokens.all[index - 1].kind != Kind::Word {

@@ -63,9 +63,9 @@ impl Changes {
 #[derive(Debug, Default)]
 struct Inner {
     changes: Changes,
-    /// Of `changes`.
+    /// The age of `changes`.
     pending: Option<Backlog>,
-    /// Of the changes that the indexer has taken, and not yet published.
+    /// The age of the changes that the indexer has taken but not yet published.
     taken: Option<Backlog>,
     /// The index of the first log entry that was recorded.
     first: u64,
@@ -133,7 +133,7 @@ impl Journal {
         }
     }
 
-    /// Notes that any message may differ, as after a snapshot.
+    /// Records that any message may differ, as after a snapshot.
     pub(crate) fn mark_everything(&self) {
         if let Some(mut inner) = self.recording() {
             inner.changes.is_everything = true;
@@ -165,7 +165,7 @@ impl Journal {
         Some((changes, backlog))
     }
 
-    /// Notes that searches now see the changes that were taken.
+    /// Records that searches now see the changes that were taken.
     pub(crate) fn done(&self) {
         self.inner.lock().taken = None;
     }

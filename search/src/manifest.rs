@@ -18,7 +18,7 @@ pub(crate) struct Manifest {
     pub(crate) covered: Option<u64>,
     /// The index after the newest entry that the store had applied.
     pub(crate) seen: u64,
-    /// The store's mark at that time, which names the cluster's history.
+    /// The store's resume token (epoch and position) at that time, which detects a restore.
     pub(crate) mark: Option<(u64, u64)>,
     pub(crate) segments: Vec<Entry>,
 }
@@ -28,7 +28,7 @@ pub(crate) struct Manifest {
 pub(crate) struct Entry {
     /// The name of its subfolder.
     pub(crate) number: u64,
-    /// Of all its files.
+    /// The checksum of all its files.
     pub(crate) checksum: u64,
     /// Its deleted documents, as runs.
     pub(crate) deleted: Vec<(u32, u32)>,

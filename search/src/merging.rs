@@ -1,6 +1,8 @@
 //! The merge policy and background merges.
 //!
 //! Merging limits the number of segments, and is the only way that deleted text is removed from the files.
+//!
+//! A *part* is a segment together with its set of deleted documents.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -15,8 +15,8 @@ use crate::variants::unified;
 pub(crate) const STARS: [char; 2] = ['*', '＊'];
 /// A longer term must have the text's separators: its lookups grow with the square of its length.
 const MAX_JOINED_CHARS: usize = 40;
-/// This many letters and digits find a code that begins with them, if that has [`MIN_CODE_REST`] more. A code of about the
-/// same length is another one.
+/// Minimum length at which a term matches as a prefix of an alphanumeric code, such as a commit hash. The code must be
+/// [`MIN_CODE_REST`] characters longer: one of similar length is a different code.
 const MIN_CODE_START: usize = 6;
 const MIN_CODE_REST: usize = 4;
 
@@ -36,7 +36,7 @@ pub(crate) enum Pattern {
 }
 
 impl Pattern {
-    /// All ways to have a term without quotes or a star.
+    /// All patterns for a term without quotes or a wildcard.
     pub(crate) fn loose(typed: &str) -> Vec<Self> {
         let tokens = Tokens::of(typed);
         let (folded, mut all) = (&tokens.folded, Self::spelled(typed));
@@ -55,7 +55,7 @@ impl Pattern {
         all
     }
 
-    /// The ways to have just these characters, with any separators.
+    /// The patterns that match exactly these characters, with any separators.
     pub(crate) fn spelled(typed: &str) -> Vec<Self> {
         let folded = Tokens::of(typed).folded;
         let is_number = folded.len() >= DIGITS

@@ -1,6 +1,6 @@
-//! Query plans: the terms that a candidate document needs, and their evaluation on a segment.
+//! Query plans: the terms that a candidate document needs, and their evaluation on a segment's posting lists.
 //!
-//! That depends on each document alone, never on what else the segment has.
+//! Whether a document is a candidate never depends on the segment's other documents.
 
 use tantivy::InvertedIndexReader;
 use tantivy::postings::{SegmentPostings, TermInfo};
@@ -12,7 +12,7 @@ use crate::limits::INDEXED_WORD_BYTES;
 use crate::terms::{indexed, seam};
 use crate::{Error, segment};
 
-/// Up to this many lists of documents are read only as far as a search comes. More are read whole, into one set.
+/// Up to this many posting lists are read lazily. Further ones are read in full, into one bit set.
 const MAX_OPEN_LISTS: usize = 4;
 /// A term of this length may be the beginning of a longer word, since a character has up to four bytes.
 const MAYBE_CUT_BYTES: usize = INDEXED_WORD_BYTES - 3;
@@ -171,7 +171,7 @@ impl<'a> Union<'a> {
     }
 }
 
-/// Some documents of a segment, which are read in ascending order.
+/// An ascending cursor over a set of a segment's documents.
 pub(crate) struct Documents {
     /// An upper bound of their count.
     pub(crate) count: u32,
@@ -208,7 +208,8 @@ impl Documents {
         if any.len() > 1 { Some(Self::new(count, Source::Any(any))) } else { any.pop() }
     }
 
-    /// `from` if it has that document. Otherwise a later number, before which it has none. `from` must never decrease.
+    /// Returns `from` if the set contains it, and otherwise a lower bound on the next document. `from` must never
+    /// decrease.
     pub(crate) fn bound(&mut self, from: u32) -> u32 {
         if self.bound <= from {
             let bound = match &mut self.source {

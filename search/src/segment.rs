@@ -284,7 +284,7 @@ pub(crate) struct Part {
     pub(crate) segment: Arc<Segment>,
     pub(crate) deleted: Arc<Bits>,
     pub(crate) deletions: u32,
-    /// When the oldest text left the store that is still in this segment.
+    /// The time of the oldest deletion whose text is still in this segment.
     pub(crate) stale_since: Option<Instant>,
     /// Whether it is to be purged at once, since the age of its deletions is unknown.
     pub(crate) is_overdue: bool,

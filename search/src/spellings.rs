@@ -1,4 +1,4 @@
-//! Other ways to write a term, where more differs than [one character for another](crate::variants).
+//! Alternative spellings of a query term, such as `oe` for `ö`, beyond [single-character variants](crate::variants).
 
 use unicode_normalization::UnicodeNormalization as _;
 

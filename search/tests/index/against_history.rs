@@ -2,6 +2,9 @@
 //! a plain scan of history does, a stale one finds a part of that, and deleted text leaves the files.
 //!
 //! `ROOST_TEST_SEED` chooses other runs, and `ROOST_TEST_BREADTH` so many times as many.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `wanted` is a
+//! command's payload.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -256,8 +259,8 @@ impl<'a> Run<'a> {
                         && request.sender.as_ref().is_none_or(|only| *only == message.sender)
                         && request.times.contains(&message.at_ms)
                 };
-                let due: Vec<_> = history.iter().filter(is_due).collect();
-                let (hits, mut rest) = (self.node.all(request), due.iter());
+                let expected: Vec<_> = history.iter().filter(is_due).collect();
+                let (hits, mut rest) = (self.node.all(request), expected.iter());
                 for hit in &hits {
                     let is_next =
                         rest.any(|(id, it)| (id, it) == (&hit.conversation, &hit.message));
@@ -268,11 +271,11 @@ impl<'a> Run<'a> {
                     self.seen.file_hits += usize::from(hit.files.iter().any(|it| !it.is_empty()));
                 }
                 assert!(
-                    !is_complete || hits.len() == due.len(),
-                    "{query} for {reader:?}: {hits:?} of {due:?}"
+                    !is_complete || hits.len() == expected.len(),
+                    "{query} for {reader:?}: {hits:?} of {expected:?}"
                 );
                 self.seen.hits += hits.len();
-                self.seen.missed_by_stale_index += due.len() - hits.len();
+                self.seen.missed_by_stale_index += expected.len() - hits.len();
             }
         }
     }

@@ -56,9 +56,9 @@ fn the_index_finds_what_matching_every_message_finds() {
             assert!(found.iter().flatten().flatten().all(|it| text.get(it.clone()).is_some()));
             found.is_some()
         };
-        let due: Vec<_> = texts.iter().rev().filter(matches).cloned().collect();
-        assert_eq!(node.bodies(query), due, "{query}, ROOST_TEST_SEED={seed}");
-        hits += due.len();
+        let expected: Vec<_> = texts.iter().rev().filter(matches).cloned().collect();
+        assert_eq!(node.bodies(query), expected, "{query}, ROOST_TEST_SEED={seed}");
+        hits += expected.len();
     }
     assert!(hits > queries.len(), "{hits}");
 }

@@ -1,4 +1,6 @@
 //! The index's files: restarts, damage, other versions and histories, a full disk, and the purge of deleted text.
+//!
+//! Terminology: `Command::Life` begins an epoch.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -104,8 +106,8 @@ fn the_manifest_is_pinned_and_another_version_is_rebuilt() {
     assert!(fields["segments"][0]["checksum"].take().is_u64());
     assert!(fields["mark"][1].take().is_u64());
     let segments = serde_json::json!([{ "number": 1, "checksum": null, "deleted": [] }]);
-    let due = serde_json::json!({ "format": null, "covered": 2, "seen": 2, "mark": [1, null], "segments": segments });
-    assert_eq!(fields, due);
+    let expected = serde_json::json!({ "format": null, "covered": 2, "seen": 2, "mark": [1, null], "segments": segments });
+    assert_eq!(fields, expected);
 
     let json = json.replace("\"2; Unicode", "\"3; Unicode");
     fs::write(path, format!("{:016x}\n{json}", xxh3_64(json.as_bytes()))).unwrap();

@@ -1,4 +1,6 @@
 //! A store with its log and its index, which lags until a test steps it.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The bounds of a page's work, and of the changes that wait for the indexer.
+//! Tests the limits on the work per result page, and on the indexer's backlog.
 
 use roost_search::State;
 use roost_search::limits::{MAX_CANDIDATES, MAX_PENDING_RANGES};
@@ -77,13 +77,13 @@ fn expired_and_recalled_messages_neither_end_a_page_nor_become_its_cursor() {
     // The index is not notified of these yet.
     (1..=MAX_CANDIDATES as u64 + 1).for_each(|seq| node.recall("ann", "dan", seq));
     node.now_ms += 1_000;
-    for (reader, text, due) in
+    for (reader, text, expected) in
         [("bob", "rose", 0), ("bob", "tulip", 1), ("bob", "tu*", 1), ("dan", "daisy", 0)]
     {
         let mut request = node.request(text);
         request.reader = Some(user(reader));
         let (hits, next) = node.page(&request).unwrap();
-        assert_eq!((hits.len(), next), (due, None), "{text}");
+        assert_eq!((hits.len(), next), (expected, None), "{text}");
     }
 }
 

@@ -15,7 +15,7 @@ fn marked<'a>(query: &str, text: &'a str) -> Option<Vec<&'a str>> {
 /// Saved indexes have these terms. If this fails, raise `FORMAT_VERSION`.
 #[test]
 fn the_terms_of_a_text_are_pinned() {
-    for (text, due) in [
+    for (text, expected) in [
         ("Hello, World! don't apt-get x86_64", "hello world don n-t t apt get x86 x 86 64"),
         ("ＣＡＦＥ café cafe\u{301} Straße Łódź ﬁn", "cafe cafe cafe strasse lodz fin"),
         ("ΟΔΌΣ οδός Ёлка Йод", "οδοσ οδοσ елка йод"),
@@ -32,7 +32,7 @@ fn the_terms_of_a_text_are_pinned() {
         ("two\u{200b}words ภา\u{200b}ษ", "two words ภ ภา า าษ ษ"),
         ("soft\u{ad}hyphen \0 ... ", "softhyphen"),
     ] {
-        assert_eq!(terms(text).join(" "), due, "{text}");
+        assert_eq!(terms(text).join(" "), expected, "{text}");
     }
 }
 
@@ -110,11 +110,11 @@ fn queries_match_words_phrases_prefixes_and_substrings() {
     let mut node = Node::new(|_| {});
     node.say("ann", "bob", CASES.iter().map(|(_, text, _)| *text));
     node.settle();
-    for (query, text, due) in CASES {
-        assert_eq!(marked(query, text).unwrap_or_default(), *due, "{query} in {text}");
+    for (query, text, expected) in CASES {
+        assert_eq!(marked(query, text).unwrap_or_default(), *expected, "{query} in {text}");
         assert_eq!(
             node.bodies(query).iter().any(|it| it == text),
-            !due.is_empty(),
+            !expected.is_empty(),
             "{query} in {text}"
         );
     }
