@@ -1,4 +1,6 @@
 //! Bounded queues: in a third of the runs, queues keep only their newest items, and lagging readers must be notified.
+//!
+//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_checker::history::Op;
 use roost_storage::command::Command;
@@ -8,7 +10,7 @@ use roost_storage::store::{MetadataKey, Store, TrimSearch};
 use crate::backend::Backend;
 
 /// Sets the queue limit as soon as the cluster supports it.
-pub(crate) async fn want(backend: Backend, items: u64) {
+pub(crate) async fn set_limit(backend: Backend, items: u64) {
     backend.ready().await;
     let value = Some(Kept { items: Some(items), ms: None }.note());
     let op = Op::LimitQueue { user: None, items: Some(items), ms: None };
@@ -29,12 +31,12 @@ pub(crate) fn are_trimmed(store: &Store) -> bool {
 /// How many commands it takes to trim all queues; fewer if single queues are very long.
 pub(crate) fn trims_due(store: &Store) -> u64 {
     const MAX_STEPS: usize = 64;
-    let (mut search, mut due) = (TrimSearch::default(), 0);
+    let (mut search, mut count) = (TrimSearch::default(), 0);
     for _ in 0..MAX_STEPS {
-        due += store.view(|view| view.overfull(&mut search, 0)).map_or(0, |found| found.len());
+        count += store.view(|view| view.overfull(&mut search, 0)).map_or(0, |found| found.len());
         if search.has_ended() {
             break;
         }
     }
-    due as u64
+    count as u64
 }

@@ -1,4 +1,5 @@
-//! A bucket that has outages, answers late, loses answers and writes, and carries out requests after they have failed.
+//! Simulated object storage with faults: outages, delays, lost responses and writes, and requests that take effect after
+//! they have failed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +22,7 @@ pub(crate) struct Contents {
     pub(crate) objects: BTreeMap<ObjectName, Bytes>,
     /// The folders that have each object. A deletion reaches all, since a previous folder is its operator's to delete.
     pub(crate) folders: BTreeSet<(ObjectName, u64)>,
-    /// While it has faults.
+    /// The source of faults; `None` while they are disabled.
     pub(crate) random: Option<Random>,
     pub(crate) is_down: bool,
     /// How often the deletion of each move's objects was begun.
@@ -32,7 +33,7 @@ pub(crate) struct Contents {
     pub(crate) excused: BTreeSet<Move>,
 }
 
-/// Clones share it.
+/// The simulated bucket. Clones share its contents.
 #[derive(Clone, Default)]
 pub(crate) struct SimBucket(pub(crate) Arc<Mutex<Contents>>);
 

@@ -1,8 +1,11 @@
-//! Nothing disappears without a cause, judged in the [reference store](crate::reference) at the entry that deletes.
+//! Checks that every message deletion is justified, by inspecting the [reference store](crate::reference) around each
+//! log entry.
 //!
-//! A message that is still shown may be released only if it is older than the eviction horizon, or if its conversation keeps
-//! messages until they are delivered and no device or webhook awaits it. The horizon may move only when Roost's own data
-//! filled a disk. A cause counts if it holds before the entry or after it.
+//! A visible message may be deleted (*released*) only if it is older than the eviction cutoff (*horizon*), or if its
+//! conversation has `until_delivered` retention and no device or webhook awaits it. The cutoff may advance only when
+//! Roost's own data filled a disk. A justification (*cause*) counts if it holds before or after the entry.
+//!
+//! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,7 +59,7 @@ impl Causes {
         Self { requested: BTreeSet::new(), latest_ms: 0, horizon_ms: 0, disks }
     }
 
-    /// Notes a command of the backend.
+    /// Records a command of the backend.
     pub(crate) fn record_request(&mut self, command: &Command) {
         if let Command::Release { conversation, to } = command.unguarded() {
             self.requested.insert((conversation.clone(), *to));

@@ -5,9 +5,9 @@ mod burst;
 mod editor;
 mod idle;
 mod leaver;
-mod letters;
+mod sends;
 mod members;
-mod patient;
+mod retries;
 mod streamer;
 mod toggler;
 
@@ -29,7 +29,7 @@ use roost_protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use self::letters::PendingSend;
+use self::sends::PendingSend;
 use crate::connection::{CallError, Connection};
 use crate::net::Net;
 use crate::random::Random;

@@ -6,7 +6,7 @@ use roost_cluster::host;
 use crate::backend::CALLER;
 use crate::world::World;
 
-/// It is recorded before it has grown by this much, in milliseconds.
+/// A new maximum is recorded before the clock has advanced by this many milliseconds.
 const RECORD_EVERY_MS: u64 = 500;
 
 /// The latest time, and the one that was recorded last, in milliseconds since the Unix epoch.
@@ -38,6 +38,6 @@ impl World {
     pub(crate) fn record_clocks(&mut self) {
         let latest_ms = self.clocks.latest_ms;
         self.clocks.recorded_ms = latest_ms;
-        self.record.note(CALLER, Op::Clock { latest_ms }, Answer::Done { applied: 0 });
+        self.record.record_event(CALLER, Op::Clock { latest_ms }, Answer::Done { applied: 0 });
     }
 }

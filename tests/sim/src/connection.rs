@@ -249,7 +249,7 @@ impl Connection {
                 let op = Op::Push { user: self.user.clone(), connection: self.call };
                 let (items, tail) = (push.items, push.tail);
                 let answer = Answer::Items { items, head: 0, tail, more: false, applied: 0 };
-                self.record.note(self.who, op, answer);
+                self.record.record_event(self.who, op, answer);
             }
             Some(AnyPush::Released(Push::Items(push))) => self.pushes.push(push),
             Some(AnyPush::Added(AddedPush::Piece(piece))) => self.pieces.push(piece),

@@ -39,16 +39,16 @@ impl Coverage {
 
     /// The store accepted a command.
     pub(crate) fn record_command(&self, accepted: &Command) {
-        self.note(|| command(Kind::of(accepted)));
-        self.note(|| command(Kind::of(accepted.unguarded())));
+        self.mark_covered(|| command(Kind::of(accepted)));
+        self.mark_covered(|| command(Kind::of(accepted.unguarded())));
     }
 
     /// A node carried out an operation.
     pub(crate) fn record_operation(&self, kind: RequestKind) {
-        self.note(|| operation(kind));
+        self.mark_covered(|| operation(kind));
     }
 
-    fn note(&self, name: impl FnOnce() -> String) {
+    fn mark_covered(&self, name: impl FnOnce() -> String) {
         let mut state = self.0.lock();
         if state.counts {
             state.done.insert(name());

@@ -1,4 +1,4 @@
-//! Bits that flip on a disk.
+//! Injects bit flips into the files on a node's simulated disk.
 
 use std::path::Path;
 

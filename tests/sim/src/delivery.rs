@@ -1,6 +1,5 @@
-//! Two users with more `until_delivered` groups than one step of the search for delivered messages covers. They write
-//! in all of them and acknowledge now and then, so that messages come between the steps. [`causes`](crate::causes) judges
-//! what is released.
+//! A workload for `until_delivered` retention. Two users write and acknowledge in more groups than one retention scan
+//! step covers, so that messages arrive between steps. [`causes`](crate::causes) checks the resulting deletions.
 
 use std::time::Duration;
 

@@ -1,5 +1,7 @@
 //! An extra phase for some seeds, on the cluster that the faults have left: a [lasting fault](crate::lasting) or a
 //! [restore]. Both are scripts whose steps advance the simulation until they finish.
+//!
+//! Terminology: `Command::Note` sets a metadata record.
 
 use std::sync::Arc;
 
@@ -77,7 +79,7 @@ pub(crate) fn send(sender: &str, target: Target, body: &str) -> Command {
 }
 
 impl World {
-    /// Takes turns until a condition holds; fails with `what` after a limit that is `local_ms` on a local network.
+    /// Advances the simulation until a condition holds. Fails with `what` after `local_ms`, scaled to the run's latency.
     pub(crate) fn until(
         &mut self,
         local_ms: u64,

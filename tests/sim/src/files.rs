@@ -1,6 +1,9 @@
-//! Files: a user uploads them in pieces at any node, sends, forwards and recalls them, while bits flip in their parts.
+//! The file workload: a user uploads, sends, forwards and recalls files at any node, while bit flips corrupt their
+//! stored chunks (*parts*).
 //!
 //! In the end every node must have exactly the parts that the state names, with the bytes that were uploaded.
+//!
+//! Terminology: `wanted` is a command's payload.
 
 mod attempts;
 mod backups;

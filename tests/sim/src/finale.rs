@@ -1,4 +1,4 @@
-//! The end of a run: faults are over, so the cluster must serve, agree, and hold everything.
+//! The final checks of a run. After all faults end, every node must serve requests, converge, and have all data.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -316,7 +316,7 @@ fn status(world: &World, id: Host) {
         // Clients read users' queues, and not the feed.
         references: counts.references - feed::len(store),
     };
-    world.record.note(Caller { process: READERS, node: id }, Op::Status {}, answer);
+    world.record.record_event(Caller { process: READERS, node: id }, Op::Status {}, answer);
     if let Err(what) = feed::check(store) {
         world.trace.violate("feed", format!("node {id}: {what}"));
     }

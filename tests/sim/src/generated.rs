@@ -1,6 +1,9 @@
-//! Commands of every kind from the generator that the model test uses too, submitted at any node while faults go on.
+//! A workload of random commands from the model test's generator, submitted at any node during faults.
 //!
-//! Its users are its own, so the checker does not see them. The [reference store](crate::reference) judges them.
+//! It has separate users, which the history checker does not see. The [reference store](crate::reference) checks the
+//! results.
+//!
+//! Terminology: `Command::Note` sets a metadata record.
 
 use std::time::Duration;
 

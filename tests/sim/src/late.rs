@@ -20,22 +20,22 @@ pub(crate) struct Late {
     pub(crate) is_lost: bool,
 }
 
-/// The response that is to be late, if any. Clones share it.
+/// The pending response fault, if any. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct NextLate(Arc<Mutex<Option<Late>>>);
 
 impl NextLate {
-    /// Replaces it.
+    /// Sets or clears the pending fault.
     pub(crate) fn set(&self, late: Option<Late>) {
         *self.0.lock() = late;
     }
 
-    /// Whether one waits for its request.
+    /// Whether a fault is pending.
     pub(crate) fn is_set(&self) -> bool {
         self.0.lock().is_some()
     }
 
-    /// Takes it if this is its request.
+    /// Takes the pending fault if this request matches it.
     pub(crate) fn take(&self, from: Host, request: &[u8]) -> Option<Late> {
         let has = |text: &str| request.windows(text.len()).any(|part| part == text.as_bytes());
         self.0.lock().take_if(|late| late.from == from && has(&late.naming))

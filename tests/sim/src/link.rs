@@ -1,4 +1,4 @@
-//! The peer network as a node sees it.
+//! Implements the cluster's peer transport (`Link`) on the simulated network.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use crate::net::{Envelope, Net, Payload};
 use crate::random::Random;
 
-/// One node's end.
+/// One node's network endpoint.
 pub(crate) struct SimLink {
     net: Net,
     own: NodeId,
@@ -23,7 +23,7 @@ pub(crate) struct SimLink {
 }
 
 impl SimLink {
-    /// A node's end, with where its peers' messages come out.
+    /// Creates an endpoint that receives peer messages from `inbox`.
     pub(crate) fn new(net: Net, own: NodeId, inbox: mpsc::UnboundedReceiver<Envelope>) -> Self {
         Self { net, own, inbox: Mutex::new(Some(inbox)) }
     }

@@ -59,7 +59,7 @@ mod lasting;
 mod restore;
 mod run;
 mod shrink;
-mod many;
+mod seed_runner;
 mod planted;
 #[cfg(test)]
 mod scenarios;
@@ -153,7 +153,7 @@ fn go(arguments: &Arguments) -> anyhow::Result<bool> {
         planted::choose(name)?;
     }
     if let Some(seeds) = arguments.seeds {
-        return many::run(arguments, seed, seeds);
+        return seed_runner::run(arguments, seed, seeds);
     }
     if let Some(filter) = &arguments.log {
         tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).init();

@@ -328,13 +328,13 @@ impl Net {
             if state.is_torn(&envelope) {
                 continue;
             }
-            self.note(&envelope);
+            self.trace_delivery(&envelope);
             state.delivered += 1;
             state.hand_over(envelope);
         }
     }
 
-    fn note(&self, envelope: &Envelope) {
+    fn trace_delivery(&self, envelope: &Envelope) {
         let (kind, number, bytes): (u8, u64, &[u8]) = match &envelope.what {
             Payload::Connect { conn, .. } => (1, *conn, &[]),
             Payload::Request { call, bytes, .. } => (2, *call, bytes),

@@ -74,9 +74,9 @@ pub(crate) struct Running {
 
 /// A graceful shutdown in progress.
 struct Stopping {
-    /// Whether it has.
+    /// Whether the shutdown has finished.
     done: Arc<AtomicBool>,
-    /// Time in which it could, so without pauses, in milliseconds.
+    /// The time spent shutting down, excluding pauses, in milliseconds.
     took_ms: u64,
     /// Whether it was the leader when the shutdown began.
     led: bool,
@@ -143,7 +143,7 @@ pub(crate) struct Node {
     pub(crate) start_at: Option<u64>,
     /// Whether its disk was damaged so that it need not start.
     pub(crate) damaged: bool,
-    /// Whether it was given a reason to stop.
+    /// Whether an injected fault justifies the node stopping.
     pub(crate) excused: bool,
     /// Whether it stays down, having found the damage.
     pub(crate) lost: bool,

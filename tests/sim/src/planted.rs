@@ -5,8 +5,8 @@
 use anyhow::{Context as _, bail};
 use roost_storage::planted::Bug;
 
-use crate::many::{start, wait};
 use crate::say;
+use crate::seed_runner::{start, wait};
 
 /// Plants a bug in this process.
 ///

@@ -72,10 +72,16 @@ impl Stores<'_> {
     /// Reads all of a user, and adds the user's conversations to the list.
     fn user(&self, user: &UserId, listed: &mut BTreeSet<ConversationId>) -> Result<(), String> {
         self.same(&("the records of", user), |view| {
-            let notes =
+            let metadata_records =
                 (view.metadata(&MetadataKey::User(user.clone()))?, view.device_metadata(user)?);
             let relations = (view.relations(user, None, MAX_PAGE)?, view.barred_by(user)?);
-            Ok((view.devices(user)?, view.deletion(user)?, view.kept(user)?, notes, relations))
+            Ok((
+                view.devices(user)?,
+                view.deletion(user)?,
+                view.kept(user)?,
+                metadata_records,
+                relations,
+            ))
         })?;
         let mut after = 0;
         loop {

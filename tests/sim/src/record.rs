@@ -72,7 +72,7 @@ impl Record {
     }
 
     /// Records an unsolicited event.
-    pub(crate) fn note(&self, who: Caller, op: Op, answer: Answer) {
+    pub(crate) fn record_event(&self, who: Caller, op: Op, answer: Answer) {
         let call = self.number();
         self.push(who, call, Stage::Ok, Some(op), Some(answer), None);
     }

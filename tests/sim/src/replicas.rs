@@ -1,13 +1,14 @@
-//! Runs with three voters and two replicas. All five meet every fault; besides, roles are swapped and nodes replaced.
+//! Simulation runs with three voters and two non-voting replicas. Faults hit all five, while roles are swapped and nodes
+//! replaced.
 
 use crate::net::Host;
 use crate::plan::{Fault, Kind, Plan, Step, WARMUP_MS};
 use crate::random::Random;
 use crate::world::World;
 
-/// Voters, as soon as the operator has nothing left to do.
+/// The number of voters once all membership changes are done.
 pub(crate) const VOTERS: u64 = 3;
-/// Replicas.
+/// The number of non-voting replicas.
 pub(crate) const REPLICAS: u64 = 2;
 
 impl Plan {

@@ -1,4 +1,4 @@
-//! A restore, while devices, a backend and a webhook's receiver remember what they saw before.
+//! Simulates a restore from a backup, while devices, a backend and a webhook receiver keep their state from before it.
 //!
 //! A node is [backed up](backup), and the cluster goes on before it is lost. The restored cluster takes a second node, and
 //! new users; it may be lost too, and restored from the same backup. An ID that the [outside] world kept must never lead to

@@ -1,4 +1,4 @@
-//! One seed, from its first number to its verdict.
+//! Runs the simulation for one seed, under a watchdog, and checks the resulting history.
 
 use std::fmt;
 use std::io::Write as _;
@@ -100,7 +100,7 @@ pub(crate) fn plan(settings: &Settings) -> Plan {
     plan
 }
 
-/// Runs it. Once a process, before anything asked for random numbers.
+/// Runs the simulation. Call once per process, before anything uses random numbers.
 ///
 /// # Errors
 /// What kept it from running, or the files from being written.

@@ -1,4 +1,5 @@
-//! Situations that the simulation once judged wrongly or must always cover, set up by hand so that no seed has to find them.
+//! Scripted regression tests for situations that the simulation once misjudged or must always cover, independent of any
+//! seed.
 
 use std::sync::Arc;
 

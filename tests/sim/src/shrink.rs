@@ -3,18 +3,18 @@
 //! A smaller run is the same seed's plan with parts omitted. An omission changes everything after it, so a candidate is
 //! kept only if it violates the same invariant.
 
-use crate::many::{start, wait};
 use crate::plan::WARMUP_MS;
 use crate::planted::rule;
 use crate::run::{Settings, plan};
 use crate::say;
+use crate::seed_runner::{start, wait};
 
 /// Runs that shrinking may take.
 const SHRINK_RUNS: usize = 60;
 /// Faults never end sooner than this, in milliseconds.
 const MIN_MS: u64 = WARMUP_MS + 500;
 
-/// A way to run a seed.
+/// Options that reduce or vary a seed's run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Form {
     /// Only these faults, by number; all if none are named.
@@ -90,8 +90,8 @@ struct Size {
     until_ms: u64,
 }
 
-/// The smallest form found that still fails, less by less: halves of the faults first, then single
-/// ones; then clients; then time.
+/// Finds the smallest run that still fails, by removing halves of the faults, then single faults, then clients, then
+/// time.
 fn smallest(
     size: &Size,
     whole: Form,

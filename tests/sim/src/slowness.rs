@@ -1,4 +1,4 @@
-//! Links and disks that are slow for a whole run, and the rule that no election happens without a cause.
+//! Simulates links and disks that stay slow for a whole run, and checks that slowness alone causes no election.
 
 use std::time::Duration;
 

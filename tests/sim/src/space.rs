@@ -1,5 +1,5 @@
-//! Disks that run short of space, as their nodes measure it: filled by Roost's own messages, which may then be evicted,
-//! or on one node by other files, for which nothing may be deleted. [`causes`](crate::causes) judges what is.
+//! Simulates disk space shortages. If Roost's own messages fill the disk, they may be evicted. If other files fill one
+//! node's disk, nothing may be deleted. [`causes`](crate::causes) checks the deletions.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -80,7 +80,7 @@ impl Trace {
         self.state.lock().hash.update(bytes);
     }
 
-    /// Notes a broken rule; only the first one counts.
+    /// Records a broken rule; only the first one counts.
     pub(crate) fn violate(&self, rule: &'static str, what: impl Into<String>) {
         let what = what.into();
         self.line(&format!("VIOLATION {rule}: {what}"));

@@ -1,4 +1,4 @@
-//! A follower's transfer, interrupted at random points while clients write.
+//! Tests a snapshot transfer to a follower that is interrupted at random points while clients write.
 
 use std::sync::Arc;
 

@@ -207,7 +207,7 @@ impl Receiver {
             taken.events.entry(seq).or_default().extend(message);
         }
         let received = Answer::Heard { messages, last: false };
-        self.record.note(CALLER, Op::Webhook { name: name.to_owned() }, received);
+        self.record.record_event(CALLER, Op::Webhook { name: name.to_owned() }, received);
         if name != BOT {
             return Vec::new();
         }

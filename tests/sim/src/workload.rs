@@ -127,7 +127,7 @@ impl World {
             self.start(Leaver::new(guest, host, may_evict).live(backend.clone(), keys, leaving));
         }
         if let Some(items) = self.plan.kept_items {
-            self.start(bounded::want(backend.clone(), items));
+            self.start(bounded::set_limit(backend.clone(), items));
         }
         if let Some(shortage) = shortage {
             self.start(space::set_eviction(backend.clone(), shortage));

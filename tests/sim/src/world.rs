@@ -38,7 +38,7 @@ const STOP_MS: u64 = 2_000;
 /// For how long the disk of a node that was away stays full, in milliseconds.
 const FULL_MS: u64 = 4_000;
 
-/// A run.
+/// The whole state of a simulation run.
 pub(crate) struct World {
     /// The seed's plan.
     pub(crate) plan: Plan,
@@ -68,7 +68,7 @@ pub(crate) struct World {
     pub(crate) now_ms: u64,
     /// The number of turns begun, read by the watchdog thread.
     pub(crate) turns: Arc<AtomicU64>,
-    /// The operator's list.
+    /// The simulated operator's pending membership changes.
     pub(crate) roster: Roster,
     pub(crate) random: Random,
     pub(crate) elections: Elections,
@@ -256,7 +256,7 @@ impl World {
         self.nodes.iter().map(describe).collect::<Vec<_>>().join("; ")
     }
 
-    /// Everybody takes a turn.
+    /// Advances all nodes and clients by one tick.
     pub(crate) fn turn(&mut self) {
         self.turns.fetch_add(1, Ordering::Relaxed);
         self.trace.set_time(self.now_ms);

@@ -1,5 +1,5 @@
-//! All other operations of the protocol, in the conversations that the checker judges: a new one does not compile until it
-//! is issued here.
+//! A simulated client's operations other than plain chat. The match is exhaustive, so a new protocol operation does not
+//! compile until it is issued here.
 
 use roost_checker::history::Answer;
 use roost_protocol::limits::{
@@ -20,7 +20,7 @@ use crate::record::Caller;
 /// Operations that change what readers see of messages, and so are drawn more often.
 const FREQUENT: [OperationKind; 4] =
     [OperationKind::Edit, OperationKind::Recall, OperationKind::React, OperationKind::Read];
-/// The newest messages of which one is referred to.
+/// Operations target one of this many recent messages.
 const RECENT: usize = 30;
 
 impl Client {

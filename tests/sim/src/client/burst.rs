@@ -12,13 +12,13 @@ impl Client {
     /// Sends several new messages before the first one is answered.
     pub(super) async fn burst(&mut self, connection: &mut Connection, who: Caller) -> bool {
         let count = self.random.within(2, 8);
-        let letters: Vec<_> = (0..count).map(|_| self.new_send()).collect();
-        let calls: Vec<_> = letters.iter().map(|send| self.begin(who, send)).collect();
-        let results = connection.calls(letters.clone()).await;
+        let sends: Vec<_> = (0..count).map(|_| self.new_send()).collect();
+        let calls: Vec<_> = sends.iter().map(|send| self.begin(who, send)).collect();
+        let results = connection.calls(sends.clone()).await;
         // The sends of one connection take effect in the order in which they were sent.
         let mut newest: BTreeMap<String, u64> = BTreeMap::new();
         let mut well = true;
-        for ((send, call), result) in letters.into_iter().zip(calls).zip(results) {
+        for ((send, call), result) in sends.into_iter().zip(calls).zip(results) {
             if let Ok(OkBody::Sent(sent)) = &result {
                 let before = newest.insert(sent.conversation.to_string(), sent.seq);
                 if before.is_some_and(|before| before >= sent.seq) {

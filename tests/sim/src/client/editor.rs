@@ -13,7 +13,7 @@ use roost_protocol::{CompactString, ErrorCode, ItemContent, OkBody, Operation, T
 use tokio::time::sleep;
 
 use super::Client;
-use super::patient::{Settled, Until};
+use super::retries::{Settled, Until};
 
 /// Messages that it sends, all of which fit into one page.
 const MAX_MESSAGES: usize = 60;
@@ -107,7 +107,7 @@ impl Editor {
         let seq = *self.client.random.pick(&known);
         let on = !self.reacted.contains(&seq);
         let (conversation, reaction) = (self.conversation.clone(), "+1".into());
-        if self.note(Operation::React(React { conversation, seq, reaction, on })).await {
+        if self.commit_metadata(Operation::React(React { conversation, seq, reaction, on })).await {
             if on {
                 self.reacted.insert(seq)
             } else {
@@ -126,12 +126,12 @@ impl Editor {
             remark: Some(remark.clone()),
             ..SetRelation::default()
         };
-        let noted = self.note(Operation::SetRelation(request)).await;
+        let noted = self.commit_metadata(Operation::SetRelation(request)).await;
         self.remark = noted.then_some(remark);
     }
 
     /// Commits a metadata change; `false` if the run ends before the outcome is known.
-    async fn note(&mut self, operation: Operation) -> bool {
+    async fn commit_metadata(&mut self, operation: Operation) -> bool {
         match self.settle(operation).await {
             Some((Ok(OkBody::Noted(noted)), _)) => {
                 self.client.applied = self.client.applied.max(noted.applied);
@@ -211,9 +211,9 @@ impl Editor {
                 else {
                     continue;
                 };
-                let due = self.messages.get(&message.seq);
-                if due.is_some_and(|due| due.as_deref() != message.body.text()) {
-                    let what = format!("item {} is {:?}, not {due:?}", item.seq, message.body);
+                let expected = self.messages.get(&message.seq);
+                if expected.is_some_and(|expected| expected.as_deref() != message.body.text()) {
+                    let what = format!("item {} is {:?}, not {expected:?}", item.seq, message.body);
                     self.violate(what);
                 }
             }

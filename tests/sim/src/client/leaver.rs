@@ -18,7 +18,7 @@ use roost_storage::model::UserId;
 use tokio::time::sleep;
 
 use super::Client;
-use super::patient::Until;
+use super::retries::Until;
 use crate::backend::Backend;
 use crate::tokens::token_at;
 

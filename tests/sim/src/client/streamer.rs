@@ -19,7 +19,7 @@ use roost_storage::store::{Streaming, View};
 use tokio::time::{Instant, sleep};
 
 use super::Client;
-use super::patient::Until;
+use super::retries::Until;
 use crate::backend::Backend;
 use crate::connection::{CallError, Connection};
 

@@ -1,4 +1,4 @@
-//! Plain uploads whose attempts overlap, or are abandoned.
+//! A workload of uploads whose requests overlap with their retries, or are abandoned.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Log backups of the uploader's files, each at whichever node answers, while leaders change.
+//! Simulates incremental backups of uploaded files at arbitrary nodes, and checks that no chunk (*part*) is lost across
+//! leader changes.
 
 use roost_cluster::FileError;
 use roost_storage::Fault;
@@ -12,7 +13,7 @@ use crate::world::World;
 
 #[derive(Default)]
 pub(super) struct Backups {
-    /// The last entry that is saved, and the one that completed the newest file.
+    /// The last log index that is backed up, and the index that completed the newest file.
     saved: u64,
     newest: u64,
     /// The parts of the files in between.
@@ -83,7 +84,7 @@ impl Uploader {
 }
 
 impl World {
-    /// Ends every hold.
+    /// Releases the holds by which backups retain deleted files.
     pub(crate) fn end_backups(&mut self) {
         let (backend, holds) =
             (self.backend.clone(), self.reference.store.view(|view| view.backup_holds()));

@@ -18,7 +18,8 @@ pub(crate) struct FileCauses {
 }
 
 impl FileCauses {
-    /// Looks at the store before an entry that acts on files. Any other can only take a file from a message, which the end checks.
+    /// Records the complete files before an entry with file commands. Other entries can only detach a file from a
+    /// message, which the final checks cover.
     pub(crate) fn before(&mut self, store: &Store, batch: &Batch) -> Result<(), Fault> {
         let acts = |command: &Command| {
             matches!(

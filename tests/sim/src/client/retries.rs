@@ -1,4 +1,5 @@
-//! Calls that are not in the checker's history, repeated at any node until their outcome is known.
+//! Client calls that are retried on any node until their outcome is known. They are not recorded in the checker's
+//! history.
 
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use crate::run::real_time;
 use crate::shrink::{Form, shrink};
 use crate::{Arguments, say};
 
-/// Runs `seeds` seeds from `first` on; whether all are well.
+/// Runs `seeds` seeds starting at `first`. Returns whether all passed.
 pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Result<bool> {
     let began = real_time();
     let whole = Form {

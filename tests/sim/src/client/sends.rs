@@ -1,4 +1,5 @@
-//! Sends: new ones, with `data`, mentions and replies up to their limits, and old ones again.
+//! A simulated client's sends: new messages with `data`, mentions and replies up to their limits, and retries of earlier
+//! ones.
 
 use std::collections::BTreeMap;
 
