@@ -1,4 +1,7 @@
-//! The commands and fields of version 10: keys, names, threads, streaming messages, open conversations and reports.
+//! Generates commands for conversation keys, names, threads, streaming messages, open conversations and reports (state
+//! machine version 10).
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +47,7 @@ impl Generator {
         if self.extends(10) { Tone::Notice } else { older }
     }
 
-    /// Now and then a thread, often one that has replies.
+    /// Occasionally picks a thread root, often one that already has replies.
     pub(crate) fn thread(&mut self, id: &ConversationId) -> Option<u64> {
         let tail = self.tail_of(id);
         if !self.extends(if tail > 0 { 35 } else { 2 }) {
@@ -54,7 +57,7 @@ impl Generator {
         Some(known.unwrap_or_else(|| self.position(tail)))
     }
 
-    /// No replies, unless it is meant to be refused.
+    /// Generates a reply count: zero, unless the command is meant to be invalid.
     pub(crate) fn replies(&mut self) -> Replies {
         if self.errs(1) { Replies { count: self.number(3), last: 1 } } else { Replies::default() }
     }
@@ -144,7 +147,7 @@ impl Generator {
         }))
     }
 
-    /// Often of a message that was sent as streaming.
+    /// Generates an edit, often of a streaming message.
     pub(crate) fn amendment(&mut self) -> Amendment {
         let (conversation, seq, user) = self.message();
         let streamed = self.known_message(&conversation, |chat| &chat.streamed);
@@ -164,7 +167,7 @@ impl Generator {
         }
     }
 
-    /// Often a stop by any member.
+    /// Generates the end of a streaming message, often a stop by an arbitrary member.
     pub(crate) fn streaming_end(&mut self) -> Command {
         let mut end = StreamingEnd::new(self.amendment());
         if self.rng.chance(40) {
@@ -176,7 +179,7 @@ impl Generator {
         Command::EndStreaming(Box::new(end))
     }
 
-    /// Often by a user who is no member, and may have been one.
+    /// Generates a message report, often by a non-member or former member.
     pub(crate) fn message_report(&mut self) -> Command {
         let (conversation, seq, _) = self.message();
         let reporter = if self.rng.chance(60) { self.member(&conversation) } else { self.user() };
@@ -196,7 +199,7 @@ impl Generator {
         Command::PostKeepingUnread { user, client_id, attempt, asked, wanted }
     }
 
-    /// Mostly to a conversation that was opened.
+    /// Generates a join, usually to an open conversation.
     pub(crate) fn joining(&mut self) -> Command {
         let open = self.known.chats.iter().filter(|(_, chat)| chat.is_open);
         let open = self.rng.any(open.map(|(id, _)| id.clone()).collect::<Vec<_>>().into_iter());
@@ -224,7 +227,7 @@ impl Generator {
         Command::Seen(users)
     }
 
-    /// Mostly one of the users who act; else one that nothing has named.
+    /// Picks an active user, or occasionally an unknown one.
     fn any_user(&mut self) -> UserId {
         if self.errs(10) { self.name("nobody", 1) } else { self.user() }
     }

@@ -1,4 +1,4 @@
-//! The commands that move files to a bucket and back. No objects exist for them.
+//! Generates the commands that move files to object storage and back. No real objects are written.
 
 use roost_storage::Fault;
 use roost_storage::files::FILES_PER_STEP;
@@ -84,7 +84,7 @@ impl Generator {
         ))
     }
 
-    /// Mostly one that some file can take.
+    /// Picks a stage transition, usually one that is valid for some file.
     fn move_step(&mut self) -> MoveStep {
         use MoveStep::{Begin, BeginReturn, Cancel, Finish, FinishReturn};
         let stage = self.rng.any(self.known.bucket.placements.iter()).map(|it| it.stage);
@@ -98,7 +98,7 @@ impl Generator {
         }
     }
 
-    /// Mostly a file's newest one.
+    /// Picks a file and a move number, usually the file's latest.
     fn any_move(&mut self) -> Move {
         match self.rng.any(self.known.bucket.placements.iter()).map(Placement::current) {
             Some((id, moves)) if self.errs(15) => (id, moves.wrapping_sub(1)),

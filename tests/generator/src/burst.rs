@@ -1,4 +1,6 @@
-//! Bursts: more of something than a limit allows, or than one step of a background job handles.
+//! Generates bursts: runs of similar commands that exceed a limit, or the batch size of a background job.
+//!
+//! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use bytes::Bytes;
 use roost_storage::command::{Actor, Attempt, Command, Target};

@@ -1,4 +1,7 @@
 //! Generates a command of each kind. Every field is named, so a new one does not compile until it is generated.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
+//! sets a metadata record; `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Condition, Ground, Revision};
 use roost_storage::conversations::ConversationUpdate;
@@ -230,7 +233,7 @@ impl Generator {
             }
             Kind::Note => {
                 let about = self.metadata_key();
-                Command::Note { value: self.note(&about, now_ms), about }
+                Command::Note { value: self.metadata_value(&about, now_ms), about }
             }
             Kind::DeleteUser => {
                 Command::DeleteUser { user: self.user(), keeps_messages: self.rng.chance(50) }
@@ -440,9 +443,9 @@ impl Generator {
             }
             _ => {
                 let about = self.metadata_key();
-                let known = self.known.notes.get(&about).cloned();
+                let known = self.known.metadata.get(&about).cloned();
                 Condition::Note {
-                    value: if holds { known } else { self.note(&about, now_ms) },
+                    value: if holds { known } else { self.metadata_value(&about, now_ms) },
                     about,
                 }
             }

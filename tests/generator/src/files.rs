@@ -1,4 +1,6 @@
 //! Generates file commands and tracks their results. The committed parts have no contents.
+//!
+//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The kinds of commands: who issues each, and how often it is drawn.
+//! The command kinds that the generator knows, each with its issuer and its random weight.
 
 use roost_storage::command::Command;
 

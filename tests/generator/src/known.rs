@@ -1,4 +1,7 @@
 //! The generator's approximate view of the store. It only guides generation: an error just causes a rejection.
+//!
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `rules`
+//! holds the state machine version; `wanted` is a command's payload.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -68,7 +71,7 @@ pub(crate) struct Known {
     pub(crate) files: KnownFiles,
     pub(crate) imports: KnownImports,
     pub(crate) bucket: KnownBucket,
-    pub(crate) notes: BTreeMap<MetadataKey, Bytes>,
+    pub(crate) metadata: BTreeMap<MetadataKey, Bytes>,
     pub(crate) settings_version: u64,
     pub(crate) id_counter: u64,
     pub(crate) eviction_version: u64,
@@ -233,8 +236,8 @@ impl Known {
             }
             (Command::Feed { kept }, _) => self.feed = *kept,
             (Command::Note { about, value }, _) => match value {
-                Some(value) => drop(self.notes.insert(about.clone(), value.clone())),
-                None => drop(self.notes.remove(about)),
+                Some(value) => drop(self.metadata.insert(about.clone(), value.clone())),
+                None => drop(self.metadata.remove(about)),
             },
             (Command::RemoveWebhook { id }, _) => drop(self.webhooks.remove(id)),
             (

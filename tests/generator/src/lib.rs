@@ -7,17 +7,17 @@
 //! A new command does not compile until it has a [`Kind`] and an arm in `commands`, and a new field until it is drawn
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
-//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `reach`, `files`,
+//! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `deliveries`, `files`,
 //! `application`, `imports`, `bucket`, `burst`.
 
 mod rng;
 mod kind;
 mod known;
 mod links;
-mod notes;
+mod metadata;
 mod values;
 mod commands;
-mod reach;
+mod deliveries;
 mod files;
 mod application;
 mod imports;
@@ -181,7 +181,7 @@ impl Generator {
         self.known.all.iter()
     }
 
-    /// Names a batch for the commands that follow: a new one, a repeated one or a late one, from its start or further on.
+    /// Generates a forwarded batch's header: new, duplicate or late, and starting at any offset.
     fn forwarded(&mut self) -> Forwarded {
         let (batch, limit) = (self.serial / 16 + self.rng.below(2), MAX_BATCH_COMMANDS as u32);
         // The extreme numbers have an origin of their own, since every later batch of it is late.

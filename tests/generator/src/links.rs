@@ -1,4 +1,4 @@
-//! The commands of bridges and push senders.
+//! Generates the commands that WeChat bridges and push notification senders issue.
 
 use roost_storage::command::{Command, Link, Linking, Relayed, Target};
 use roost_storage::limits::MAX_LINK_BYTES;
@@ -7,7 +7,8 @@ use roost_storage::model::{ClientId, Extras};
 use crate::Generator;
 
 impl Generator {
-    /// Of a device that users also register and remove themselves; it mostly stays with its user.
+    /// Generates a change to a device's link with an external account. Users also register and remove these devices. The
+    /// owner usually stays the same.
     pub(crate) fn linking(&mut self) -> Box<Linking> {
         let (user, device) = self.any_device();
         let known = self.known.links.get(&device).cloned();
@@ -41,7 +42,7 @@ impl Generator {
         Command::LinkWithMedia { linking: self.linking(), source: self.text(MAX_LINK_BYTES) }
     }
 
-    /// Mostly for one of the latest messages that waited.
+    /// Generates a late attachment, usually for a recent message that awaited its file.
     pub(crate) fn attach_media(&mut self) -> Command {
         let awaited = self.rng.any(self.known.awaited.iter().rev().take(3)).cloned();
         let (conversation, seq, sender) =
@@ -58,7 +59,7 @@ impl Generator {
         Command::ExpirePushToken { user, device, at_ms: self.number(2 * now_ms + 1) }
     }
 
-    /// Often one of a few, as when the other service retries.
+    /// Picks a relayed message's client ID, often from a small set to simulate retries.
     fn relayed_id(&mut self) -> ClientId {
         let n = self.rng.below(3);
         if self.rng.chance(30) { self.name("relayed", n) } else { self.client_id() }

@@ -17,7 +17,7 @@ use roost_storage::model::{
 
 use crate::{Generator, Options};
 
-/// How large a field is drawn.
+/// The size class of a generated field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Size {
     Empty,
@@ -223,7 +223,7 @@ impl Generator {
         Attempt(self.number(1_000))
     }
 
-    /// One of the users who act, seldom a deleted one.
+    /// Picks an active user, or rarely a deleted one.
     pub(crate) fn user(&mut self) -> UserId {
         let user = self.rng.pick(&self.cast);
         if self.known.deleted.contains_key(&user) { self.rng.pick(&self.cast) } else { user }

@@ -1,4 +1,4 @@
-//! Every field of every command, and which of its values were drawn.
+//! Tracks which values the generator has produced for every field of every command, and which are still missing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,7 +47,7 @@ macro_rules! variant {
 mod application;
 mod files;
 mod imports;
-mod reach;
+mod deliveries;
 mod settings;
 
 impl Seen {

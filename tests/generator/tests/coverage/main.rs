@@ -2,6 +2,8 @@
 //!
 //! `fields` names every field of every command without `..`, so a new one does not compile until it is listed there, and
 //! listing it says which values the generator must then draw.
+//!
+//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The fields of creations, and of the commands of version 10.
+//! Records the generator's value coverage for conversation creation, and for the commands of state machine version 10.
 
 use roost_storage::command::{Amendment, Attempt, Creation, Details};
 use roost_storage::limits::{

@@ -1,4 +1,4 @@
-//! The fields of uploads, and of the files of a message.
+//! Records the generator's value coverage for uploads and message attachments.
 
 use roost_storage::files::bucket::{BucketCommand, Destination, MAX_BUCKET_URL_BYTES, MoveStep};
 use roost_storage::files::{FILES_PER_STEP, FileCommand, MAX_UPLOAD_METADATA_BYTES};

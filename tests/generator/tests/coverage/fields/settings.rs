@@ -1,4 +1,5 @@
-//! The fields of a conversation's description, a webhook's settings and a metadata key.
+//! Records the generator's value coverage for conversation descriptions, permissions (`Terms`), webhook settings and
+//! metadata keys (`About`).
 
 use roost_storage::command::Description;
 use roost_storage::feed::WebhookSettings;

@@ -1,4 +1,4 @@
-//! The fields of webhooks' deliveries, of sign-outs and of links.
+//! Records the generator's value coverage for webhook deliveries, sign-outs and linked devices.
 
 use roost_storage::command::{Link, Linking, Relayed};
 use roost_storage::feed::{Answer, FullAnswer};

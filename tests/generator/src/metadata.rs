@@ -1,4 +1,6 @@
 //! Generates metadata keys and values.
+//!
+//! Terminology: `note()` encodes a setting as a metadata record.
 
 use bytes::Bytes;
 use roost_storage::limits::MAX_NOTE_BYTES;
@@ -35,7 +37,7 @@ impl Generator {
     }
 
     /// A metadata value, usually well-formed.
-    pub(crate) fn note(&mut self, key: &MetadataKey, now_ms: u64) -> Option<Bytes> {
+    pub(crate) fn metadata_value(&mut self, key: &MetadataKey, now_ms: u64) -> Option<Bytes> {
         if self.rng.chance(25) {
             return None;
         }
