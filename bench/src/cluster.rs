@@ -145,13 +145,13 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills a node and takes its store away. The supervisor starts it again a second later.
+    /// Kills a node and removes its store. The supervisor restarts the node a second later.
     pub(crate) fn lose_store(&self, node: u16) -> anyhow::Result<()> {
         let (parent, named) = (self.supervisor.id().to_string(), format!("node-id {node}"));
         let child = Command::new("pgrep").args(["-P", &parent, "-f", &named]).output()?.stdout;
         let child = str::from_utf8(&child)?.trim().parse();
         signal(child.with_context(|| format!("node {node} does not run"))?, Signal::KILL)?;
-        // Else it would refuse to repair the same fault twice.
+        // Otherwise the node would refuse to repair the same fault twice.
         std::fs::remove_file(self.folder.path().join(format!("node-{node}/repairs.toml"))).ok();
         let engine = self.folder.path().join(format!("node-{node}/shards/0/engine"));
         Ok(std::fs::rename(engine, TempDir::new_in(self.folder.path())?.keep())?)

@@ -70,7 +70,7 @@ impl Node {
 struct Shared {
     node: SocketAddr,
     first: Semaphore,
-    /// Connections that were made, and that ended, since the beginning.
+    /// Total connections opened, and total closed.
     made: AtomicUsize,
     ended: AtomicUsize,
 }
@@ -110,7 +110,7 @@ impl Connections {
         let node = self.start(data.path(), count)?;
         let key = SigningKey::new(ClusterKeys::open(&data.path().join("keys"))?.token())?;
         let empty = node.resident()?;
-        let crowd = Arc::new(Shared {
+        let shared = Arc::new(Shared {
             node: (Ipv4Addr::LOCALHOST, self.port).into(),
             first: Semaphore::new(FIRST_AT_A_TIME),
             made: AtomicUsize::new(0),
@@ -121,19 +121,19 @@ impl Connections {
         let started = Instant::now();
         for (client, hello) in hellos.into_iter().enumerate() {
             let source = Ipv4Addr::from(0x7f00_0101 + u32::try_from(client / PER_ADDRESS)?);
-            tokio::spawn(live(crowd.clone(), source, hello));
+            tokio::spawn(run_client(shared.clone(), source, hello));
         }
-        crowd.reaches(count, 0).await?;
+        shared.reaches(count, 0).await?;
         let connect_s = started.elapsed().as_secs_f64();
         sleep(Duration::from_secs(self.idle_seconds)).await;
-        let (idle, lost) = (node.resident()?, crowd.ended.load(Ordering::SeqCst));
+        let (idle, lost) = (node.resident()?, shared.ended.load(Ordering::SeqCst));
         ensure!(lost == 0, "{lost} idle connections ended");
 
         let killed = Instant::now();
         drop(node);
         let node = self.start(data.path(), count)?;
         let (ready_s, recovered) = (killed.elapsed().as_secs_f64(), node.resident()?);
-        crowd.reaches(count, count).await?;
+        shared.reaches(count, count).await?;
         let reconnect_s = killed.elapsed().as_secs_f64();
         sleep(Duration::from_secs(self.idle_seconds)).await;
         let each = |bytes: u64, before: u64| bytes.saturating_sub(before) / count as u64;
@@ -171,18 +171,18 @@ fn hello(key: &SigningKey, client: usize) -> anyhow::Result<Message> {
 }
 
 /// One client: it stays connected for ever.
-async fn live(crowd: Arc<Shared>, source: Ipv4Addr, hello: Message) {
-    let (mut turn, mut tries) = (crowd.first.acquire().await.ok(), 0);
+async fn run_client(shared: Arc<Shared>, source: Ipv4Addr, hello: Message) {
+    let (mut turn, mut tries) = (shared.first.acquire().await.ok(), 0);
     loop {
         let attempt =
-            timeout(ATTEMPT_TIMEOUT, Box::pin(connect(source, crowd.node, hello.clone())));
+            timeout(ATTEMPT_TIMEOUT, Box::pin(connect(source, shared.node, hello.clone())));
         if let Ok(Ok(mut socket)) = attempt.await {
             drop(turn.take());
             tries = 0;
-            crowd.made.fetch_add(1, Ordering::SeqCst);
+            shared.made.fetch_add(1, Ordering::SeqCst);
             // Reading answers the pings.
             while let Some(Ok(_)) = socket.next().await {}
-            crowd.ended.fetch_add(1, Ordering::SeqCst);
+            shared.ended.fetch_add(1, Ordering::SeqCst);
         }
         let longest = Duration::from_millis(100 << tries.min(8)).min(Duration::from_secs(15));
         sleep(longest.mul_f64(rand::random_range(0.5..1.0))).await;

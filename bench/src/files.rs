@@ -23,7 +23,7 @@ use super::roost_device::Backend;
 use crate::lines::print_heading;
 
 const MIB: usize = 1 << 20;
-/// The usual file's length, and that of a tus request, in MiB.
+/// The sizes of the standard test file and of a tus request, in MiB.
 const SIZE: usize = 100;
 const CHUNK: usize = 8;
 
@@ -95,7 +95,7 @@ impl Files {
     }
 }
 
-/// The speed in MiB/s of work on the usual file, once the nodes are idle.
+/// The throughput in MiB/s of an operation on the standard test file, once the nodes are idle.
 async fn speed<T>(
     nodes: &Processes,
     work: impl Future<Output = anyhow::Result<T>>,

@@ -169,12 +169,12 @@ impl Sample {
     /// Sends to the shop from several customers, and waits for all their notifications.
     async fn notify(&self) -> anyhow::Result<()> {
         let mut notified = self.notified.clone();
-        let due = *notified.borrow() + BLOCK;
+        let expected = *notified.borrow() + BLOCK;
         for customer in 0..BLOCK {
             let send = json!({ "to": SHOP, "client_id": client_id(), "body": "x" });
             self.backend.request(&user_id(customer), json!({ "send": send })).await?;
         }
-        timeout(IDLE_TIMEOUT, notified.wait_for(|count| *count >= due))
+        timeout(IDLE_TIMEOUT, notified.wait_for(|count| *count >= expected))
             .await
             .context("the last notification did not arrive")??;
         Ok(())

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::lines::{figure, median, read};
 use crate::lines::print_heading;
 
-/// Runs of one group, by configuration, in the order of their first.
+/// Runs of one group, by configuration, in order of first appearance.
 type Runs = Vec<(String, Vec<Value>)>;
 
 /// Prints a table for each group.
@@ -43,7 +43,7 @@ fn row(configuration: &str, lines: &[Value], first: Option<f64>) -> String {
     let max = rates.iter().copied().reduce(f64::max);
     let rate = middle(lines, "/sends_per_s");
     let ms = |path| middle(lines, path).map(|us| us / 1_000.0);
-    // Percent of one processor, over sends a second: microseconds a send.
+    // Converts CPU percent and sends per second to microseconds per send.
     let cpu = lines.iter().filter_map(|line| {
         Some(figure(line, "/cpu_servers_pct")? * 10_000.0 / figure(line, "/sends_per_s")?)
     });

@@ -52,7 +52,7 @@ const SERIES: [Series; 7] = [
         name: "users",
         at: &[1_000, 10_000, 100_000, 1_000_000],
         arguments: |users| {
-            // As many groups for each user everywhere, but few enough to be made in a minute.
+            // Keep groups per user constant, but few enough to create in a minute.
             vec![
                 "--group=10".into(),
                 format!("--users={users}"),
@@ -101,7 +101,7 @@ const SERIES: [Series; 7] = [
     Series {
         name: "queue",
         at: &[8],
-        // Two hundred users: their queues are long soon.
+        // With only 200 users, queues grow quickly.
         arguments: |_| vec!["--group=10".into(), "--users=200".into(), "--phase=send,pull".into()],
         grows: Some(|line| {
             Some(figure(line, "/stored/references")? / figure(line, "/stored/users")?)

@@ -94,6 +94,7 @@ pub(crate) async fn measure(
             "<presence to='{room}/u{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
         );
         call(client, &join, "<subject").await?;
+        // `room` is the disk space: `used` bytes of a limit of `most`.
         client.protocol.room = room;
     }
     let pids = database.iter().chain([&server]).map(|server| server.child.id());
@@ -235,7 +236,7 @@ async fn call(client: &mut Client<Xmpp>, request: &str, response: &str) -> anyho
     client.link.output.extend(request.as_bytes());
     loop {
         let element = client.link.next(Xmpp::FRAMING).await?;
-        client.protocol.note(&element)?;
+        client.protocol.inspect_element(&element)?;
         if find(&element, response.as_bytes()).is_some() {
             return Ok(());
         }
@@ -252,7 +253,7 @@ struct Xmpp {
 
 impl Xmpp {
     /// Fails on an error element, counts a stanza, and returns the element's name.
-    fn note<'a>(&mut self, element: &'a [u8]) -> anyhow::Result<&'a [u8]> {
+    fn inspect_element<'a>(&mut self, element: &'a [u8]) -> anyhow::Result<&'a [u8]> {
         let name = name(element);
         if matches!(name, b"failure" | b"failed" | b"stream:error")
             || find(element, b"<error").is_some()
@@ -315,7 +316,7 @@ impl Protocol for Xmpp {
 
     /// The server's own `<r/>` waits for the next regular acknowledgement.
     fn handle(&mut self, element: &[u8], inbox: &mut Inbox, _: &mut Vec<u8>) -> anyhow::Result<()> {
-        match self.note(element)? {
+        match self.inspect_element(element)? {
             b"message" => {
                 inbox.frame(1);
                 if let Some((start, end)) = find(element, b"<body>").zip(find(element, b"</body>"))
