@@ -1,5 +1,5 @@
-//! One device in the scripts that all SDKs pass (`tests/sdk`): reads requests from stdin, and writes what
-//! the client says to stdout. It uses WebSocket, or QUIC with `quic` as its argument.
+//! Adapter for the SDK conformance tests (`tests/sdk`): acts as one device, reads requests from stdin, and writes the
+//! client's responses and events to stdout. It uses WebSocket, or QUIC with `quic` as its argument.
 //!
 //! ```sh
 //! cargo build --release -p roost-client --example adapter
@@ -54,7 +54,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// The client that the runner wants.
+/// Builds the client options that the test runner requested.
 fn options(
     start: &Value,
     tokens: mpsc::UnboundedReceiver<Token>,

@@ -87,7 +87,7 @@ pub struct ClientOptions {
     pub server_name: String,
     /// The first connection's items start after this sequence; the device's cursor by default.
     pub after: Option<u64>,
-    /// The mark that was kept with `after`, as [`Items::mark`] gave it.
+    /// The resume token saved with `after`, from [`Items::mark`].
     pub mark: Option<CompactString>,
     /// Maximum unacknowledged items; 0 disables item delivery.
     pub window: Option<u32>,
@@ -165,7 +165,7 @@ pub enum Link {
     Connecting(Option<ClientError>),
     /// Connected, with the node's `connect` response.
     Up(Arc<Connected>),
-    /// It has ended, and will not connect again.
+    /// The client has stopped, and will not reconnect.
     Down(ClientError),
 }
 

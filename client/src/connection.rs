@@ -335,7 +335,7 @@ impl Shared {
         let bytes = transport::encode(self.transport, id, operation);
         let (sender, reply) = oneshot::channel();
         let mut table = self.table.lock();
-        // Under the table's lock, as in `finish`: no waiter comes after the last was dropped.
+        // Checked under the table's lock, as in `finish`, so that no waiter is added after the close.
         self.check_open()?;
         if bytes.len() > limits::MAX_FRAME_BYTES {
             return Err(ClientError::Invalid("the request exceeds the frame size limit".into()));

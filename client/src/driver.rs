@@ -66,7 +66,7 @@ struct AckState {
     /// The newest sequence known to be acknowledged. Never past this consumer's position.
     acknowledged: u64,
     /// The deadline for acknowledging consumed items.
-    due: Option<Instant>,
+    deadline: Option<Instant>,
     /// The sequence of the acknowledgement in flight.
     asked: u64,
     /// The acknowledgement in flight.
@@ -327,7 +327,7 @@ impl Driver {
         let quiet = if live.probe.is_some() { self.options.probe_timeout } else { quiet };
         let mut wake = Instant::now() + quiet;
         if self.ack.pending.is_none() {
-            wake = self.ack.due.map_or(wake, |due| wake.min(due));
+            wake = self.ack.deadline.map_or(wake, |due| wake.min(due));
         }
         self.calls.next_due().map_or(wake, |due| wake.min(due))
     }
@@ -374,7 +374,7 @@ impl Driver {
                 live.retryable_errors = 0;
                 None
             }
-            Settled::PutOff => {
+            Settled::Deferred => {
                 live.retryable_errors += 1;
                 let elsewhere = live.retryable_errors >= MAX_RETRYABLE_ERRORS
                     && self.options.endpoints.len() > 1;
@@ -401,24 +401,24 @@ impl Driver {
         let unacknowledged = self.feed.consumed().saturating_sub(self.ack.acknowledged);
         let now = Instant::now();
         if unacknowledged >= auto_ack.items.min(half_window) {
-            self.ack.due = Some(now);
+            self.ack.deadline = Some(now);
         } else if unacknowledged > 0 {
-            self.ack.due.get_or_insert(now + auto_ack.delay);
+            self.ack.deadline.get_or_insert(now + auto_ack.delay);
         }
     }
 
     /// Sends the acknowledgement that is due, one at a time.
     fn start_ack(&mut self, connection: &Connection) {
-        if self.ack.pending.is_some() || self.ack.due.is_none_or(|due| due > Instant::now()) {
+        if self.ack.pending.is_some() || self.ack.deadline.is_none_or(|due| due > Instant::now()) {
             return;
         }
         let seq = self.feed.consumed();
         if seq <= self.ack.acknowledged {
-            self.ack.due = None;
+            self.ack.deadline = None;
             return;
         }
         if let Ok(Some(ack)) = connection.try_submit(&Operation::Ack(Ack { seq })) {
-            self.ack.due = None;
+            self.ack.deadline = None;
             self.ack.asked = seq;
             self.ack.pending = Some(ack.wait().boxed());
         } else {
@@ -440,7 +440,7 @@ impl Driver {
 
     fn defer_ack(&mut self) {
         let delay = self.options.auto_ack.unwrap_or_default().delay;
-        self.ack.due = Some(Instant::now() + delay.max(self.options.min_backoff));
+        self.ack.deadline = Some(Instant::now() + delay.max(self.options.min_backoff));
     }
 
     /// Acknowledges what was consumed before the client ends.

@@ -182,7 +182,7 @@ impl Feed {
         self.shift = position - before_head;
     }
 
-    /// Accepts a pushed item and its `mark`, if it is next in sequence.
+    /// Accepts a pushed item and its resume token (`mark`), if the item is next in sequence.
     pub(crate) fn offer(&mut self, item: Item, mark: Option<&CompactString>) -> OfferResult {
         let position = item.seq.saturating_add(self.shift);
         let next = self.delivered + 1;

@@ -79,7 +79,7 @@ impl Watched {
         }
         self.online.extend(online.clone());
         for push in &self.recent {
-            note(&mut self.online, push);
+            apply_push(&mut self.online, push);
         }
     }
 
@@ -127,7 +127,7 @@ impl Watched {
             return held.push(push.clone());
         }
         if let Notice::Presence(push) = &notice {
-            note(&mut self.online, push);
+            apply_push(&mut self.online, push);
         }
         self.notify(notice);
     }
@@ -139,7 +139,7 @@ impl Watched {
 }
 
 /// Applies a push to the devices of its user, if that user is watched.
-fn note(online: &mut Presence, push: &PresencePush) {
+fn apply_push(online: &mut Presence, push: &PresencePush) {
     let Some(devices) = online.get_mut(&push.user) else { return };
     devices.retain(|known| known.device != push.device);
     if push.online {

@@ -172,12 +172,12 @@ impl PendingCalls {
                 call.attempts += 1;
                 call.unknown |= error.outcome_unknown();
                 call.not_before = Some(Instant::now() + delay);
-                // A connection that ended says nothing of why the call waits.
+                // Record only rejections: a closed connection does not explain the delay.
                 if !call.unknown && matches!(error, ClientError::Refused(_)) {
                     *call.refusal.lock() = Some(error);
                 }
                 self.waiting.insert(attempt.ticket, call);
-                if node_answered { Settled::Answered(0) } else { Settled::PutOff }
+                if node_answered { Settled::Answered(0) } else { Settled::Deferred }
             }
             result => {
                 let applied = result.as_ref().map_or(0, Response::applied);
@@ -238,7 +238,7 @@ pub(crate) enum Settled {
     /// The node responded, with this applied index (or 0).
     Answered(u64),
     /// The node could not answer now; the call waits for another attempt.
-    PutOff,
+    Deferred,
 }
 
 /// Whether the same request may be sent again after this error.
@@ -298,7 +298,7 @@ mod tests {
         let backoff = Backoff { min: Duration::ZERO, max: Duration::from_secs(1) };
         for (code, expected) in [
             (ErrorCode::RateLimited, Settled::Answered(0)),
-            (ErrorCode::Overloaded, Settled::PutOff),
+            (ErrorCode::Overloaded, Settled::Deferred),
         ] {
             let recall = Recall { conversation: "c".into(), seq: 1, client_id: "1".into() };
             let (reply, _answer) = oneshot::channel();

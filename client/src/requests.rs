@@ -1,4 +1,4 @@
-//! Every operation, by the protocol's current types.
+//! The [`Requests`] trait, which executes any operation using the current protocol types.
 
 use std::future::Future;
 

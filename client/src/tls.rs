@@ -13,7 +13,7 @@ use rustls::{
 use crate::error::ClientError;
 use crate::options::Trust;
 
-/// Read once: the system has them in hundreds of files.
+/// The public root certificates, loaded once because the system keeps them in hundreds of files.
 static PUBLIC_ROOTS: LazyLock<Arc<RootCertStore>> = LazyLock::new(|| {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

@@ -19,7 +19,7 @@ struct State {
     received_at: Instant,
     /// Whether bytes have arrived since the end of the last frame.
     is_in_frame: bool,
-    /// Whether `connect` was answered. The round trips of a handshake are no transfer.
+    /// Whether `connect` was answered. Handshake round trips do not count as transfer time.
     is_connected: bool,
     /// The time that the latest bytes took, unless they began a frame.
     pace: Duration,

@@ -1,4 +1,5 @@
-//! The operations as methods on the released types of the protocol. New ones exist only in [`Requests`](crate::Requests).
+//! The backward-compatible API: one method per operation, using the protocol types of earlier releases. New operations
+//! exist only in [`Requests`](crate::Requests).
 
 pub(crate) mod added;
 pub(crate) mod calls;

@@ -144,7 +144,7 @@ enum Out {
     Cut,
 }
 
-/// A node; it stops when dropped, without a word.
+/// A mock node, which stops abruptly when dropped.
 pub(crate) struct Node {
     pub(crate) websocket: SocketAddr,
     pub(crate) quic: SocketAddr,
@@ -269,7 +269,7 @@ async fn serve_websocket(
         let (cluster, pongs) = (cluster.clone(), pongs.clone());
         sessions.spawn(async move {
             let mut encoding = Encoding::Json;
-            // The size of the error is the handshake crate's own.
+            // The handshake crate dictates the large error type.
             #[allow(clippy::result_large_err)]
             let choose = |upgrade: &Upgrade, mut response: Response| {
                 let offered = upgrade.headers().get("sec-websocket-protocol").unwrap();
@@ -335,7 +335,7 @@ async fn serve_websocket(
     }
 }
 
-/// One session, whatever carries it.
+/// Serves one session on any transport.
 async fn serve(
     id: u64,
     cluster: Arc<Cluster>,
