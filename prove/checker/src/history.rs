@@ -126,7 +126,7 @@ pub enum Op {
         user: String,
         /// The sequence to read after.
         after: u64,
-        /// Whether everything that was completed before must show.
+        /// Whether the read must reflect all previously completed writes.
         #[serde(default)]
         linearizable: bool,
         /// The applied index that the client carried.
@@ -251,7 +251,7 @@ pub enum Op {
         /// The conversation ID.
         conversation: String,
     },
-    /// Shows it to them again.
+    /// Makes earlier history visible to new members again.
     ShowPast {
         /// The conversation ID.
         conversation: String,
@@ -260,7 +260,7 @@ pub enum Op {
     Relate {
         /// The calling user.
         user: String,
-        /// With whom.
+        /// The other user.
         other: String,
     },
     /// Reads the replies in a thread above a sequence.
@@ -303,7 +303,7 @@ pub enum Op {
     Upgrade {},
     /// Limits how much queues keep.
     LimitQueue {
-        /// Whose; all queues if none.
+        /// The queue's owner; `None` for all queues.
         user: Option<String>,
         /// The number of items.
         items: Option<u64>,
@@ -333,7 +333,7 @@ pub enum Op {
     SetWebhook {
         /// Its name.
         name: String,
-        /// Or only of those in this user's queue.
+        /// Restricts the webhook to messages in this user's queue.
         user: Option<String>,
     },
     /// Removes, pauses or changes a webhook: messages no longer wait for it.
@@ -348,7 +348,7 @@ pub enum Op {
     },
     /// Eviction may happen from the `invoke` on. Messages that are sent after the `ok` stay.
     Evict {},
-    /// An event of its own, by which the checker knows that a lifetime has not ended yet.
+    /// A standalone clock reading, from which the checker knows that a TTL has not expired yet.
     Clock {
         /// No node's clock has shown a later time so far, in milliseconds since the Unix epoch.
         latest_ms: u64,

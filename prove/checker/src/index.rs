@@ -36,7 +36,7 @@ pub(crate) struct Call<'h> {
     pub(crate) error: Option<&'h str>,
 }
 
-/// Items that somebody saw.
+/// Queue items that a client observed.
 #[derive(Debug)]
 pub(crate) struct Seen<'h> {
     /// The history index of the event that showed them.
@@ -137,7 +137,7 @@ impl<'h> Index<'h> {
         index
     }
 
-    /// Brings each call's events together.
+    /// Pairs each invocation with its completion.
     fn pair(&mut self) {
         let mut open: HashMap<u64, usize> = HashMap::new();
         for (index, event) in self.events.iter().enumerate() {
@@ -402,8 +402,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    /// From a message's first attempt to an event: when it took effect, if the event shows that it
-    /// has.
+    /// The interval in which a send took effect: from its first attempt to an event that shows the message.
     pub(crate) fn span(&self, attempts: &Attempts, until: usize) -> (usize, usize) {
         let begin = attempts.calls.first().map_or(0, |&at| self.calls[at].begin);
         (begin, until)

@@ -45,11 +45,11 @@ pub enum Found {
     Undecided,
 }
 
-/// Searches for a linearization, visiting at most `most_configurations`.
+/// Searches for a linearization, visiting at most `max_configurations`.
 pub fn search<R: Register>(
     register: &R,
     calls: &[Timed<R::Call>],
-    most_configurations: usize,
+    max_configurations: usize,
 ) -> Found {
     let mut order: Vec<usize> = (0..calls.len()).collect();
     order.sort_by_key(|&at| calls[at].begin);
@@ -61,7 +61,7 @@ pub fn search<R: Register>(
         if known_done == known {
             return Found::Order;
         }
-        if search.tried.len() >= most_configurations {
+        if search.tried.len() >= max_configurations {
             return Found::Undecided;
         }
         search.longest = search.longest.max(done.len());

@@ -1,4 +1,4 @@
-//! Requests and replies of the client protocol, as a history records them.
+//! Converts protocol requests and responses into history events.
 
 use roost_protocol::added::{AddedAnswer, AddedOperation};
 use roost_protocol::request::SendMessage;

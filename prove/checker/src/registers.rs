@@ -161,9 +161,9 @@ fn say<C>(report: &mut Report, promise: u8, what: &str, found: Found, calls: &[T
             let mut order: Vec<&Timed<C>> = calls.iter().collect();
             order.sort_by_key(|call| call.begin);
             // The calls around the point at which linearization fails.
-            let about = order.iter().skip(longest.saturating_sub(2)).take(4);
+            let nearby_calls = order.iter().skip(longest.saturating_sub(2)).take(4);
             let events: Vec<usize> =
-                about.flat_map(|call| std::iter::once(call.begin).chain(call.end)).collect();
+                nearby_calls.flat_map(|call| std::iter::once(call.begin).chain(call.end)).collect();
             let what = || format!("no linear order explains {what}: stuck after {longest} calls");
             report.add(promise, "not linearizable", what, &events);
         }

@@ -16,7 +16,7 @@ pub enum Verdict {
     Valid,
     /// A promise is broken.
     Invalid,
-    /// No promise is seen broken, but something acknowledged was never looked for.
+    /// No violation was found, but the final reads did not cover every acknowledged message.
     Unknown,
 }
 
@@ -44,7 +44,7 @@ pub struct Report {
     pub unseen: usize,
     /// Registers whose linear order was not decided within the search's bound.
     pub undecided: usize,
-    /// How many calls ended how: name → (ok, failed, unknown).
+    /// Call counts by operation: name → (ok, failed, unknown).
     pub calls: BTreeMap<&'static str, (usize, usize, usize)>,
     /// Acknowledged (message, recipient) pairs that were looked for.
     pub looked_for: usize,
@@ -102,7 +102,7 @@ impl Report {
         self.counts.keys().any(|(_, name)| *name == anomaly)
     }
 
-    /// The report for people, with the events of the history that it was made from.
+    /// Formats the report for humans, quoting events from `history`.
     pub fn text(&self, history: &History) -> String {
         use fmt::Write as _;
         let mut out = String::new();
@@ -175,7 +175,7 @@ impl Op {
     }
 }
 
-/// An event in a line, cut where it is long.
+/// Formats an event as one line, truncated if long.
 pub fn describe(event: &Event) -> String {
     const MAX_LENGTH: usize = 300;
     let mut text = format!(

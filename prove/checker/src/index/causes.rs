@@ -32,12 +32,12 @@ pub(crate) enum Location {
     History,
 }
 
-/// Why nothing explains it.
+/// Why a message's absence is a violation.
 #[derive(Debug)]
 pub(crate) enum Unexplained<'h> {
     /// Nothing could have removed it.
     NoCause,
-    /// It was to be kept until it is delivered, and it was not.
+    /// Retention is `until_delivered`, and a recipient had not received the message.
     Awaited(Awaited<'h>),
 }
 
@@ -75,7 +75,7 @@ impl<'h> Index<'h> {
         awaited.map_or(Ok(()), |awaited| Err(Unexplained::Awaited(awaited)))
     }
 
-    /// Whether it may be recalled by this event: by a call, or with its sender's deletion.
+    /// Whether the message may have been recalled by this event, directly or by its sender's deletion.
     pub(crate) fn may_be_recalled(&self, position: Position<'h>, event: usize) -> bool {
         let changes = self.changes.messages.get(&position);
         let stored = self.stored.get(&position);
@@ -95,7 +95,7 @@ impl<'h> Index<'h> {
         deletions.chain(&self.changes.evictions).any(|effect| effect.may_be_within(span))
     }
 
-    /// Whether a reader may have cleared it by this event.
+    /// Whether a reader may have cleared the message by this event.
     pub(crate) fn may_be_cleared(
         &self,
         position: Position<'h>,
@@ -107,7 +107,7 @@ impl<'h> Index<'h> {
         cleared.any(|&(user, to, begin)| user == reader && position.1 <= to && begin < event)
     }
 
-    /// Whether it may be gone for this reader alone.
+    /// Whether the message may be hidden from this reader only.
     fn may_be_hidden(&self, position: Position<'h>, miss: Miss<'h>, span: (usize, usize)) -> bool {
         let Some(reader) = miss.reader else { return false };
         let conversation = self.changes.conversations.get(position.0);
@@ -124,7 +124,7 @@ impl<'h> Index<'h> {
             || (hides_past || is_edited) && self.may_join_or_leave(position.0, reader, span)
     }
 
-    /// Whether its own lifetime, or one of its conversation's, may have ended.
+    /// Whether the message's TTL or its conversation's retention may have expired.
     fn may_have_ended(
         &self,
         conversation: &'h str,
@@ -138,7 +138,7 @@ impl<'h> Index<'h> {
             Retention::Ttl { ttl_ms } => Some(*ttl_ms),
         });
         let Some(stored) = stored else {
-            // Nobody saw it, and its send was not answered.
+            // The message was never observed, and its send got no response.
             let direct = (!self.groups.contains_key(conversation)).then_some(None);
             let targets = direct.into_iter().chain([Some(conversation)]);
             let mut sends = targets.filter_map(|to| self.changes.unanswered_lifetimes.get(&to));

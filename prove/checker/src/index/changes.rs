@@ -1,6 +1,6 @@
-//! The calls that may change or remove messages, by what they act on.
+//! Indexes the calls that may change or remove messages, by their target.
 //!
-//! A call that failed is left out. One with an unknown outcome has no end: it may take effect at any later time.
+//! Failed calls are omitted. A call with an unknown outcome may take effect at any later time.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -19,7 +19,7 @@ pub(crate) struct Effect {
     pub(crate) begin: usize,
     /// The history index of its `ok`; none if the outcome is unknown.
     pub(crate) end: Option<usize>,
-    /// The applied index from which it shows, if that is known.
+    /// The applied index at which the effect becomes visible, if known.
     applied: Option<u64>,
 }
 
@@ -42,7 +42,7 @@ impl Effect {
         self.begin < until && !self.is_before(from)
     }
 
-    /// Whether a node that has applied this index surely shows it.
+    /// Whether the effect is certainly visible at this applied index.
     pub(crate) fn shows_at(&self, applied: u64) -> bool {
         self.applied.is_some_and(|own| own <= applied)
     }
@@ -75,7 +75,7 @@ pub(crate) struct OfConversation<'h> {
     pub(crate) created: Vec<(Retention, Effect)>,
     pub(crate) retained: Vec<(Retention, Effect)>,
     pub(crate) deletions: Vec<Effect>,
-    /// When hiding the past from new members was first asked for.
+    /// The first request to hide earlier history from new members.
     pub(crate) hidden: Option<usize>,
     /// Who cleared it, up to which message, and when that began.
     pub(crate) cleared: Vec<(&'h str, u64, usize)>,

@@ -19,7 +19,7 @@ const MAX_DEVICES: usize = 64;
 pub(crate) enum Awaited<'h> {
     /// A user's device, which had not acknowledged this item.
     Device(&'h str, &'h str, u64),
-    /// A user, none of whose devices had.
+    /// A user with no device that had acknowledged this item.
     User(&'h str, u64),
     /// A webhook.
     Webhook(&'h str),
@@ -39,7 +39,7 @@ impl fmt::Display for Awaited<'_> {
 
 #[derive(Debug, Default)]
 struct Device {
-    /// The event that says that it is registered.
+    /// The event that confirmed the device's registration.
     registered: Option<usize>,
     /// The start and sequence of each acknowledgement that set a new maximum.
     acks: Vec<(usize, u64)>,

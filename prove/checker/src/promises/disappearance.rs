@@ -184,13 +184,14 @@ fn histories(index: &Index<'_>, report: &mut Report) {
         else {
             continue;
         };
-        let is_due = |&(from, end): &(u64, usize)| match *applied {
+        let is_required = |&(from, end): &(u64, usize)| match *applied {
             0 => *last && end < call.begin,
             applied => (1..=applied).contains(&from),
         };
         let mut sent = acknowledged.get(conversation.as_str()).into_iter().flatten();
-        let due = if *more { None } else { sent.rfind(|(_, sent)| is_due(sent)) };
-        let newest = messages.last().map(|message| message.seq).max(due.map(|(seq, _)| *seq));
+        let last_required = if *more { None } else { sent.rfind(|(_, sent)| is_required(sent)) };
+        let newest =
+            messages.last().map(|message| message.seq).max(last_required.map(|(seq, _)| *seq));
         let shown: HashSet<u64> = messages.iter().map(|message| message.seq).collect();
         let miss = Miss { event, reader: Some(user), location: Location::History };
         for seq in after.saturating_add(1)..=newest.unwrap_or(0) {
@@ -230,7 +231,7 @@ fn heads(index: &Index<'_>, report: &mut Report) {
 
 fn may_begin_at(index: &Index<'_>, user: &str, (head, tail): (u64, u64), event: usize) -> bool {
     let changes = &index.changes;
-    // Stamps may go back, so it is enough that the last message that went, or a later one, is old enough.
+    // Timestamps are not monotonic, so the last trimmed message or any later one may satisfy the age limit.
     let is_old = |ms: u64| {
         let Some(queue) = index.queues.get(user) else { return true };
         let mut later = queue.range(head - 1..).filter_map(|(_, (item, _))| message_of(item));

@@ -88,9 +88,11 @@ fn check_undelivered(
     else {
         return;
     };
-    let is_due = call.begin > follower.begun && end < ended;
+    let is_required = call.begin > follower.begun && end < ended;
     let position = (conversation.as_str(), *seq);
-    if is_due && !follower.received.contains(&position) && !index.may_be_gone(position, None, ended)
+    if is_required
+        && !follower.received.contains(&position)
+        && !index.may_be_gone(position, None, ended)
     {
         let what = || format!("{conversation}: nobody told of message {seq}");
         let events: Vec<usize> = index.both_ends(call).into_iter().chain([ended]).collect();

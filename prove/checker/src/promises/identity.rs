@@ -36,7 +36,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     check_replies(index, report);
 }
 
-/// Whether an item is the one that is known, or what became of it. Their messages are compared apart from this.
+/// Whether `item` is the known item or a later state of it. Message contents are compared separately.
 fn is_same(known: &Item, item: &Item) -> bool {
     use ItemContent::{Edit, Expired, Message, Reaction, Recall, Relation};
     match (&known.content, &item.content) {
@@ -46,7 +46,7 @@ fn is_same(known: &Item, item: &Item) -> bool {
         | (Message { .. } | Edit { .. } | Recall { .. }, Recall { .. }) => {
             position_of(known) == position_of(item)
         }
-        // These show the count, and the relation, of the moment.
+        // These items carry the reaction count or relation as of the read.
         (Reaction { reaction: one, .. }, Reaction { reaction: other, .. }) => {
             position_of(known) == position_of(item)
                 && (&one.user, &one.text, one.on) == (&other.user, &other.text, other.on)

@@ -39,7 +39,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             continue;
         };
         if *applied > at && times[upto].1 > now_ms.saturating_add(CLOCK_SKEW_MS) {
-            // The next stamp is after a jump, which may hide that stamps had come back.
+            // The next timestamp follows a clock jump, which may mask a rollback.
             continue;
         }
         for message in messages {
@@ -60,7 +60,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// Applied index → the time that it was at least, and the event that says so; both ascend.
+/// Applied index → a lower bound of log time, and the event that proves it; both ascend.
 fn times(index: &Index<'_>) -> Vec<(u64, u64, usize)> {
     let sent = index.calls.iter().filter_map(|call| match call.answer {
         Some(Answer::Sent { applied, at_ms, duplicate: false, .. }) => {

@@ -16,12 +16,12 @@ const PROMISE: u8 = 11;
 /// Tolerated clock skew, in milliseconds.
 pub(crate) const CLOCK_SKEW_MS: u64 = 60 * 1_000;
 
-/// The times that sends were answered with.
+/// The timestamps in send responses.
 #[derive(Default)]
 struct Stamps<'h> {
     /// In the order of the answers, by event.
     given: Vec<(usize, u64)>,
-    /// The event at which a message's sender knew it.
+    /// The event that acknowledged each message.
     answered: HashMap<Position<'h>, usize>,
 }
 

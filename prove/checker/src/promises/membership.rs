@@ -31,7 +31,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// Conversations whose members are said to have changed: direct ones never do.
+/// Conversations with observed membership changes, excluding direct ones.
 fn groups<'h>(index: &Index<'h>) -> BTreeSet<&'h str> {
     let items = index.queues.values().flat_map(|queue| queue.values());
     let changed = items.filter_map(|(item, _)| match &item.content {

@@ -1,4 +1,4 @@
-//! The promises, one file each.
+//! The checks of Roost's numbered guarantees ("promises"), one module each.
 
 mod atomic_fan_out;
 mod bounds;
@@ -27,7 +27,7 @@ mod threads;
 use crate::index::Index;
 use crate::report::Report;
 
-/// Checks them all.
+/// Runs every check.
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     durable_ack::check(index, report);
     no_phantom::check(index, report);

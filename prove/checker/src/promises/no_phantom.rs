@@ -15,7 +15,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for seen in &index.seen {
         for item in seen.items {
             let Some((conversation, message)) = content_of(item) else { continue };
-            // An edit also reaches who joined after the send.
+            // An edit also reaches members who joined after the send.
             let reader = message_of(item).map(|_| seen.user);
             check_message(index, report, conversation, message, seen.event, reader);
         }

@@ -10,7 +10,7 @@ use crate::index::changes::{Effect, OfMessage};
 use crate::index::{Index, content_of};
 use crate::report::Report;
 
-/// A message, as somebody saw it.
+/// One observation of a message.
 struct Observation<'h> {
     reader: &'h str,
     conversation: &'h str,
@@ -106,7 +106,7 @@ fn replacing(changes: &OfMessage<'_>, observation: &Observation<'_>) -> Option<u
     let body = observation.message.body.text();
     let edits = &changes.edits;
     let applied = edits.iter().filter(|edit| edit.effect.shows_at(observation.applied));
-    // A repetition is answered for the attempt that took effect.
+    // A retry gets the response of the attempt that took effect.
     let first = applied.filter_map(|edit| edits.iter().find(|one| one.client_id == edit.client_id));
     let begin = first.map(|edit| edit.effect.begin).max()?;
     let mut writers = edits.iter().filter(|edit| Some(edit.body) == body);

@@ -14,11 +14,11 @@ enum Corruption {
     Drop,
     /// An item is duplicated at the next position.
     Double,
-    /// Two items have changed their contents.
+    /// Two items swap contents.
     Swap,
-    /// From an item on, everything stands one higher.
+    /// All sequences from one item on are incremented.
     Shift,
-    /// A body is another one.
+    /// A message body is altered.
     Body,
 }
 

@@ -45,7 +45,7 @@ struct Service {
     calls: u64,
 }
 
-/// The history of `steps` beginnings and ends, then of a last reading.
+/// Generates a history of `steps` steps, followed by a final read.
 pub(crate) fn history(seed: u64, steps: usize) -> History {
     let mut service = Service {
         rng: StdRng::seed_from_u64(seed),
@@ -193,7 +193,7 @@ impl Service {
                 Answer::Acked { cursor }
             }
             Op::Pull { user, after, linearizable, applied, .. } => {
-                // The node may lag, but not behind what the client carries.
+                // The node may lag, but not behind the client's applied index.
                 let newest = self.states.len() - 1;
                 let oldest = match (linearizable, applied) {
                     (true, _) => newest,

@@ -3,14 +3,14 @@
 use roost_checker::{Answer, Event, History, Op, Report, Stage, check};
 use roost_protocol::{Item, ItemContent, Message};
 
-/// A history that grows.
+/// A history builder.
 #[derive(Default)]
 pub(crate) struct Script {
     events: Vec<Event>,
     calls: u64,
 }
 
-/// A call that was begun.
+/// A pending call.
 #[derive(Clone, Copy)]
 pub(crate) struct Begun {
     call: u64,
@@ -85,7 +85,7 @@ impl Script {
         self.push(begun, Stage::Ok, Some(op), Some(answer));
     }
 
-    /// The last reading of a whole queue on a node.
+    /// Records the final read of a whole queue on a node.
     pub(crate) fn drain(&mut self, node: u64, user: &str, items: Vec<Item>) {
         let tail = items.last().map_or(0, |item| item.seq);
         let begun = self.begin(99, node, last_pull(user));
@@ -138,7 +138,7 @@ pub(crate) fn last_pull(user: &str) -> Op {
     Op::Pull { user: user.into(), after: 0, linearizable: false, applied: None, last: true }
 }
 
-/// A page with all that there is.
+/// A page that holds the whole queue.
 pub(crate) fn page(items: Vec<Item>, applied: u64) -> Answer {
     let tail = items.last().map_or(0, |item| item.seq);
     Answer::Items { items, head: 1, tail, more: false, applied }
