@@ -33,7 +33,7 @@ pub(crate) fn environment(file: &Path) -> anyhow::Result<Vec<(&'static str, Path
 
 /// Sets a clock that many milliseconds off; it takes a second to be seen.
 pub(crate) fn set(file: &Path, offset_ms: i64) -> anyhow::Result<()> {
-    // Under another name first: a half-written file must not be read.
+    // Write and rename, so that a partial file is never read.
     let draft = file.with_extension("draft");
     fs::write(&draft, format!("{:+}.{:03}\n", offset_ms / 1_000, offset_ms.abs() % 1_000))?;
     fs::rename(draft, file)?;

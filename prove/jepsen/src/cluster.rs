@@ -25,17 +25,17 @@ use crate::network::{self, CLIENT_PORT, PEER_PORT};
 use crate::options::Options;
 use crate::shell::sh;
 
-mod asking;
-mod damaging;
+mod http_requests;
+mod corruption;
 mod planned;
 mod replacing;
 mod roles;
-mod saving;
+mod backups;
 mod versions;
 
-pub(crate) use damaging::Damage;
+pub(crate) use backups::Saved;
+pub(crate) use corruption::Damage;
 pub(crate) use replacing::Gone;
-pub(crate) use saving::Saved;
 
 /// Timeout for a node to become ready, or for the cluster to converge.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -61,7 +61,7 @@ pub(crate) struct Cluster {
     replacing: tokio::sync::Mutex<()>,
     /// A disk for each node, where the faults need them.
     disks: Vec<LossyDisk>,
-    /// The detour for packets.
+    /// The packet delay and loss injector.
     pub(crate) links: Arc<Links>,
     /// Unexpected node exits.
     ended: Mutex<Vec<String>>,
@@ -77,16 +77,16 @@ struct Node {
     paused: bool,
     /// Whether a fault permits it to exit.
     may_end: bool,
-    /// Faults that keep it down.
+    /// The number of active faults that keep the node down.
     held: u32,
     /// Whether it runs the binary under test rather than the older one.
     upgraded: bool,
-    /// Whether its peers find it at its other port.
+    /// Whether the node uses its alternate peer port.
     moved: bool,
     /// Its invitation, if it replaced another node.
     invitation: Option<String>,
     /// The sources whose packets it drops, by fault.
-    deaf: Vec<(u64, BTreeSet<u64>)>,
+    blocked_sources: Vec<(u64, BTreeSet<u64>)>,
 }
 
 impl Cluster {
@@ -102,7 +102,7 @@ impl Cluster {
             first_version: 0,
             settings: options.settings(),
             clocks: options.kinds().contains(&Kind::Clock),
-            // The machine runs on when power is cut here, so a node on sled would not know.
+            // A simulated power cut does not reboot the machine, so a node on sled would not detect it.
             verifying: AtomicBool::new(options.engine == "sled"),
             disks: Vec::new(),
             links,
@@ -174,7 +174,7 @@ impl Cluster {
         self.node(node).lock().may_end = may;
     }
 
-    /// Notes it if a node is still there that a fault should have stopped.
+    /// Records an error if the node survived a fault that should have stopped it.
     pub(crate) fn must_have_ended(&self, node: u64) {
         self.poll_exits();
         if self.node(node).lock().process.is_some() {
@@ -248,11 +248,11 @@ impl Cluster {
         }
         let log = File::options().create(true).append(true).open(self.log(node))?;
         let address = network::address(node);
-        let place = network::at(node);
-        let mut words = place.split_whitespace();
+        let namespace_prefix = network::at(node);
+        let mut words = namespace_prefix.split_whitespace();
         let mut command = Command::new(words.next().context("a command has a name")?);
         if self.clocks {
-            // `ip` runs with it as well, which does it no harm.
+            // This also affects the `ip` wrapper, which is harmless.
             command.envs(clocks::environment(&self.clock(node))?);
         }
         let program = self.before.as_ref().filter(|_| !state.upgraded).unwrap_or(&self.binary);
@@ -294,7 +294,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills a node, and keeps it down until it is released as often.
+    /// Kills a node, and keeps it down until a matching `release`.
     pub(crate) async fn hold_down(&self, node: u64) -> anyhow::Result<()> {
         self.node(node).lock().held += 1;
         self.kill(node).await
@@ -363,16 +363,16 @@ impl Cluster {
     pub(crate) async fn block(&self, by: u64, node: u64, to: BTreeSet<u64>) -> anyhow::Result<()> {
         let all = {
             let mut state = self.node(node).lock();
-            state.deaf.retain(|(fault, _)| *fault != by);
+            state.blocked_sources.retain(|(fault, _)| *fault != by);
             if !to.is_empty() {
-                state.deaf.push((by, to));
+                state.blocked_sources.push((by, to));
             }
-            state.deaf.iter().flat_map(|(_, to)| to.iter().copied()).collect()
+            state.blocked_sources.iter().flat_map(|(_, to)| to.iter().copied()).collect()
         };
         network::block(node, &all).await
     }
 
-    /// Notes nodes that ended by themselves; they count as down.
+    /// Records nodes that exited on their own, and marks them as down.
     pub(crate) fn poll_exits(&self) {
         for node in self.numbers() {
             let mut state = self.node(node).lock();

@@ -18,8 +18,8 @@ use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::fjall::testing::BlobEngine;
 use roost_storage::engine::{self, ChangeRef, Engine, EngineKind};
 
-use crate::lives::{Part, Subject};
-use crate::witness::END;
+use crate::crash_cycles::{Part, Subject};
+use crate::engine_trace::END;
 
 /// Keys that are written again and again, as cursors are; the others are new ones, as messages are.
 const OLD_KEYS: u64 = 3_000;
@@ -43,7 +43,7 @@ pub(crate) struct Reported {
 
 impl Reported {
     /// Durability violations among the keys that a reader found.
-    fn breaches(&self, seed: u64, found: &BTreeMap<u64, u64>) -> Vec<String> {
+    fn violations(&self, seed: u64, found: &BTreeMap<u64, u64>) -> Vec<String> {
         let in_progress = match self.begun {
             true => checkpoint(seed, self.number + 1),
             false => BTreeMap::new(),
@@ -51,14 +51,14 @@ impl Reported {
         let newer = |key: u64| in_progress.get(&key).map(|length| length.map(|_| self.number + 1));
         let keys =
             self.durable.keys().chain(found.keys().filter(|key| !self.durable.contains_key(key)));
-        let mut breaches = Vec::new();
+        let mut violations = Vec::new();
         for &key in keys {
             let (is, must) = (found.get(&key).copied(), self.durable.get(&key).copied());
             if is != must && newer(key) != Some(is) {
-                breaches.push(format!("key {key} is of {is:?} and was durable of {must:?}"));
+                violations.push(format!("key {key} is of {is:?} and was durable of {must:?}"));
             }
         }
-        breaches
+        violations
     }
 }
 
@@ -96,9 +96,9 @@ impl Subject for Reported {
             anyhow::Ok((key.parse()?, number.parse()?))
         };
         let found = read.lines().map(pair).collect::<anyhow::Result<_>>()?;
-        let breaches = self.breaches(seed, &found);
-        let shown = breaches[..breaches.len().min(MAX_SHOWN)].join("; ");
-        Ok((!breaches.is_empty()).then(|| format!("{} keys, {shown}", breaches.len())))
+        let violations = self.violations(seed, &found);
+        let shown = violations[..violations.len().min(MAX_SHOWN)].join("; ");
+        Ok((!violations.is_empty()).then(|| format!("{} keys, {shown}", violations.len())))
     }
 }
 

@@ -18,7 +18,7 @@ const READER: u64 = 20_000;
 /// How often a node's queues are read, at most, until none changes meanwhile.
 const READINGS: usize = 5;
 
-/// Waits for a standstill, then reads all queues and conversations on every node.
+/// Waits for convergence, then reads all queues and conversations on every node.
 pub(crate) async fn read_everything(
     shared: &Arc<Shared>,
     everybody: &[String],
@@ -134,7 +134,7 @@ async fn read_history(shared: &Shared, node: u64, id: &str) -> anyhow::Result<()
         let path = format!("/v1/conversations/{id}/messages?after={after}&limit=500&local=true");
         let (status, page) = shared.cluster.request(node, Method::GET, &path, None).await?;
         let page = if status == StatusCode::NOT_FOUND {
-            // It has no messages, then; the checker asks why.
+            // Record an empty history; the checker then requires a cause.
             HistoryPage { messages: Vec::new(), more: false, applied: 0 }
         } else {
             ensure!(status.is_success(), "{status}: {page}");

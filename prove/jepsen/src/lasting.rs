@@ -29,7 +29,7 @@ pub(crate) struct Lasting {
 }
 
 impl Lasting {
-    /// The nodes' flag.
+    /// The `--peer-latency` flag for the nodes, if set.
     pub(crate) fn setting(&self) -> Option<String> {
         self.peer_latency.map(|latency| format!("--peer-latency={}ms", latency.as_millis()))
     }

@@ -8,7 +8,7 @@
 //! The server's own `roost prove` runs the same with whatever the machine allows ([`prove`]).
 //!
 //! Reading order: `sandbox`, `network`, `links`, `disk`, `lasting`, `clocks`, `cluster`, `recorder`, `tried`, `clients`,
-//! `nemesis`, `finish`, `page`, `run`; and `lives`, which tests power loss with `engines` and `stores` alone.
+//! `nemesis`, `finish`, `page`, `run`; and `crash_cycles`, which tests power loss with `engines` and `stores` alone.
 
 mod clients;
 mod clocks;
@@ -19,7 +19,7 @@ mod engines;
 mod finish;
 mod lasting;
 mod links;
-mod lives;
+mod crash_cycles;
 mod nemesis;
 mod network;
 mod options;
@@ -31,7 +31,7 @@ mod sandbox;
 mod shell;
 mod stores;
 mod tried;
-mod witness;
+mod engine_trace;
 
 use std::process::ExitCode;
 
@@ -55,10 +55,10 @@ pub fn main() -> anyhow::Result<ExitCode> {
         Command::Engines(_) | Command::Stores(_) if !sandbox::inside() => {
             Err(sandbox::enter(std::env::current_exe()?))
         }
-        Command::Engines(options) => lives::run::<engines::Reported>(&options),
+        Command::Engines(options) => crash_cycles::run::<engines::Reported>(&options),
         Command::EngineWriter(part) => engines::write(&part).map(|()| ExitCode::SUCCESS),
         Command::EngineReader(part) => engines::read(&part).map(|()| ExitCode::SUCCESS),
-        Command::Stores(options) => lives::run::<stores::Reported>(&options),
+        Command::Stores(options) => crash_cycles::run::<stores::Reported>(&options),
         Command::StoreWriter(part) => stores::write(&part).map(|()| ExitCode::SUCCESS),
         Command::StoreReader(part) => stores::read(&part).map(|()| ExitCode::SUCCESS),
         Command::Run(options) => {

@@ -33,20 +33,20 @@ pub(crate) struct NetworkConditions {
     pub(crate) delay: Duration,
     /// Maximum random extra delay, which reorders packets.
     pub(crate) jitter: Duration,
-    /// The share that is lost.
+    /// The fraction of packets dropped.
     pub(crate) loss: f64,
-    /// The share that comes twice.
+    /// The fraction of packets duplicated.
     pub(crate) doubled: f64,
 }
 
-/// The detour's far end.
+/// Controls the TUN device that delays packets.
 pub(crate) struct Links {
     conditions: Arc<Mutex<NetworkConditions>>,
     /// The delay that all packets between nodes have without a fault.
     base_delay: Duration,
 }
 
-/// Packets by the time when they are due; the number keeps equal ones in order.
+/// Delayed packets by delivery time, with a counter to break ties.
 type Held = BinaryHeap<Reverse<(Instant, u64, Vec<u8>)>>;
 
 #[derive(Default)]
@@ -56,12 +56,12 @@ struct Queue {
 }
 
 impl Links {
-    /// No detour, for runs without slow links.
+    /// No delay device, for runs without slow links.
     pub(crate) fn none() -> Self {
         Self { conditions: Arc::default(), base_delay: Duration::ZERO }
     }
 
-    /// Makes the detour; no node takes it yet.
+    /// Creates the delay device, without routing any traffic through it yet.
     pub(crate) async fn make(lasting: NetworkConditions) -> anyhow::Result<Self> {
         let device = Arc::new(device::create(DEVICE).context("cannot make a TUN device")?);
         sh(&format!("ip link set {DEVICE} up")).await?;
@@ -76,7 +76,7 @@ impl Links {
 
         let conditions = Arc::new(Mutex::new(lasting));
         let queue = Arc::new(Queue::default());
-        // They end with the process: both wait in the kernel or for each other.
+        // Both threads run until the process exits.
         let (taker, sender) = (device.clone(), queue.clone());
         let today = conditions.clone();
         std::thread::Builder::new()
@@ -100,7 +100,7 @@ impl Links {
     }
 }
 
-/// From now on a node's packets to the other nodes take the detour, or no longer.
+/// Starts or stops routing a node's peer traffic through the delay device.
 pub(crate) async fn detour(node: u64, nodes: &[u64], on: bool) -> anyhow::Result<()> {
     for &other in nodes.iter().filter(|&&other| other != node) {
         let to = network::address(other);
@@ -138,7 +138,7 @@ fn take(device: &Device, conditions: &Mutex<NetworkConditions>, queue: &Queue) {
     }
 }
 
-/// Gives packets back when they are due.
+/// Writes packets back to the device once their delay has passed.
 fn release_due(device: &Device, queue: &Queue) {
     let mut held = queue.held.lock();
     loop {

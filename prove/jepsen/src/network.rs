@@ -1,5 +1,5 @@
-//! The machines' network: a namespace and an address for each node, one bridge, and nftables to cut
-//! it. The runner itself, and so every client, is on the bridge's own address.
+//! The test network: a namespace and an address per node, one bridge, and nftables rules for partitions. The runner and
+//! its clients use the bridge's address.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ pub(crate) const CLIENT_PORT: u16 = 25_070;
 /// The port for peers, on every node.
 pub(crate) const PEER_PORT: u16 = 25_071;
 
-/// A node's address: where there are no namespaces, one of loopback.
+/// A node's IP address; a loopback address if namespaces are unavailable.
 pub(crate) fn address(node: u64) -> String {
     if sandbox::inside() { format!("10.77.0.{node}") } else { format!("127.0.77.{node}") }
 }
@@ -22,7 +22,7 @@ pub(crate) const SUBNET: &str = "10.77.0.0/24";
 /// The clients' address.
 pub(crate) const CLIENTS: &str = "10.77.0.254";
 
-/// The command that runs another one where a node is.
+/// The command prefix that runs a program in a node's namespace.
 pub(crate) fn at(node: u64) -> String {
     if sandbox::inside() { format!("ip netns exec n{node}") } else { "env".to_owned() }
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use clap::{Args, Parser, Subcommand, ValueEnum as _};
 
+use crate::crash_cycles;
 use crate::lasting::Lasting;
-use crate::lives;
 use crate::nemesis::Kind;
 
 /// Drive real Roost nodes through faults and check what clients saw
@@ -23,21 +23,21 @@ pub(crate) enum Command {
     /// Run a cluster through faults, then check its history; needs root
     Run(Box<Options>),
     /// Write to an engine alone, take its disk's power, and check what it kept; needs root
-    Engines(lives::Options),
+    Engines(crash_cycles::Options),
     /// Write to an engine until killed, for `engines`
     #[command(hide = true)]
-    EngineWriter(lives::Part),
+    EngineWriter(crash_cycles::Part),
     /// Show what an engine holds, for `engines`
     #[command(hide = true)]
-    EngineReader(lives::Part),
+    EngineReader(crash_cycles::Part),
     /// Apply to a store alone, take its disk's power, and check where it stands; needs root
-    Stores(lives::Options),
+    Stores(crash_cycles::Options),
     /// Apply to a store until killed, for `stores`
     #[command(hide = true)]
-    StoreWriter(lives::Part),
+    StoreWriter(crash_cycles::Part),
     /// Show where a store stands, for `stores`
     #[command(hide = true)]
-    StoreReader(lives::Part),
+    StoreReader(crash_cycles::Part),
     /// Remove what killed runs left behind
     Clean,
 }

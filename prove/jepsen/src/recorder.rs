@@ -17,7 +17,7 @@ pub(crate) const LONGEST_BODY: usize = 64;
 /// Interval between clock readings in the history.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Writes events down in the order in which they come. Shared by all clients.
+/// Records events in arrival order. Shared by all clients.
 pub(crate) struct Recorder {
     start: Instant,
     /// How far a node's clock may be ahead of this machine's, in milliseconds.
@@ -49,7 +49,7 @@ impl Recorder {
         Ok(Self { start: Instant::now(), ahead_ms, book: Mutex::new(recording) })
     }
 
-    /// A call is about to be made.
+    /// Records a call's invocation.
     pub(crate) fn invoke(&self, process: u64, node: u64, op: Op) -> Ticket {
         self.write(Event { op: Some(op), ..blank(process, node, Stage::Invoke) })
     }
@@ -66,7 +66,7 @@ impl Recorder {
         self.end(ticket, stage, None, Some(text));
     }
 
-    /// It had no effect.
+    /// Records a definite failure.
     pub(crate) fn refused(&self, ticket: Ticket, why: &str) {
         self.end(ticket, Stage::Fail, None, Some(why.to_owned()));
     }
@@ -82,7 +82,7 @@ impl Recorder {
         self.write(Event { op: Some(op), answer: Some(answer), ..blank });
     }
 
-    /// Everything so far; the file is complete too.
+    /// Flushes the file, and returns the history so far.
     pub(crate) fn history(&self) -> anyhow::Result<History> {
         let mut recording = self.book.lock();
         self.write_clock(&mut recording);
@@ -90,7 +90,7 @@ impl Recorder {
         Ok(History { events: recording.events.clone() })
     }
 
-    /// A moment as the history's events have it.
+    /// Converts an instant to a history timestamp.
     pub(crate) fn at(&self, moment: tokio::time::Instant) -> u64 {
         let since = moment.into_std().saturating_duration_since(self.start);
         u64::try_from(since.as_nanos()).unwrap_or(u64::MAX)
@@ -132,16 +132,14 @@ impl Recorder {
         // Read under the lock, so that times ascend in event order.
         event.time_ns = u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX);
         let ticket = Ticket { call: event.call, process: event.process, node: event.node };
-        // A full disk of the runner's must not pass for a fault of the server's: the history in
-        // memory is the one that is checked.
+        // Ignore write errors: the in-memory history is checked, and the runner's full disk is no server fault.
         let _ = write_event(&event, &mut recording.file);
         recording.events.push(event);
         ticket
     }
 }
 
-/// A body as the history holds it: a long one by its beginning, its length and a hash, the same
-/// wherever it is sent or read.
+/// Abbreviates a long body to its prefix, length and hash, identically for sends and reads.
 fn brief(body: &str) -> String {
     if body.len() <= LONGEST_BODY {
         return body.to_owned();
@@ -152,7 +150,7 @@ fn brief(body: &str) -> String {
     format!("{beginning}… {} bytes, {:016x}", body.len(), hasher.finish())
 }
 
-/// Makes bodies and data brief. A body that is no text was never sent, and is kept.
+/// Abbreviates bodies and data. A binary body is kept as it is, since no client sends one.
 fn shorten(event: &mut Event) {
     if let Some(Op::Send { body, .. } | Op::Edit { body, .. }) = &mut event.op {
         *body = brief(body);

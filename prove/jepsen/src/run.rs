@@ -1,4 +1,4 @@
-//! A run: rounds of a cluster, clients and faults, each with its verdict.
+//! Runs a fault test in rounds. Each starts a cluster and clients, injects faults, and checks the history.
 
 use std::fs;
 use std::io::Write as _;
@@ -225,6 +225,6 @@ fn lines(before: &str, all: &[String]) -> String {
 
 /// Prints to standard output.
 pub(crate) fn say(text: &str) {
-    // Nobody may be listening.
+    // Standard output may be closed.
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }

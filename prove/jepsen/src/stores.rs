@@ -3,7 +3,7 @@
 //! Entries are derived from the seed and their index, so they can be replayed like a log. The writer applies them from
 //! the store's applied index, checkpoints under pressure on a separate thread as a node does, and occasionally installs
 //! its own snapshot. The reader verifies the store (`StoreOptions::verify`) and prints its digest and index, which are
-//! compared with those of an in-memory store. The engine's trace (`witness`) shows which layer is at fault.
+//! compared with those of an in-memory store. The engine's trace (`engine_trace`) shows which layer is at fault.
 
 use std::fs;
 use std::io::Write as _;
@@ -27,10 +27,10 @@ use roost_storage::model::{
 use roost_storage::store::{AppliedState, Payload, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 
-use crate::lives::{Part, Subject};
-use crate::witness::{Held, TracedEngine};
+use crate::crash_cycles::{Part, Subject};
+use crate::engine_trace::{Held, TracedEngine};
 
-/// Little, so that checkpoints are many.
+/// A low threshold, to force frequent checkpoints.
 const DIRTY_BYTES: usize = 256 * 1024;
 /// Entries, on average, between two snapshots.
 const SNAPSHOT_EVERY: u32 = 3_000;
@@ -68,7 +68,7 @@ impl Default for Reported {
 
 impl Reported {
     /// The expected digest after `entries` entries.
-    fn due(&mut self, seed: u64, entries: u64) -> anyhow::Result<Option<&str>> {
+    fn expected_digest(&mut self, seed: u64, entries: u64) -> anyhow::Result<Option<&str>> {
         while (self.digests.len() as u64) < entries {
             apply(&self.reference, seed, self.digests.len() as u64)?;
             self.digests.push(self.reference.digest().1.to_string());
@@ -119,7 +119,7 @@ impl Subject for Reported {
             Ok((entries, _)) if entries < self.durable => {
                 format!("{entries} entries are left of {}", self.durable)
             }
-            Ok((entries, digest)) => match self.due(seed, entries)? {
+            Ok((entries, digest)) => match self.expected_digest(seed, entries)? {
                 Some(due) if due != digest => {
                     format!("after {entries} entries the state is {digest}, not {due}")
                 }
@@ -157,7 +157,7 @@ fn applies(part: &Part, store: &Store, alone: &Mutex<()>) -> anyhow::Result<()> 
     loop {
         let next = entries(&store.applied_state());
         apply(store, part.seed, next)?;
-        if chance(part.seed, next).random_ratio(1, SNAPSHOT_EVERY) {
+        if entry_rng(part.seed, next).random_ratio(1, SNAPSHOT_EVERY) {
             let _alone = alone.lock();
             let exported = part.folder.join(store.export_snapshot()?.path);
             let incoming = store.incoming_snapshot_path();
@@ -205,12 +205,12 @@ fn apply(store: &Store, seed: u64, index: u64) -> anyhow::Result<()> {
 }
 
 /// The random generator for one entry.
-fn chance(seed: u64, index: u64) -> StdRng {
+fn entry_rng(seed: u64, index: u64) -> StdRng {
     StdRng::seed_from_u64(seed.wrapping_mul(1_000_003).wrapping_add(index))
 }
 
 fn entry(seed: u64, index: u64) -> Batch {
-    let mut rng = chance(seed, index);
+    let mut rng = entry_rng(seed, index);
     let commands = (0..rng.random_range(1..8)).map(|position| match rng.random_range(0..20) {
         // A retry by a client that got no response.
         0 => command(seed, index.saturating_sub(rng.random_range(1..2_000)), position, 2),
@@ -221,7 +221,7 @@ fn entry(seed: u64, index: u64) -> Batch {
 
 /// Generates the command at a position in an entry, or an alternative for it.
 fn command(seed: u64, index: u64, position: u64, attempt: u64) -> Command {
-    let mut rng = chance(seed ^ (position + 1).rotate_left(40), index);
+    let mut rng = entry_rng(seed ^ (position + 1).rotate_left(40), index);
     let attempt = Attempt(attempt);
     let client_id = id(&format!("{index}-{position}"));
     match rng.random_range(0..100) {
@@ -266,13 +266,13 @@ fn command(seed: u64, index: u64, position: u64, attempt: u64) -> Command {
         _ => Command::Acknowledge {
             user: user(&mut rng),
             device: device(&mut rng),
-            // Nothing is refused because it is below the cursor; above the tail it is.
+            // An ack below the cursor is accepted; one above the tail is rejected.
             seq: rng.random_range(0..=index),
         },
     }
 }
 
-/// Mostly what people write, now and then more than an engine keeps beside its keys.
+/// Usually a typical message size; occasionally larger than an engine stores inline.
 fn body_bytes(rng: &mut StdRng) -> usize {
     match rng.random_range(0..50) {
         0 => rng.random_range(4_000..40_000),
@@ -292,7 +292,7 @@ fn device(rng: &mut StdRng) -> DeviceId {
     id(&format!("d{}", rng.random_range(0..3)))
 }
 
-/// One of the first groups that were made, or of those that may be.
+/// The ID of one of the first groups, which may not exist yet.
 fn conversation(rng: &mut StdRng) -> ConversationId {
     id(&format!("g-0-{:x}", rng.random_range(1..60)))
 }

@@ -87,8 +87,8 @@ pub(crate) fn names(request: &AnyOperation) -> Vec<&'static str> {
 pub(crate) struct OperationCounts(Mutex<BTreeMap<&'static str, u64>>);
 
 impl OperationCounts {
-    /// A request has left, and ended.
-    pub(crate) fn note(&self, name: &'static str, succeeded: bool) {
+    /// Counts a completed request.
+    pub(crate) fn record_outcome(&self, name: &'static str, succeeded: bool) {
         *self.0.lock().entry(name).or_default() += u64::from(succeeded);
     }
 
@@ -99,7 +99,7 @@ impl OperationCounts {
         succeeded.map(|(name, count)| format!("{name} ({count})")).collect::<Vec<_>>().join("; ")
     }
 
-    /// The lists of what was left out, with their titles, for a round that was to make some faults and made others.
+    /// The round's coverage gaps by category, given the faults that were selected and those actually injected.
     pub(crate) fn gaps(&self, selected: &[Kind], made: &[Kind]) -> Vec<Gap> {
         let issued = self.0.lock();
         let mut all: Vec<&str> = AnyKind::all().map(AnyKind::as_str).collect();
@@ -147,9 +147,9 @@ mod tests {
     #[test]
     fn the_lists_follow_from_what_was_issued() {
         let tried = OperationCounts::default();
-        tried.note("edit", false);
-        tried.note("edit", true);
-        tried.note("recall", false);
+        tried.record_outcome("edit", false);
+        tried.record_outcome("edit", true);
+        tried.record_outcome("recall", false);
         assert_eq!(tried.successes(), "edit (1)");
         let gaps = tried.gaps(&[Kind::Kill, Kind::BackUp], &[Kind::Kill]);
         let lists = |name: &str| {

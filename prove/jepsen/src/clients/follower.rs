@@ -17,7 +17,7 @@ const PROCESS: u64 = 30_000;
 
 pub(crate) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     while shared.is_running() {
-        if shared.cluster.is_upgrade_due() {
+        if shared.cluster.is_upgrade_pending() {
             // The first release has no feed.
             tokio::time::sleep(Duration::from_millis(50)).await;
             continue;
@@ -51,7 +51,7 @@ async fn read_page(shared: &Shared, node: u64, last: bool) -> anyhow::Result<boo
             return Err(error);
         }
     };
-    shared.tried.note(tried::FOLLOW, true);
+    shared.tried.record_outcome(tried::FOLLOW, true);
     let events = page["events"].as_array().context("a page has events")?;
     let messages = events.iter().filter(|event| event["kind"] == "message").map(message);
     let messages: Vec<(String, u64)> =

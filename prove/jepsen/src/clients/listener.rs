@@ -83,7 +83,7 @@ async fn record_piece(session: &mut Session, piece: Append) {
     let Append { conversation, seq, offset, body, .. } = piece;
     let op = Op::Piece { conversation: conversation.to_string(), seq };
     session.shared.recorder.event(session.process, session.node, op, Answer::Text { offset, body });
-    session.shared.tried.note(tried::RECEIVE_PIECE, true);
+    session.shared.tried.record_outcome(tried::RECEIVE_PIECE, true);
     if session.rng.random_bool(0.3) {
         let mut partial = Partial::default();
         (partial.conversation, partial.seq) = (conversation, seq);

@@ -21,13 +21,13 @@ use super::{Shared, User};
 
 /// Retry limit for a request with a client ID and an unknown outcome.
 const REPETITIONS: usize = 20;
-/// Messages that it remembers, of its own and of others.
+/// Maximum sent or received messages that a member remembers.
 const MAX_REMEMBERED: usize = 12;
 
 /// The members, and their conversations.
 #[derive(Debug, Default)]
 pub(crate) struct Community {
-    /// The users that others may name.
+    /// The users that requests may refer to.
     pub(super) present: Vec<CompactString>,
     /// All users ever created.
     pub(crate) everybody: Vec<String>,
@@ -57,7 +57,7 @@ struct Member {
     read_to: u64,
 }
 
-/// Acts until clients shall stop, or until a moment.
+/// Issues requests until the workload stops or the deadline passes.
 pub(super) async fn run(
     shared: Arc<Shared>,
     user: User,
@@ -175,7 +175,7 @@ impl Member {
         }
     }
 
-    /// Reads on in its queue, and mostly acknowledges that.
+    /// Reads the next page of the member's queue, and usually acknowledges it.
     async fn read(&mut self) {
         let linearizable = self.session.rng.random_bool(0.3);
         let Some(items) = self.session.pull(self.read_to, linearizable).await else { return };

@@ -1,7 +1,12 @@
-//! The clients: writers that send and read, listeners that are pushed to and acknowledge, a backend that
-//! follows the feed, probes that find out when a node can write again. The writers' groups never change and keep all
-//! messages. Beside them, members issue every operation, an operator limits and deletes what is theirs, and an uploader
-//! stores files. A streamer sends streamed replies, togglers provoke repeated effects, and idle listeners wait out lasting faults.
+//! The client workload that runs during fault injection.
+//!
+//! - Writers send and read, in fixed groups that keep all messages.
+//! - Listeners receive pushes and acknowledge them; idle listeners check delivery during long faults.
+//! - A backend follows the event feed.
+//! - Probes detect when a node accepts writes again.
+//! - Members issue every operation, while an operator limits their queues and deletes conversations and users.
+//! - An uploader stores files, and a streamer sends streamed replies.
+//! - Togglers try to make a request take effect twice.
 
 pub(crate) mod follower;
 mod idle;
@@ -81,7 +86,7 @@ pub(crate) struct User {
     pub(crate) token: Token,
 }
 
-/// The clients at work.
+/// The running client tasks.
 pub(crate) struct Clients {
     pub(crate) shared: Arc<Shared>,
     pub(crate) probes: Arc<Probes>,
@@ -114,7 +119,7 @@ impl Shared {
     }
 }
 
-/// Any transport.
+/// Picks a random transport.
 pub(crate) fn any_transport(rng: &mut StdRng) -> Transport {
     match rng.random_range(0..4) {
         0 => Transport::WebSocketJson,
@@ -124,7 +129,7 @@ pub(crate) fn any_transport(rng: &mut StdRng) -> Transport {
 }
 
 impl Clients {
-    /// Makes users and groups, and lets the clients begin.
+    /// Creates users and groups, and starts the clients.
     pub(crate) async fn start(
         options: &Options,
         seed: u64,
@@ -206,7 +211,7 @@ impl Clients {
         Ok(())
     }
 
-    /// Everybody who has a queue, but for the members and their guests.
+    /// All users with a queue, except members and guests.
     pub(crate) fn everybody(&self) -> Vec<String> {
         let users = self.shared.users.iter().map(|user| user.name.clone());
         let probes = self.shared.cluster.numbers().into_iter().map(|node| format!("probe{node}"));
@@ -221,7 +226,7 @@ async fn user(cluster: &Cluster, name: &str) -> anyhow::Result<User> {
     Ok(User { name: name.to_owned(), token: cluster.token(name).await?.into() })
 }
 
-/// Groups that overlap; the first member of each makes it, before any fault.
+/// Creates overlapping groups before any fault, each through its first member.
 async fn make_groups(shared: &Shared) -> anyhow::Result<Vec<Group>> {
     let mut groups = Vec::new();
     for n in 0..GROUPS {

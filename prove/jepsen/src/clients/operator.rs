@@ -1,4 +1,4 @@
-//! Operator actions during the workload: limiting queues, and deleting conversations and guests.
+//! Operator actions during the workload: limiting queues, and deleting conversations and short-lived users ("guests").
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -143,15 +143,15 @@ async fn issue(
         let ticket = recorder.invoke(PROCESS, node, op.clone());
         match cluster.request(node, method.clone(), path, body.clone()).await {
             Ok((status, _)) if status.is_success() => {
-                shared.tried.note(name, true);
+                shared.tried.record_outcome(name, true);
                 return recorder.ok(ticket, Answer::Done { applied: 0 });
             }
             Ok((status, _)) if status.is_client_error() => {
-                shared.tried.note(name, false);
+                shared.tried.record_outcome(name, false);
                 return recorder.refused(ticket, status.as_str());
             }
             Ok((status, _)) => {
-                shared.tried.note(name, false);
+                shared.tried.record_outcome(name, false);
                 recorder.no_answer(ticket, status.as_str());
             }
             Err(error) => recorder.no_answer(ticket, &error.to_string()),
@@ -160,8 +160,8 @@ async fn issue(
     }
 }
 
-/// After the faults: lifts the queues' limits, and waits until deleted guests are gone. Gives the users who took
-/// their places in direct conversations.
+/// After the faults, removes queue limits and waits for guest deletions. Returns the placeholder users that replaced the
+/// guests in direct conversations.
 pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
     let mut successors = Vec::new();
     if !shared.cluster.has_all_features() {
@@ -186,7 +186,7 @@ pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
     Ok(successors)
 }
 
-/// Repeats a request until its answer is the expected one; none if there is no such thing.
+/// Retries a request until it gets the expected response; `None` if the resource does not exist.
 async fn settled(
     shared: &Shared,
     method: Method,

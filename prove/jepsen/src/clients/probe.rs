@@ -56,7 +56,7 @@ pub(crate) async fn run(shared: Arc<Shared>, probes: Arc<Probes>, user: User, no
         match tokio::time::timeout(TIMEOUT, sending).await {
             Ok(SendEnd::Stored) => probes.0.lock().push((node, started, Instant::now())),
             Ok(SendEnd::Failed) => {}
-            // Left as it is: the call stays open in the history, which says unknown.
+            // An incomplete call counts as unknown in the history.
             Ok(SendEnd::Unknown) | Err(_) => session.connection = None,
         }
         number += 1;

@@ -23,7 +23,7 @@ use roost_client::protocol::{
 };
 use roost_storage::limits::{MAX_REACTIONS, MAX_TTL_MS};
 
-/// The operations that members draw, and how often.
+/// The operations that members pick at random, with their weights.
 const MIX: [(Kind, u32); 32] = [
     (Kind::Send, 30),
     (Kind::Post, 40),
@@ -72,11 +72,11 @@ pub(super) struct Draw<'a> {
     pub(super) names: &'a mut u64,
     /// The other users.
     pub(super) others: &'a [CompactString],
-    /// The groups and channels that it is in, as far as it knows.
+    /// The groups and channels that the member believes it belongs to.
     pub(super) groups: &'a [CompactString],
     /// Those that it created.
     pub(super) owned: &'a [CompactString],
-    /// Its newest messages, and the newest that it got.
+    /// The member's latest sent and received messages.
     pub(super) sent: &'a [MessageRef],
     pub(super) seen: &'a [MessageRef],
     /// The first messages of threads that it knows.
@@ -335,7 +335,7 @@ impl Draw<'_> {
         body
     }
 
-    /// A text that is short, or as long as it may be.
+    /// A text that is either short or of the maximum length.
     fn text(&mut self, max: usize) -> CompactString {
         let length = if self.rng.random_bool(0.3) { max } else { 8 };
         numbered(self.rng.random_range(0..1_000_000), length)
@@ -349,14 +349,14 @@ impl Draw<'_> {
         self.others.choose(self.rng).cloned()
     }
 
-    /// At least one of the others.
+    /// A non-empty random selection of the other users.
     fn users(&mut self, max: usize) -> Vec<CompactString> {
         let count = self.rng.random_range(1..=max);
         self.others.choose_multiple(self.rng, count).cloned().collect()
     }
 }
 
-/// One of a few words, of which each body has one and for which members search.
+/// A random search keyword. Each body contains one.
 pub(super) fn topic(rng: &mut StdRng) -> String {
     format!("topic{}", rng.random_range(0..5))
 }

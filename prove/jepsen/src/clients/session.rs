@@ -89,7 +89,7 @@ impl Session {
                     applied: connected.applied,
                 };
                 self.shared.recorder.ok(ticket, answer);
-                self.shared.tried.note(OperationKind::Connect.as_str(), true);
+                self.shared.tried.record_outcome(OperationKind::Connect.as_str(), true);
                 self.saw(connected.applied);
                 self.connection = Some(connection);
                 Some((ticket.call, connected.cursor, pushes))
@@ -101,7 +101,7 @@ impl Session {
         }
     }
 
-    /// Connects to any node, without pushes, unless it is connected; whether it is then.
+    /// Connects to any node without pushes, if necessary. Returns whether the session is connected.
     pub(crate) async fn connect_anywhere(&mut self) -> bool {
         if self.connection.is_some() {
             return true;
@@ -133,17 +133,17 @@ impl Session {
         let names = tried::names(&request);
         let ticket = self.shared.recorder.invoke(self.process, self.node, op);
         let result = connection.call_any(request).await;
-        // These two say that the request never left.
+        // These two errors mean that the request was never sent.
         if !matches!(result, Err(ClientError::Closed(_) | ClientError::Invalid(_))) {
             for name in names {
-                self.shared.tried.note(name, result.is_ok());
+                self.shared.tried.record_outcome(name, result.is_ok());
             }
         }
         match &result {
             Ok(ok) => {
                 let answer = Answer::of_any(ok);
                 if let Answer::Hits { hits, .. } = &answer {
-                    self.shared.tried.note(tried::FIND, !hits.is_empty());
+                    self.shared.tried.record_outcome(tried::FIND, !hits.is_empty());
                 }
                 self.shared.recorder.ok(ticket, answer);
                 if let AnyAnswer::Released(ok) = ok {
@@ -162,7 +162,7 @@ impl Session {
         result
     }
 
-    /// Sends.
+    /// Sends a message.
     pub(crate) async fn send(&mut self, target: Target, client_id: &str, body: &str) -> SendEnd {
         let request = SendMessage {
             target,

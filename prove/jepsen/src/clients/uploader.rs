@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use super::Shared;
 use crate::tried;
 
-/// Files beyond which the oldest but one is deleted. The oldest meets every fault.
+/// Above this many files, the second oldest is deleted. The oldest stays, so that it experiences every fault.
 const MAX_FILES: usize = 6;
 /// How long nodes may take to fetch and remove parts once the faults have ended.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(90);
@@ -104,7 +104,7 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
             .body(bytes[offset..end].to_vec());
         acknowledged = piece.send().await.ok().and_then(offset_in).unwrap_or(offset);
     }
-    shared.tried.note(tried::UPLOAD, true);
+    shared.tried.record_outcome(tried::UPLOAD, true);
     shared.uploads.lock().stored.push((id, bytes));
     Some(())
 }

@@ -106,7 +106,7 @@ async fn repeat(session: &mut Session, sent: &[Draft]) {
     let _ = session.send(draft.target, &draft.client_id, &body).await;
 }
 
-/// Reads on, or now and then somewhere else.
+/// Reads the next page of the queue, or occasionally from another position.
 async fn read(session: &mut Session, read_to: u64) -> u64 {
     let jump = session.rng.random_bool(0.1);
     let after = if jump { session.rng.random_range(0..=read_to) } else { read_to };

@@ -70,7 +70,7 @@ impl Cluster {
     }
 
     /// Whether any node still runs the older binary.
-    pub(crate) fn is_upgrade_due(&self) -> bool {
+    pub(crate) fn is_upgrade_pending(&self) -> bool {
         let is_old = |node: u64| !self.node(node).lock().upgraded;
         self.before.is_some() && self.numbers().into_iter().any(is_old)
     }
@@ -84,7 +84,7 @@ impl Cluster {
             self.node(node).lock().upgraded = true;
             self.launch(node)?;
             self.perhaps_kill(node, &mut rng).await?;
-            // It is left to the end if it does not get ready.
+            // If the node does not become ready, the final checks deal with it.
             let _ = timeout(READY_TIMEOUT, self.await_ready(node)).await;
         }
         Ok(())

@@ -15,7 +15,7 @@ use crate::shell::sh;
 
 /// The node that issues invitations. It is never replaced during faults.
 const INVITING_NODE: u64 = 1;
-/// For how long a node that lost its disk tries to be the old one.
+/// How long a wiped node runs under its old identity.
 const STALE_IDENTITY_PERIOD: Duration = Duration::from_secs(2);
 
 /// Why a node is replaced.
@@ -71,7 +71,7 @@ impl Cluster {
             .with_context(|| format!("the new node in the place of {node} does not join"))
     }
 
-    /// Replaces every node in turn, so that no disk is left that the faults have met.
+    /// Replaces every node in turn, so that no disk exposed to the faults remains.
     pub(crate) async fn replace_all(&self, rng: &mut StdRng) -> anyhow::Result<()> {
         for node in self.numbers() {
             self.replace(node, Gone::Dead, StdRng::seed_from_u64(rng.random())).await?;
@@ -82,7 +82,7 @@ impl Cluster {
 
     /// Removes this slot's member from the cluster.
     async fn remove(&self, node: u64) -> anyhow::Result<()> {
-        // By its host: one that has moved may be shown at either port.
+        // Match by host, since a moved node may be listed at either port.
         let host = format!("{}:", network::address(node));
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -125,7 +125,7 @@ impl Cluster {
                     let invitation = output.trim().strip_prefix("roost join ");
                     return invitation.map(str::to_owned).context("an invitation is a command");
                 }
-                // Another fault may keep the office from answering.
+                // Another fault may keep the inviting node from responding.
                 Err(_) if Instant::now() < deadline => sleep(POLL).await,
                 Err(why) => return Err(why),
             }

@@ -1,4 +1,4 @@
-//! Voters and replicas: making the first replicas, and swapping roles while clients talk.
+//! Demotes voters to non-voting replicas at the start, and swaps their roles under load.
 
 use anyhow::{bail, ensure};
 use rand::rngs::StdRng;

@@ -16,12 +16,12 @@ impl Cluster {
 
     /// Whether every node's program has all features that this runner uses.
     pub(crate) fn has_all_features(&self) -> bool {
-        self.first_version >= ALL_FEATURES || !self.is_upgrade_due()
+        self.first_version >= ALL_FEATURES || !self.is_upgrade_pending()
     }
 
     /// Whether every node runs the program under test, with its newest state machine version active.
     pub(crate) async fn is_upgraded(&self) -> bool {
-        if self.is_upgrade_due() {
+        if self.is_upgrade_pending() {
             return false;
         }
         for node in self.numbers() {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use rand::Rng as _;
 use rand::rngs::StdRng;
 
-/// The unit that is written or not.
+/// The block size, in bytes.
 pub(super) const BLOCK: u64 = 4096;
 const SECTOR: usize = 512;
 /// The root folder's number.
@@ -289,7 +289,7 @@ impl File {
         self.live.len = len;
     }
 
-    /// Brings dirty blocks to the disk, those that `keeps` says; none is dirty after.
+    /// Persists the dirty blocks that `keeps` selects, and clears the dirty set.
     fn settle(&mut self, mut keeps: impl FnMut(u64) -> bool) {
         for number in std::mem::take(&mut self.dirty) {
             if !keeps(number) {
@@ -305,7 +305,7 @@ impl File {
     fn lose_power(&mut self, torn: bool, rng: &mut StdRng) {
         self.opened = 0;
         if torn {
-            // A block that was under way may be there up to some sector.
+            // A torn write: a block may persist only up to some sector.
             let cut = self.dirty.iter().copied().collect::<Vec<_>>();
             let halved = cut.get(rng.random_range(0..=cut.len())).copied();
             let before = halved.and_then(|number| self.durable.blocks.get(&number).cloned());

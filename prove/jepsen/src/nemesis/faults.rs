@@ -202,7 +202,7 @@ impl Fault {
                 fault("another address", vec![one], End::Done(task))
             }
             Kind::Upgrade => {
-                if !cluster.is_upgrade_due() {
+                if !cluster.is_upgrade_pending() {
                     return Ok(None);
                 }
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
@@ -240,7 +240,7 @@ impl Fault {
         matches!(self.end, End::Done(_))
     }
 
-    /// Ends it: nodes that it took down are started, and are on their way when this returns.
+    /// Heals the fault. Nodes that it stopped are restarted, but may not be ready yet.
     pub(crate) async fn end(self, cluster: &Arc<Cluster>) -> anyhow::Result<()> {
         match self.end {
             End::Start => {
@@ -334,21 +334,21 @@ async fn await_disk_report(cluster: &Cluster, node: u64) {
 fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
     let count = nodes.len();
     let mut cuts = Cuts::new();
-    let mut deaf = |node: u64, to: u64| {
+    let mut block_inbound = |node: u64, to: u64| {
         cuts.entry(node).or_default().insert(to);
     };
     let name = match rng.random_range(0..6) {
         0 => {
             // Isolate one node with its clients, which must not trust its stale state for long.
             for &other in &nodes[1..] {
-                deaf(nodes[0], other);
-                deaf(other, nodes[0]);
+                block_inbound(nodes[0], other);
+                block_inbound(other, nodes[0]);
             }
             "one alone"
         }
         1 => {
             for &other in nodes.iter().skip(1).chain([&CLIENTS]) {
-                deaf(nodes[0], other);
+                block_inbound(nodes[0], other);
             }
             "one hears nobody"
         }
@@ -356,8 +356,8 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
             let (few, many) = nodes.split_at(count / 2);
             for &one in few {
                 for &other in many {
-                    deaf(one, other);
-                    deaf(other, one);
+                    block_inbound(one, other);
+                    block_inbound(other, one);
                 }
             }
             "minority and majority"
@@ -369,7 +369,7 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
                 let before = nodes[(at + count - 1) % count];
                 for &other in nodes.iter().filter(|&&other| other != node && other != next) {
                     if count == 3 || other != before {
-                        deaf(node, other);
+                        block_inbound(node, other);
                     }
                 }
             }
@@ -377,7 +377,7 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
         }
         4 => {
             for &other in &nodes[1..] {
-                deaf(other, nodes[0]);
+                block_inbound(other, nodes[0]);
             }
             "nobody hears one"
         }
@@ -386,8 +386,8 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
             let half = 1 + (count - 1) / 2;
             for &one in &nodes[1..half.max(2)] {
                 for &other in &nodes[half.max(2)..] {
-                    deaf(one, other);
-                    deaf(other, one);
+                    block_inbound(one, other);
+                    block_inbound(other, one);
                 }
             }
             "bridge"
@@ -429,7 +429,7 @@ async fn restart_in_turn(cluster: Arc<Cluster>, nodes: Vec<u64>) -> anyhow::Resu
     Ok(())
 }
 
-/// All of them at once: first every process, then what their disks had not synced.
+/// Cuts power to these nodes at once: kills every process, then discards unsynced data.
 async fn cut_power(cluster: &Cluster, nodes: &[u64], rng: &mut StdRng) -> anyhow::Result<()> {
     for &node in nodes {
         cluster.hold_down(node).await?;

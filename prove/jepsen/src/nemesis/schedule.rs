@@ -18,13 +18,13 @@ use crate::run::say;
 
 /// How long a fault lasts.
 const FAULT_DURATION: std::ops::Range<f64> = 2.0..7.0;
-/// The calm after a recovery, before the next fault.
+/// The pause between a recovery and the next fault, in seconds.
 const FAULT_GAP: std::ops::Range<f64> = 0.5..2.5;
 /// How long responses are lost: longer than a node waits before it resends a request, and shorter than the request's deadline.
 const RESPONSES_LOST: std::ops::Range<f64> = 3.0..3.3;
 /// How long before a fault the clients learn that it is near.
 const NOTICE: Duration = Duration::from_millis(150);
-/// Faults at a time, at most.
+/// Maximum concurrent faults.
 const CONCURRENCY: usize = 3;
 
 /// A run's fault measurements.
@@ -69,7 +69,7 @@ pub(crate) async fn run(
         let mut running = Vec::new();
         let idle = match kinds.iter().any(|kind| kind.awaits_delivery()) {
             // Older releases do not give this guarantee, and a cluster that has not recovered cannot.
-            true if cluster.is_upgrade_due() || !figures.too_slow.is_empty() => continue,
+            true if cluster.is_upgrade_pending() || !figures.too_slow.is_empty() => continue,
             true => Some(Idle::connect(&clients.shared, rng).await?),
             false => None,
         };

@@ -69,7 +69,7 @@ pub(crate) trait Subject: Default {
     fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>>;
 }
 
-/// Takes the power away, disk by disk.
+/// Runs the power-loss test on each disk in turn.
 pub(crate) fn run<S: Subject>(options: &Options) -> anyhow::Result<ExitCode> {
     let mut stdout = std::io::stdout();
     let mut lost = 0;

@@ -24,7 +24,7 @@ pub(crate) enum Damage {
     Bit,
     /// A file is gone.
     File,
-    /// All of them are.
+    /// All of the store's files are deleted.
     All,
     /// A bit is flipped in the log.
     LogBit,
@@ -78,7 +78,7 @@ fn flip(file: &Path, offset: u64, rng: &mut StdRng) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A folder's files in order, but the engine's journal, of which it uses nothing, and its lock.
+/// A folder's files in order, except the engine's unused journal and its lock file.
 fn files(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let (mut files, mut folders) = (Vec::new(), vec![folder.to_owned()]);
     while let Some(folder) = folders.pop() {
@@ -96,7 +96,7 @@ fn files(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
 }
 
 impl Cluster {
-    /// Damages a node's files while it is down, and waits until it is whole again. It may be killed on the way.
+    /// Corrupts a stopped node's files, and waits for its recovery. The node may be killed while it recovers.
     pub(crate) async fn damage(
         &self,
         node: u64,
@@ -114,7 +114,7 @@ impl Cluster {
         {
             flip(part, 0, &mut rng)?;
         }
-        // A node stops when a fault returns after a repair. This one is new, which an operator would tell it in this way.
+        // A node stops if a fault recurs after a repair. Clear its repair record, as an operator would for a new fault.
         fs::remove_file(self.data(node).join("repairs.toml")).ok();
         self.release(node)?;
         self.perhaps_kill(node, &mut rng).await?;

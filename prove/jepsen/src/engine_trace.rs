@@ -15,12 +15,12 @@ use roost_storage::engine::{Change, ChangeRef, Direction, Engine, Feed, Visitor}
 /// Beyond every key.
 pub(crate) const END: [u8; 1] = [0xff];
 
-/// An engine whose changes are written down before they are made.
+/// An engine wrapper that prints each change before applying it.
 #[derive(Debug, Clone)]
 pub(crate) struct TracedEngine(pub(crate) Arc<dyn Engine>);
 
 impl TracedEngine {
-    /// Writes down everything that it holds.
+    /// Prints the engine's entire contents.
     pub(crate) fn dump(&self) -> Result<(), Fault> {
         let mut result = Ok(());
         self.0.visit(&[], &END, Direction::Ascending, &mut |key, value| {
@@ -31,7 +31,7 @@ impl TracedEngine {
     }
 }
 
-fn note(change: ChangeRef<'_>) -> Result<(), Fault> {
+fn trace_change(change: ChangeRef<'_>) -> Result<(), Fault> {
     match change {
         ChangeRef::Put(key, value) => say(&format!("put {} {:x}", hex(key), hash(value))),
         ChangeRef::Delete(key) => say(&format!("put {} -", hex(key))),
@@ -72,14 +72,14 @@ impl Engine for TracedEngine {
     }
 
     fn write(&self, changes: Vec<Change>) -> Result<(), Fault> {
-        changes.iter().try_for_each(|change| note(change.as_ref()))?;
+        changes.iter().try_for_each(|change| trace_change(change.as_ref()))?;
         self.0.write(changes)
     }
 
     fn write_sorted(&self, feed: &mut Feed<'_>) -> Result<(), Fault> {
         self.0.write_sorted(&mut |sink| {
             feed(&mut |change| {
-                note(change)?;
+                trace_change(change)?;
                 sink(change)
             })
         })?;
@@ -158,9 +158,9 @@ impl Held {
         let found = std::mem::take(&mut self.found);
         let keys: BTreeSet<&String> = self.current.keys().chain(found.keys()).collect();
         let lost = keys.into_iter().filter_map(|key| {
-            let (is, due) = (found.get(key).copied(), self.current.get(key).copied());
-            let may = self.open.get(key).map_or(is == due, |may| may.contains(&is));
-            (!may).then(|| match (is, due) {
+            let (is, expected) = (found.get(key).copied(), self.current.get(key).copied());
+            let may = self.open.get(key).map_or(is == expected, |may| may.contains(&is));
+            (!may).then(|| match (is, expected) {
                 (None, _) => format!("{key} is gone"),
                 (_, None) => format!("{key} is back"),
                 _ => format!("{key} has another value"),

@@ -1,4 +1,4 @@
-//! Requests to the HTTP API whose refusals matter.
+//! HTTP API requests for callers that need to inspect error responses.
 
 use reqwest::{Method, RequestBuilder, StatusCode};
 use serde_json::Value;

@@ -39,7 +39,7 @@ pub(crate) struct Saved {
 }
 
 impl Cluster {
-    /// Begins a backup whose node is killed meanwhile, then makes one, at whichever node can.
+    /// Interrupts one backup by killing its node, then completes one at any available node.
     pub(crate) async fn back_up(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
         let broken = self.saving(node);
         let killed = async {
@@ -156,7 +156,7 @@ impl Cluster {
         child.context("cannot start the restored node")
     }
 
-    /// All that a user has, at a node that may not serve yet.
+    /// Reads a user's whole queue from a node that may still be starting.
     async fn queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Pages> {
         let deadline = Instant::now() + TIMEOUT;
         let mut pages = Pages::new();
@@ -191,8 +191,8 @@ fn position(item: Item) -> Option<(String, u64)> {
     }
 }
 
-/// Records a restored queue up to its last message. What follows may be of a user's deletion, which the restored
-/// cluster goes on with in an order of its own.
+/// Records a restored queue up to its last message. Later items may stem from a user deletion, which the restored
+/// cluster continues in a different order.
 fn record(recorder: &Recorder, user: &str, pages: Pages) {
     let mut all = pages.iter().flat_map(|(_, page)| &page.items);
     let newest = all.rfind(|item| matches!(item.content, ItemContent::Message { .. }));
