@@ -1,4 +1,4 @@
-//! Signing users out, and suspending them.
+//! HTTP API types for signing out and suspending users.
 
 use roost_protocol::schema::Id;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! Deleting users, and exporting their data.
+//! HTTP API types for deleting users and exporting their data.
 
 use roost_protocol::CompactString;
 use roost_protocol::current::{ConversationSummary, DeviceKind, Message, Profile, Relation};
@@ -83,7 +83,7 @@ pub enum ExportLine {
         /// Its ID.
         #[schema(value_type = Id)]
         id: CompactString,
-        /// What it is.
+        /// The device's kind.
         device: DeviceKind,
         /// The highest queue sequence that it acknowledged.
         cursor: u64,
@@ -93,7 +93,7 @@ pub enum ExportLine {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         push: Option<crate::users::PushRegistration>,
-        /// The follower of an official account that it stands for.
+        /// The WeChat official account follower that this device represents.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         follower: Option<crate::wechat::Follower>,

@@ -1,4 +1,4 @@
-//! The cluster's certificate authority (CA), and the keys that sign tokens.
+//! HTTP API types for the cluster's certificate authority (CA) and token signing keys.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -50,10 +50,10 @@ pub enum RotationStep {
     Switching,
 }
 
-/// The keys with which nodes sign tokens, or did.
+/// The nodes' current and former token signing keys.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct TokenKeys {
-    /// All of them.
+    /// The keys.
     pub keys: Vec<TokenKey>,
 }
 

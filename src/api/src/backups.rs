@@ -1,4 +1,4 @@
-//! Backups: downloading one, and the schedule of automatic ones.
+//! HTTP API types for downloading and scheduling backups.
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -12,7 +12,7 @@ pub const BACKUP_HOLD_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/hold
 pub const BACKUP_TRANSFER_PATH: PathTemplate<1> = PathTemplate::new("/v1/backup/transfers/{id}");
 pub const BACKUPS_PATH: &str = "/v1/backups";
 
-/// The message of the 404 for a part that can never be saved, as opposed to one that is lost for now.
+/// The 404 message for a part of a deleted file, as opposed to a temporarily unavailable part.
 pub const FILE_DELETED: &str = "the file was deleted";
 
 /// Where a download continues.
@@ -37,7 +37,7 @@ pub struct BackupRange {
     pub history: bool,
 }
 
-/// How long a hold lasts unless it is set again, in milliseconds.
+/// How long a backup's hold on files lasts unless renewed, in milliseconds.
 pub const HOLD_MS: u64 = 120_000;
 
 /// The files that a running backup needs, by the log entries that completed them. By default, all.
@@ -60,13 +60,13 @@ pub struct BackupSchedule {
     pub to: Option<String>,
     /// The interval of full backups, in milliseconds: at least a minute.
     pub every_ms: u64,
-    /// How many are retained.
+    /// The number of full backups to retain.
     pub keep: u32,
     /// The interval of incremental backups of the log: at least ten seconds. Without it only full backups are made.
     pub log_ms: Option<u64>,
     /// Whether they are encrypted with `backup.key` of each node's key directory.
     pub encrypt: bool,
-    /// Why they are paused.
+    /// The reason, if backups are paused.
     pub paused: Option<String>,
 }
 
@@ -95,16 +95,16 @@ pub struct BackupOutcome {
     pub to: String,
     /// The file. There is none after a failure, or where the log had nothing new.
     pub name: Option<String>,
-    /// Why there is none, which uploaded files it lacks, or why older ones were not removed.
+    /// Why the backup failed, which uploaded files it lacks, or why older backups were not removed.
     pub error: Option<String>,
-    /// The last entry that it has.
+    /// The last log entry in the backup.
     pub upto: Option<LogPosition>,
 }
 
-/// How scheduled backups are doing.
+/// The health of scheduled backups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BackupHealth {
-    /// In one word.
+    /// The overall state.
     pub state: BackupState,
     /// When the last successful full backup began, in milliseconds since the Unix epoch.
     pub last_ms: Option<u64>,

@@ -1,4 +1,4 @@
-//! What a node knows of itself and of the cluster: `GET /v1/cluster`.
+//! HTTP API types for node and cluster status: `GET /v1/cluster`.
 
 use std::collections::BTreeMap;
 
@@ -63,15 +63,15 @@ pub struct NodeStatus {
     #[serde(default)]
     #[schema(required, value_type = BTreeMap<String, ClusterNode>)]
     pub nodes: BTreeMap<u64, ClusterNode>,
-    /// How the other members look from this node, by ID.
+    /// Each peer's status as seen from this node, by ID.
     #[serde(default)]
     #[schema(value_type = BTreeMap<String, PeerStatus>)]
     pub peers: BTreeMap<u64, PeerStatus>,
-    /// What this node stores.
+    /// Counts of this node's stored objects.
     #[serde(default)]
     #[schema(required)]
     pub counts: StoreCounts,
-    /// Where it stores that.
+    /// The sizes of this node's storage tiers.
     #[serde(default)]
     #[schema(required)]
     pub tiers: Tiers,
@@ -131,7 +131,7 @@ pub struct ClusterNode {
     #[serde(default)]
     #[schema(required, value_type = u64, format = "uint64")]
     pub store_id: u64,
-    /// The same, as in the directory's `identity.toml`.
+    /// The store ID in hexadecimal, as in the directory's `identity.toml`.
     #[serde(default)]
     #[schema(required)]
     pub store_id_hex: String,
@@ -153,10 +153,10 @@ pub struct LogPosition {
     pub index: u64,
 }
 
-/// How a member looks from another one.
+/// A peer's status as seen from this node.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
 pub struct PeerStatus {
-    /// Whether it answers.
+    /// Whether the peer is reachable.
     pub reached: bool,
     /// How far its clock was ahead of this node's when they were last compared.
     pub clock_ahead_ms: Option<i64>,
@@ -171,7 +171,7 @@ pub struct StoreCounts {
     pub conversations: u64,
     /// Messages.
     pub messages: u64,
-    /// What queues refer to, the feed's included.
+    /// Entries in all queues, including the event feed.
     pub references: u64,
     /// How many of those the feed holds; `null` in a check, and while the node installs a snapshot.
     pub events: Option<u64>,
@@ -208,9 +208,9 @@ pub struct StateDigest {
 /// A node's view of the time. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
 pub struct TimeStatus {
-    /// Whether a majority of the nodes has the time of this node's clock, or another one.
+    /// Whether this node's clock agrees with a majority of the nodes.
     pub clock: ClockTrust,
-    /// How far a contradicted clock is ahead of the majority's.
+    /// How far this node's clock is ahead of the majority's, if they disagree.
     pub ahead_ms: i64,
     /// The newest timestamp in the log.
     pub stamped_ms: u64,
@@ -235,6 +235,6 @@ pub enum ClockTrust {
 pub struct DiskUsage {
     /// Bytes on its disk.
     pub used: u64,
-    /// How many there may be before sends are refused.
+    /// The limit in bytes, above which sends are refused.
     pub most: u64,
 }

@@ -1,4 +1,4 @@
-//! Conversations, their members, and messages sent on behalf of users.
+//! HTTP API types for conversations, their members, and messages sent on behalf of users.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ pub struct NewConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Id)]
     pub owner: Option<CompactString>,
-    /// What to create.
+    /// The conversation's kind.
     pub kind: ConversationKind,
     /// Its members; none by default.
     #[serde(default)]
@@ -82,7 +82,7 @@ pub struct Conversation {
     /// Its ID.
     #[schema(value_type = Id)]
     pub id: CompactString,
-    /// What it is.
+    /// The conversation's kind.
     pub kind: ConversationKind,
     /// Its display name.
     #[schema(required)]
@@ -306,7 +306,7 @@ pub struct MembersQuery {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = Id)]
     pub after: Option<CompactString>,
-    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -333,7 +333,7 @@ pub struct ReadersQuery {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = Id)]
     pub after: Option<CompactString>,
-    /// The most elements wanted.
+    /// Maximum page size.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -356,7 +356,7 @@ pub struct HistoryQuery {
     /// Only the replies in the thread that starts at this message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<u64>,
-    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,

@@ -1,4 +1,4 @@
-//! Lists of all users and conversations, and who is online.
+//! HTTP API types for listing users and conversations, and for querying presence.
 
 use std::collections::BTreeMap;
 
@@ -18,16 +18,16 @@ pub const USER_PRESENCE_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{us
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct AllUsersQuery {
-    /// Only those whose ID begins so.
+    /// Only users whose ID has this prefix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Only those whose name begins so, ignoring case, accents and separators, in the order of their names.
+    /// Only users whose name has this prefix, ignoring case, accents and separators. Sorted by name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name_prefix: Option<String>,
     /// The previous page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// The most elements wanted. A page may be shorter, even empty, with `more`.
+    /// Maximum page size. A page may be shorter, even empty, and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -73,19 +73,19 @@ pub struct AllConversationsQuery {
     /// Only the one with this key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Only those whose key begins so, in the order of their keys.
+    /// Only conversations whose key has this prefix. Sorted by key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_prefix: Option<String>,
-    /// Only those whose ID begins so: `g-` for groups, `c-` for channels, `d-` for direct conversations.
+    /// Only conversations whose ID has this prefix: `g-` for groups, `c-` for channels, `d-` for direct conversations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
-    /// Only the groups and channels whose name begins so, ignoring case, accents and separators, in the order of their names.
+    /// Only groups and channels whose name has this prefix, ignoring case, accents and separators. Sorted by name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name_prefix: Option<String>,
     /// The previous page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// The most elements wanted. A page may be shorter, even empty, with `more`.
+    /// Maximum page size. A page may be shorter, even empty, and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -115,7 +115,7 @@ pub struct ConversationEntry {
     /// Its ID.
     #[schema(value_type = Id)]
     pub id: CompactString,
-    /// What it is.
+    /// The conversation's kind.
     pub kind: ConversationKind,
     /// The application's own name for it.
     #[schema(value_type = Option<String>, required)]

@@ -1,4 +1,4 @@
-//! Eviction: whether the oldest messages are deleted when they fill a disk, and from which age on.
+//! HTTP API types for eviction, which deletes the oldest messages when a disk is nearly full.
 
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
@@ -12,10 +12,10 @@ pub const DISK_DRY_RUN_PATH: &str = "/v1/disk/dry-run";
 pub struct DiskSettings {
     /// Whether sends are refused or old data is evicted.
     pub when_full: WhenFull,
-    /// Nothing that was sent since has been evicted, in milliseconds since the Unix epoch.
+    /// The eviction cutoff, in milliseconds since the Unix epoch. No later message has been evicted.
     #[schema(required)]
     pub kept_from_ms: Option<u64>,
-    /// Nothing younger is evicted. Absent without a minimum.
+    /// The minimum age for eviction. Absent without a minimum.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub min_age_ms: Option<u64>,
@@ -32,14 +32,14 @@ pub enum WhenFull {
     LetGo,
 }
 
-/// A change of the disk settings. What is not named stays as it is.
+/// A change of the disk settings. Omitted fields are unchanged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DiskChange {
     /// `evict` and `let_go` mean the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = when_full_with_alias)]
     pub when_full: Option<WhenFull>,
-    /// Nothing younger is evicted; 0 or `null` for no minimum.
+    /// The minimum age for eviction; 0 or `null` for no minimum.
     #[serde(default, deserialize_with = "null_as_zero", skip_serializing_if = "Option::is_none")]
     pub min_age_ms: Option<u64>,
 }
@@ -53,7 +53,7 @@ fn null_as_zero<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Er
     Ok(Some(Option::deserialize(from)?.unwrap_or(0)))
 }
 
-/// What disk settings would evict now.
+/// A dry run of eviction under the given disk settings.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
 pub struct EvictionForecast {
     /// The node that answers.
@@ -62,7 +62,7 @@ pub struct EvictionForecast {
     pub messages: u64,
     /// About how much disk space they take.
     pub bytes: u64,
-    /// What was sent before would be evicted, in milliseconds since the Unix epoch.
+    /// Messages sent before this time would be evicted, in milliseconds since the Unix epoch.
     #[schema(required)]
     pub before_ms: Option<u64>,
     /// Why the node would evict nothing although it is short of disk space.

@@ -1,4 +1,4 @@
-//! The event feed.
+//! HTTP API types for the event feed, from which backends read all changes in order.
 
 use roost_protocol::CompactString;
 use roost_protocol::current::{Message, Reacted, ReadMarker, Recalled, Relation};
@@ -22,7 +22,7 @@ pub struct EventsQuery {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = String)]
     pub wait: Option<CompactString>,
-    /// The most events wanted.
+    /// Maximum events to return.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -185,7 +185,7 @@ pub enum EventChange {
     Changed,
     /// The conversation was deleted.
     Deleted,
-    /// The user was named for the first time.
+    /// The user ID was used for the first time.
     Appeared,
     /// The user's devices changed.
     Devices,

@@ -1,4 +1,4 @@
-//! Where files are stored: on the nodes' disks, or in a bucket.
+//! HTTP API types for choosing where uploaded files are stored: on the nodes' disks, or in an S3 bucket.
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -7,13 +7,13 @@ pub const FILE_STORE_PATH: &str = "/v1/file-store";
 pub const FILE_STORE_CHECK_PATH: &str = "/v1/file-store/check";
 pub const FILE_STORE_REPAIR_PATH: &str = "/v1/file-store/repair";
 
-/// A change of the setting. What it does not name stays as it is.
+/// A change of the file store setting. Omitted fields are unchanged.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct FileStoreChange {
     /// `s3://BUCKET/PREFIX`, or `disk` to bring all files back.
     pub to: Option<String>,
-    /// How long after it was first sent a file moves. Seven days at first.
+    /// The delay between a file's first send and its move to the bucket. Initially seven days.
     pub after_ms: Option<u64>,
     /// Whether the objects are encrypted. Off at first.
     pub encrypt: Option<bool>,
@@ -28,7 +28,7 @@ pub struct FileStoreChange {
 pub struct FileStore {
     /// `s3://BUCKET/PREFIX` or `disk`.
     pub to: String,
-    /// How long after it was first sent a file moves.
+    /// The delay between a file's first send and its move to the bucket.
     pub after_ms: u64,
     /// Whether the objects are encrypted.
     pub encrypt: bool,
@@ -43,19 +43,19 @@ pub struct FileStore {
     pub disk_bytes: u64,
     /// The files in the bucket.
     pub bucket_files: u64,
-    /// Their length.
+    /// The total size of the files in the bucket.
     pub bucket_bytes: u64,
     /// The files that have yet to move or return, including those that are too young, and an estimate of those in the previous folder.
     pub waiting_files: u64,
-    /// Their length.
+    /// The total size of the waiting files.
     pub waiting_bytes: u64,
     /// The files whose objects have yet to be deleted.
     pub deleting_files: u64,
-    /// What fails now, each with its node.
+    /// Current errors, each with its node.
     pub errors: Vec<String>,
 }
 
-/// Which objects to compare, and how.
+/// Options for checking the bucket's objects against the file records.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[non_exhaustive]
 pub struct FileStoreCheckQuery {

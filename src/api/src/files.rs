@@ -17,7 +17,7 @@ pub const FILE_QUOTA_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}
 pub const UPLOADS_PATH: &str = "/v1/uploads";
 pub const UPLOAD_PATH: PathTemplate<1> = PathTemplate::new("/v1/uploads/{id}");
 
-/// What an uploader says of a file.
+/// The metadata of an upload.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[non_exhaustive]
 pub struct NewFile {
@@ -60,7 +60,8 @@ impl From<Attachment> for Uploaded {
     }
 }
 
-/// Where a reader sees a file. Without any of these, a user reads only its own files that were never sent.
+/// The message, conversation or profile through which a reader may access a file. Without one, a user reads only its own
+/// unsent files.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams, ToSchema)]
 #[non_exhaustive]
 pub struct FilePlace {
@@ -89,14 +90,14 @@ pub struct FilePlace {
     pub user: Option<CompactString>,
 }
 
-/// A file, and where its reader sees it.
+/// A requested file, with the context that grants access to it.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct WantedFile {
     /// The file's ID.
     #[schema(value_type = String)]
     pub id: CompactString,
-    /// Where.
+    /// The context that grants access.
     #[serde(flatten)]
     pub place: FilePlace,
 }
@@ -119,11 +120,11 @@ pub struct FileUrls {
     pub valid_ms: u64,
 }
 
-/// What a signed URL says.
+/// The query of a signed URL.
 #[derive(Debug, Clone, Deserialize, IntoParams)]
 #[non_exhaustive]
 pub struct Signed {
-    /// As `POST /v1/file-urls` gave it.
+    /// The signed grant from `POST /v1/file-urls`.
     pub grant: String,
 }
 
@@ -141,7 +142,7 @@ pub struct PartChecksum {
     pub after: Option<u64>,
 }
 
-/// How a node's files stand.
+/// A node's file replication status.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct FileCheck {
@@ -157,7 +158,7 @@ pub struct FileCheck {
     pub unavailable: u64,
 }
 
-/// Whose files are meant.
+/// Selects files by owner.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[non_exhaustive]
@@ -180,12 +181,12 @@ pub struct FilesQuery {
     pub conversation: Option<CompactString>,
     /// The previous page's `next`.
     pub after: Option<String>,
-    /// The most elements wanted. A page may be shorter, with `more`. It never divides the files of one message.
+    /// Maximum page size. A page may be shorter and still have `more`. It never splits the files of one message.
     #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
 }
 
-/// Where a file is in its life.
+/// A file's lifecycle state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -193,9 +194,9 @@ pub enum FileState {
     /// Not all of its bytes have arrived.
     #[default]
     Uploading,
-    /// It is complete, and nothing holds it yet.
+    /// Uploaded, but not referenced yet.
     Unsent,
-    /// A message or a picture holds it, or it is another file's thumbnail.
+    /// Referenced by a message, as a picture, or as another file's thumbnail.
     InUse,
 }
 
@@ -209,7 +210,7 @@ pub struct StoredFile {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Id)]
     pub user: Option<CompactString>,
-    /// Where it is in its life.
+    /// The file's lifecycle state.
     pub state: FileState,
     /// When it is deleted unless it is sent, in milliseconds since the Unix epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -234,13 +235,13 @@ pub struct FilesPage {
     pub next: Option<String>,
 }
 
-/// What a user's files take, or those of all.
+/// File storage usage of one user, or of all users.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct FileUsage {
-    /// How many there are.
+    /// The number of files.
     pub files: u64,
-    /// What they count in a quota: their declared lengths, and 4 KiB for each.
+    /// Bytes charged to the quota: the declared sizes, plus 4 KiB per file.
     pub used_bytes: u64,
     /// The user's quota; without a user, the default.
     pub quota_bytes: u64,

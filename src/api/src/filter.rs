@@ -13,33 +13,33 @@ pub const FILTER_SECRET_PATH: &str = "/v1/filter/secret";
 pub struct NewFilter {
     /// The filter's URL.
     pub url: String,
-    /// How long it may take.
+    /// The request timeout.
     #[schema(minimum = 1, maximum = 5000, default = 1000)]
     pub timeout_ms: Option<u64>,
-    /// What happens to a message if it does not respond; by default `pass`.
+    /// What happens to a message if the filter does not respond; by default `pass`.
     pub otherwise: Option<Otherwise>,
-    /// Whether it is also asked about what backends send.
+    /// Whether content from backends is filtered too.
     #[serde(default)]
     #[schema(default = false)]
     pub back_ends: bool,
-    /// What it is asked about besides messages and edits, which are always included.
+    /// The kinds of content to filter besides messages and edits, which are always included.
     #[serde(default)]
     pub kinds: BTreeSet<FilterKind>,
 }
 
-/// The filter, and how its requests go at the node that answers.
+/// The filter's settings, and its health at the responding node.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct FilterStatus {
     /// The filter's URL.
     pub url: String,
-    /// How long it may take.
+    /// The request timeout.
     #[schema(minimum = 1, maximum = 5000)]
     pub timeout_ms: u64,
-    /// What happens to a message if it does not respond.
+    /// What happens to a message if the filter does not respond.
     pub otherwise: Otherwise,
-    /// Whether it is also asked about what backends send.
+    /// Whether content from backends is filtered too.
     pub back_ends: bool,
-    /// What it is asked about besides messages and edits, which are always included.
+    /// The kinds of content to filter besides messages and edits, which are always included.
     #[serde(default)]
     pub kinds: BTreeSet<FilterKind>,
     /// Why the last request failed, if it did.
@@ -71,7 +71,7 @@ pub enum Otherwise {
     Refuse,
 }
 
-/// What the filter can be asked about.
+/// A kind of content that can be filtered.
 // Also stored, in this order, in the filter's setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -91,7 +91,7 @@ pub enum FilterKind {
 }
 
 impl FilterKind {
-    /// Whether every filter is asked about it, and may replace its body.
+    /// Whether this kind is always filtered, and has a body that the filter may replace.
     pub fn has_body(self) -> bool {
         matches!(self, Self::Message | Self::Edit)
     }

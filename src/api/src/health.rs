@@ -1,4 +1,4 @@
-//! A node's liveness and readiness, and the check of its data.
+//! HTTP API types for liveness, readiness and the data integrity check.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -45,7 +45,7 @@ pub struct CheckProgress {
     pub done: bool,
 }
 
-/// What a check of a node's data found.
+/// The result of a node's data integrity check.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 #[schema(as = Check)]
 pub struct CheckReport {
@@ -54,10 +54,10 @@ pub struct CheckReport {
     /// The node's ID.
     #[schema(minimum = 1)]
     pub node: u64,
-    /// The newest log entry in what was read.
+    /// The applied index of the checked state.
     #[schema(required)]
     pub applied: Option<u64>,
-    /// What is inconsistent, if anything is.
+    /// The inconsistency found, if any.
     #[schema(required)]
     pub wrong: Option<String>,
     /// What the node stores.

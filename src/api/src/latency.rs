@@ -26,7 +26,7 @@ pub struct Latency {
     pub peers: BTreeMap<String, PeerLatency>,
 }
 
-/// How far away a peer is, and what it says of itself.
+/// The round-trip time to a peer, and the values that the peer reports.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct PeerLatency {

@@ -41,7 +41,7 @@ pub struct NodeAdded {
 }
 
 impl NodeAdded {
-    /// Whether it has the role that it joins for.
+    /// Whether the node has finished joining, as a voter or a replica.
     pub fn is_done(self) -> bool {
         self.voter || self.replica
     }

@@ -1,4 +1,4 @@
-//! What the web pages use: links that sign a browser in, and the nodes of `roost dev`.
+//! HTTP API types for the built-in web pages: sign-in links, sessions, and the nodes of `roost dev`.
 
 use roost_protocol::schema::Id;
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ pub struct NewSession {
     pub secret: String,
 }
 
-/// Whom a link signs in, and where the nodes are.
+/// The session that a sign-in link opens: its users and the node addresses.
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "page", rename_all = "snake_case")]
 pub enum Session {

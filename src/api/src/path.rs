@@ -1,4 +1,4 @@
-//! Paths with parameters.
+//! URL path templates for API routes, and percent-encoding of their parameters.
 
 use std::fmt::Display;
 

@@ -29,12 +29,12 @@ pub struct Policies {
     /// allowance. `null` for no limit.
     #[schema(minimum = 1)]
     pub user_rate: Option<u32>,
-    /// The same for each connection.
+    /// Like `user_rate`, but per connection.
     #[schema(minimum = 1)]
     pub connection_rate: Option<u32>,
     /// Who may edit their own messages.
     pub edits: Edits,
-    /// How far a block reaches.
+    /// What blocking a user prevents.
     pub blocks: Blocks,
     /// Whether several users may have the same push token.
     pub push_tokens: PushTokens,

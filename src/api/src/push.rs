@@ -1,4 +1,4 @@
-//! The built-in senders of push notifications.
+//! HTTP API types for the built-in push notification senders: Web Push, APNs and FCM.
 
 use roost_protocol::schema::{Id, PushToken};
 use serde::{Deserialize, Serialize};
@@ -46,7 +46,7 @@ pub struct NewSender {
     #[serde(default)]
     #[schema(default = false)]
     pub context: bool,
-    /// Whether they have these, and the start of the text.
+    /// Whether notifications include those names and the start of the message text.
     #[serde(default)]
     #[schema(default = false)]
     pub preview: bool,
@@ -180,14 +180,14 @@ pub struct PushTest {
     pub token: Option<String>,
 }
 
-/// What came of a test.
+/// The results of a push test.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct PushTested {
     /// One for each token.
     pub results: Vec<PushResult>,
 }
 
-/// What came of one test notification.
+/// The result of one test notification.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct PushResult {
     /// The device, if a user was named.

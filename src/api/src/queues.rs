@@ -1,4 +1,4 @@
-//! The limits of users' queues, and dry runs of limits and retentions.
+//! HTTP API types for users' queue limits, and for dry runs of limit and retention changes.
 
 use roost_protocol::current::Retention;
 use roost_protocol::schema::Id;
@@ -20,10 +20,10 @@ pub const RETENTION_DRY_RUN_PATH: PathTemplate<1> =
 #[serde(default)]
 #[schema(as = Kept)]
 pub struct QueueLimits {
-    /// How many of the newest items; all without it.
+    /// Maximum items to keep; unlimited if absent.
     #[schema(minimum = 1)]
     pub items: Option<u64>,
-    /// The items of the last so many milliseconds; all without it.
+    /// Maximum item age in milliseconds; unlimited if absent.
     #[schema(minimum = 1)]
     pub ms: Option<u64>,
 }

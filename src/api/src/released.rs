@@ -1,4 +1,4 @@
-//! Released types that the server no longer uses.
+//! Types from earlier releases, kept for source compatibility. The server no longer uses them.
 
 use std::collections::BTreeMap;
 

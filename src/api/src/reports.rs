@@ -1,4 +1,4 @@
-//! What users have reported.
+//! HTTP API types for abuse reports, which users file and moderators review.
 
 use roost_protocol::CompactString;
 use roost_protocol::current::Message;
@@ -48,7 +48,7 @@ pub struct ReportsQuery {
     #[serde(default)]
     #[param(default = 0)]
     pub after: u64,
-    /// The most elements wanted. A page may be shorter, with `more`.
+    /// Maximum page size. A page may be shorter and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,

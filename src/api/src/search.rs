@@ -42,7 +42,7 @@ pub struct SearchRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = SearchCursor)]
     pub after: Option<CompactString>,
-    /// The most hits wanted. A page may be shorter, even empty, with `more`.
+    /// Maximum hits per page. A page may be shorter, even empty, and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = SearchLimit)]
     pub limit: Option<u32>,
@@ -76,16 +76,16 @@ pub struct SearchStatus {
     pub node: u64,
     /// The cluster's setting, as this node has it.
     pub enabled: bool,
-    /// Whether that was ever set.
+    /// Whether `enabled` was ever set.
     pub configured: bool,
     /// What the index is doing.
     pub state: SearchState,
-    /// How far its build has come.
+    /// The progress of the index build.
     #[schema(maximum = 100)]
     pub percent: u8,
-    /// The messages that it has.
+    /// The number of indexed messages.
     pub messages: u64,
-    /// The length of its files.
+    /// The index's size on disk.
     pub bytes: u64,
     /// How long the oldest change has been waiting to be indexed, in milliseconds.
     pub lag_ms: u64,

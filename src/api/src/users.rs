@@ -1,4 +1,4 @@
-//! What a user has: a queue, conversations and devices. Also tokens, and requests on a user's behalf.
+//! HTTP API types for a user's queue, conversations, devices and tokens, and for requests on a user's behalf.
 
 use roost_protocol::current::{ConversationOrder, DeviceKind, Response};
 use roost_protocol::schema::{self, Id, PageLimit};
@@ -65,11 +65,11 @@ pub struct Token {
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct QueueQuery {
-    /// The sequence below the first item wanted.
+    /// Return items after this sequence.
     #[serde(default)]
     #[param(default = 0)]
     pub after: u64,
-    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -96,7 +96,7 @@ pub struct ConversationsQuery {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = String)]
     pub after: Option<CompactString>,
-    /// The most elements wanted. A page may be shorter, with `more`: it never exceeds a frame.
+    /// Maximum page size. A page is also limited to one frame, so it may be shorter and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
@@ -119,7 +119,7 @@ pub struct Device {
     /// Its ID.
     #[schema(value_type = Id)]
     pub id: CompactString,
-    /// What it is.
+    /// The device's kind.
     pub kind: DeviceKind,
     /// The highest queue sequence that it acknowledged.
     pub cursor: u64,

@@ -15,7 +15,7 @@ pub const WEBHOOK_PATH: PathTemplate<1> = PathTemplate::new("/v1/webhooks/{id}")
 pub const WEBHOOK_SECRET_PATH: PathTemplate<1> = PathTemplate::new("/v1/webhooks/{id}/secret");
 pub const WEBHOOK_REPLAY_PATH: PathTemplate<1> = PathTemplate::new("/v1/webhooks/{id}/replay");
 
-/// The kind that asks for push notifications instead of events, and those that add to it.
+/// The webhook kinds that select push notifications instead of events, optionally with previews or names.
 pub const PUSH_KINDS: [&str; 3] = ["push", "preview", "context"];
 
 /// The schema of a webhook's `kinds`.
@@ -30,7 +30,7 @@ roost_protocol::impl_schema!(
     ))
 );
 
-/// How much of the feed is kept: whichever is less.
+/// The event feed's retention. The stricter of the two limits applies.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize, ToSchema)]
 pub struct FeedRetention {
     /// How long, in milliseconds.
@@ -73,7 +73,7 @@ pub struct WebhookSet {
     pub id: String,
     /// Its URL.
     pub url: String,
-    /// What a new webhook's requests are signed with; `null` after a change. It is returned only once.
+    /// A new webhook's signing secret; `null` after a change. It is returned only once.
     #[schema(required)]
     pub secret: Option<String>,
 }
@@ -84,7 +84,7 @@ pub struct WebhookSecret {
     /// The webhook.
     #[schema(value_type = Id)]
     pub id: String,
-    /// What its requests are signed with. It is returned only once.
+    /// The signing secret. It is returned only once.
     pub secret: String,
 }
 

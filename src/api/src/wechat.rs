@@ -104,7 +104,7 @@ pub struct WeChatAccount {
 pub struct WeChatQuery {
     /// SHA-1 of the token, `timestamp` and `nonce`.
     pub signature: Option<String>,
-    /// The same with the ciphertext, for an encrypted callback.
+    /// For an encrypted callback: like `signature`, but also covering the ciphertext.
     pub msg_signature: Option<String>,
     /// Seconds since the Unix epoch.
     pub timestamp: Option<String>,
@@ -152,7 +152,7 @@ pub struct Follower {
     pub waiting: u32,
 }
 
-/// The user that a follower is to be.
+/// The user to bind a follower to.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
 pub struct Binding {
     /// The user.
@@ -167,7 +167,7 @@ pub struct FollowersQuery {
     /// The previous page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// The most elements wanted. A page may be shorter, with `more`.
+    /// Maximum page size. A page may be shorter and still have `more`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(value_type = PageLimit)]
     pub limit: Option<u32>,
