@@ -1,6 +1,7 @@
-//! The files of a destination as chains: a full backup, and the log parts that continue it.
+//! Groups a destination's backup files into chains: a full backup, and the incremental backups ("log parts") that
+//! continue it.
 //!
-//! All of it goes by [names](super::name). A restore checks the contents again.
+//! Only [file names](super::name) are read. A restore verifies the contents.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
@@ -12,7 +13,7 @@ use serde::Serialize;
 use super::list::{COMPLETE, PENDING};
 use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of_keys};
 
-/// How far ahead another cluster's newest file may be dated for a new file to be dated after it.
+/// Tolerated clock skew: a new file is dated after another cluster's file that is at most this far in the future.
 const AHEAD_MS: u64 = 10_000;
 
 /// The backups at a destination.
@@ -120,7 +121,7 @@ impl Catalog {
         let last = chain.files().max_by_key(|file| file.order()).unwrap_or(chain.full);
         let mark = |file: &Name| file.origin.as_ref().map(|origin| origin.mark);
         let next = self.fulls().find(|it| it.cluster() == last.cluster() && it.time_ms >= until_ms);
-        // With the same mark, nothing was written in between.
+        // An equal log position means that nothing was written in between.
         if last.time_ms >= until_ms || next.and_then(mark).is_some_and(|it| Some(it) == mark(last))
         {
             return Ok(());
@@ -154,6 +155,7 @@ impl Catalog {
 
     /// A full backup with all of its cluster's later parts, also those past the next full backup.
     pub fn chain<'a>(&'a self, full: &'a Name) -> Chain<'a> {
+        // In a `Mark`, `life` is the epoch and `at` the log position.
         let epoch = |file: &Name| file.origin.as_ref().map(|origin| origin.mark.life);
         let continues = |part: &&Name| match part.order() > full.order() {
             true => part.end() >= full.end(),

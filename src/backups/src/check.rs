@@ -1,4 +1,4 @@
-//! Reading backup files to their end, which checks every checksum.
+//! Verifies backup files by reading them completely, which checks every checksum.
 
 use std::path::Path;
 
@@ -12,19 +12,19 @@ use crate::Source;
 /// The only shard of this version.
 pub const SHARD: ShardId = ShardId(0);
 
-/// Reads a backup to its end.
+/// Verifies a full backup, and returns its lineage (the history of its epochs).
 ///
 /// # Errors
-/// What is wrong with it.
+/// If the file is unreadable or corrupt.
 pub fn check_backup(file: &Source) -> anyhow::Result<Lineage> {
     Lineage::of_snapshot_file(file, Path::new("it"), SHARD)
         .with_context(|| format!("{} can't be restored", file.address))
 }
 
-/// Reads a part of the log to its end; gives the lineage of its last entry too, unless an earlier release wrote it.
+/// Verifies an incremental backup. Also returns its last entry's lineage, which earlier releases did not write.
 ///
 /// # Errors
-/// What is wrong with it.
+/// If the file is unreadable or corrupt.
 pub fn check_part(file: &Source) -> anyhow::Result<(PartEnds, Option<Lineage>)> {
     let read = || -> anyhow::Result<_> {
         let history = read_part_history(&mut file.reader()?)?;

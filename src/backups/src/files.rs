@@ -1,6 +1,8 @@
-//! Uploaded files beside the backups. Each part is copied once, however many backups need it.
+//! Copies uploaded files to a backup destination. Each part (chunk) of a file is copied once, however many backups need
+//! it.
 //!
-//! Parts are in `files-CLUSTER[-KEY]/`, encrypted with the key of this fingerprint. They follow their backup, by its [list](crate::list).
+//! Parts are stored in `files-CLUSTER[-KEY]/`, where `KEY` is the encryption key's fingerprint. They are copied after
+//! the backup itself, according to its [manifest](crate::list).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
@@ -21,13 +23,13 @@ use crate::list::{COMPLETE, List, PENDING, PartVersion, folder_name};
 use crate::sealed::sealed_len;
 use crate::{Key, Location, Name, SHARD, Scratch, Source, Writer};
 
-/// A list without its backup may be that of one that is still being saved, for this long.
+/// How long a manifest without a backup is kept, since the backup may still be in progress.
 const UNFINISHED_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Parts that are copied at a time.
 const CONCURRENCY: usize = 16;
 
-/// Gives a part's bytes: none if the backup does not need it, and `None` if it does and no node has them.
+/// Reads a part. Returns empty bytes if the backup does not need the part, and `None` if no node has a needed one.
 pub type ReadPart<'a> =
     &'a (dyn Fn(PartName, Part) -> BoxFuture<'a, anyhow::Result<Option<Bytes>>> + Sync);
 
@@ -137,7 +139,7 @@ impl Unsaved<'_> {
 /// The result of fetching a part from the cluster.
 #[doc(hidden)]
 pub enum Fetched {
-    /// None if the backup does not need it.
+    /// The part's bytes; empty if the backup does not need them.
     Bytes(Bytes),
     Deleted,
     Lost,
@@ -148,7 +150,7 @@ pub enum Fetched {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Gaps {
-    /// They never will be. Only a restore to a time before their deletion lacks them.
+    /// Deleted files, which can never be copied. Only a restore to a time before their deletion lacks them.
     pub deleted: BTreeSet<FileId>,
     lost: BTreeSet<FileId>,
 }
@@ -169,10 +171,11 @@ pub struct Completion<'a> {
 }
 
 impl Completion<'_> {
-    /// Completes the `matches` ones under its key, the newest first. One that fails holds up no other.
+    /// Copies the files of the backups that `matches` selects under this key, newest first. A failure does not stop the
+    /// others.
     ///
     /// # Errors
-    /// What the first of those lacks.
+    /// The first backup's failure.
     pub async fn run(
         &self,
         matches: &(dyn Fn(&Name) -> bool + Sync),
@@ -213,14 +216,14 @@ impl Completion<'_> {
             name_files(&gaps.lost)
         );
         list.put_complete(self.place, backup, self.scratch).await?;
-        // Where deleting is forbidden it stays, and the complete list outranks it.
+        // If deletion is forbidden, the pending manifest stays, and the complete one takes precedence.
         let _ = self.place.remove(&pending).await;
         Ok(gaps)
     }
 
     async fn copy(&self, list: &List, key: Option<&Key>) -> anyhow::Result<Gaps> {
         let folder = &self.place.folder_in(&list.folder)?;
-        // A log part has few, among all that the folder has.
+        // An incremental backup needs only a few of the folder's parts.
         let listed = &match list.after {
             None => Some(BTreeMap::from_iter(folder.sizes().await?)),
             Some(_) => None,
@@ -277,7 +280,7 @@ impl Completion<'_> {
             let draft = self.scratch.file(&text);
             write(&draft, bytes, key.cloned()).await?;
             let stored = folder.put(&draft, &text, std::future::pending()).await;
-            // An upload to a bucket leaves it.
+            // An upload to a bucket leaves the temporary file behind.
             let _ = std::fs::remove_file(draft);
             return stored.map(|()| None);
         }

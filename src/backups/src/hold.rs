@@ -6,11 +6,12 @@ use roost_api::backups::{BackupHold, HOLD_MS};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// How long the end of a hold may delay the backup's result. It expires anyway.
+/// Timeout for releasing a hold, which expires anyway.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Runs a backup under a hold, which the backup narrows through `needed` once it knows its entries. `set` sets the hold with an
-/// ID, or ends it. If that fails, the backup goes on: it finds out whether a file is missing.
+/// Runs a backup under a hold, a lease that defers file deletion. The backup narrows the hold through `needed` once it
+/// knows its log range. `set` sets or releases the hold with a given ID. If `set` fails, the backup continues, and
+/// detects missing files itself.
 pub async fn while_holding<T, F: Future>(
     needed: &watch::Sender<BackupHold>,
     set: impl Fn(u32, Option<BackupHold>) -> F,
@@ -20,7 +21,7 @@ pub async fn while_holding<T, F: Future>(
     set(id, Some(BackupHold::default())).await;
     let renewals = async {
         loop {
-            // Either is a reason to set it.
+            // Renew the hold on a change or on the timeout.
             let _ = timeout(Duration::from_millis(HOLD_MS / 4), changes.changed()).await;
             let hold = *changes.borrow_and_update();
             set(id, Some(hold)).await;

@@ -1,11 +1,11 @@
 //! Backup files, in a directory or a bucket.
 //!
-//! A file's [name] says when it was made and by which cluster, and the [catalog] of a [destination](place) groups files
+//! A file's [name] says when it was made and by which cluster, and the [catalog] of a [destination](location) groups files
 //! into chains. An encrypted backup may have its cluster's keys beside it, also encrypted.
 
 mod name;
 mod catalog;
-mod place;
+mod location;
 mod bucket;
 mod sealed;
 mod source;
@@ -41,8 +41,8 @@ pub use files::{
     repair_files, save_files,
 };
 pub use hold::while_holding;
+pub use location::{Content, DRAFT, Location};
 pub use name::{NO_CLUSTER, Name, Origin, descendant, is_cluster_id, name_of_keys};
-pub use place::{Content, DRAFT, Location};
 pub use roost_api::backups::BackupSchedule as Schedule;
 pub use saved::{FileReader, FileSource, SavedFiles};
 pub use scratch::Scratch;
@@ -53,7 +53,7 @@ pub use state::{ChannelWriter, NewBackup, SavedState};
 /// The released name of [`schedule_key`].
 pub use self::schedule_key as about_schedule;
 /// The released name of [`Location`].
-pub use place::Location as Place;
+pub use location::Location as Place;
 
 /// The replicated result of the last backup attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,7 +104,7 @@ pub struct Record {
     pub full_ms: Option<u64>,
 }
 
-/// The end of what the schedule has saved.
+/// The tip of the scheduled backup chain: the last file and log entry saved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tip {
     /// The file.

@@ -1,8 +1,9 @@
-//! The lists of the parts that a backup needs. Pruning spares what any of them names.
+//! Manifests ("lists") of the uploaded file parts that a backup needs. Pruning keeps every part that a manifest names.
 //!
 //! ```text
-//! BACKUP.pending   written before the backup: the folder's name, `full` or `after INDEX`, then `PART CHECKSUM [required]` lines
-//! BACKUP.files     written once the parts are there: the folder's name, then one part to a line
+//! BACKUP.pending   written before the backup: the folder, `full` or `after INDEX`, then `PART CHECKSUM [required]`
+//! lines
+//! BACKUP.files     written once the parts are copied: the folder, then one part per line
 //! ```
 
 use std::cmp::Reverse;
@@ -71,7 +72,7 @@ impl List {
         Self { folder: folder_name(backup.cluster(), key), after: None, parts: parts.collect() }
     }
 
-    /// The parts that a log part tries to commit. It blocks.
+    /// Lists the file parts that an incremental backup's commands try to commit. Blocking.
     pub(crate) fn of_log(backup: &Name, key: Option<&Key>, file: &Source) -> anyhow::Result<Self> {
         let mut found = BTreeMap::<_, Vec<_>>::new();
         let ends = read_part(file.reader()?, |entry| {

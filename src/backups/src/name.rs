@@ -1,4 +1,4 @@
-//! File names, which say enough to list, choose and prune backups without reading or decrypting any.
+//! Backup file names, which suffice to list, choose and prune backups without reading or decrypting them.
 //!
 //! ```text
 //! full backup   roost-TIME-CLUSTER-LIFE-END.backup[.sealed]
@@ -6,8 +6,9 @@
 //! keys          the full backup's name, ending in .keys.sealed
 //! ```
 //!
-//! `TIME` is UTC, rounded up: the file has nothing from later. `LIFE` and `END` are the [`Mark`] of its last entry, which
-//! identifies the history; `START` is the `END` of the file that a part continues. Earlier releases wrote only `TIME`.
+//! A log part is an incremental backup, and `.sealed` means encrypted. `TIME` is UTC, rounded up, so the file has no
+//! later data. `LIFE` (the epoch) and `END` (the log position) are the last entry's [`Mark`], which identifies the
+//! history. `START` is the `END` of the preceding file. Earlier releases wrote only `TIME`.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -61,6 +62,7 @@ impl Name {
         let is_part = origin.as_ref().is_some_and(|origin| origin.start.is_some());
         let tag = origin.as_ref().map_or_else(String::new, |Origin { cluster, mark, start }| {
             let start = start.map_or_else(String::new, |start| format!("-{start}"));
+            // In a `Mark`, `life` is the epoch and `at` the log position.
             format!("-{cluster}-{:016x}{start}-{}", mark.life, mark.at)
         });
         let (kind, sealed) =

@@ -13,9 +13,9 @@ const MIN_HEADROOM: u64 = 64 << 20;
 /// The bytes that stay free on a destination's disk; none if no node shares it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Reserve {
-    /// With fewer, the node refuses sends.
+    /// The free space below which the node refuses sends.
     floor: u64,
-    /// With this much more, it is not yet nearly full.
+    /// Extra free space that keeps the node from counting as nearly full.
     headroom: u64,
 }
 

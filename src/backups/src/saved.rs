@@ -1,4 +1,4 @@
-//! Reads the parts of files from backups, for a restore or a repair.
+//! Reads the parts (chunks) of uploaded files from backups, for a restore or a repair.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -42,7 +42,7 @@ impl SavedFiles {
         let names = match location.names().await {
             // A single file may be readable where its folder cannot be listed. Any parts are then reported as missing.
             Err(why) if why.is::<Refusal>() || why.is::<std::io::Error>() => {
-                found.note(&why);
+                found.record_cause(&why);
                 BTreeSet::new()
             }
             names => BTreeSet::from_iter(names?),
@@ -104,7 +104,7 @@ impl SavedFiles {
         self.cause.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn note(&self, why: &anyhow::Error) {
+    fn record_cause(&self, why: &anyhow::Error) {
         *self.cause.lock().unwrap_or_else(PoisonError::into_inner) = Some(format!("{why:#}"));
     }
 
@@ -119,7 +119,7 @@ impl SavedFiles {
             let own = directory_key(folder);
             match read_saved(folder, part, own.as_ref().or(key).filter(|_| *is_sealed), near)
                 .await
-                .inspect_err(|why| self.note(why))
+                .inspect_err(|why| self.record_cause(why))
             {
                 Ok(None) => {}
                 Err(why) if why.downcast_ref().is_some_and(Refusal::is_about_object) => {}
@@ -151,11 +151,11 @@ pub struct FileSource {
 }
 
 impl FileSource {
-    /// In the data directory.
+    /// The file's name in the data directory.
     pub const FILE: &str = "restoring.json";
     const VERSION: u32 = 1;
 
-    /// Where the cluster records which node has that file.
+    /// The metadata key that records which node is restoring files.
     pub fn about_node() -> MetadataKey {
         MetadataKey::Setting(SettingId::new("restoring-node").expect("a short name"))
     }

@@ -11,7 +11,7 @@ const PREFIX: &str = ".roost-tmp-";
 /// Locked while the folder is in use.
 const LOCK: &str = "lock";
 
-/// Removed when it is dropped.
+/// A temporary folder, removed on drop.
 #[derive(Debug)]
 pub struct Scratch {
     folder: PathBuf,
@@ -19,7 +19,7 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// Makes one in `parent`, and removes those there that killed processes left.
+    /// Creates a temporary folder in `parent`, and removes stale ones that killed processes left there.
     pub fn new(parent: &Path) -> anyhow::Result<Self> {
         run_blocking(|| Self::create(parent))
     }
@@ -41,7 +41,7 @@ impl Scratch {
         Ok(scratch)
     }
 
-    /// One of its files.
+    /// The path of a file in this folder.
     pub fn file(&self, name: &str) -> PathBuf {
         self.folder.join(name)
     }

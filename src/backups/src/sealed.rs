@@ -49,7 +49,7 @@ impl fmt::Debug for Key {
 }
 
 impl Key {
-    /// Reads a file.
+    /// Reads a key from a file.
     pub fn read(file: &Path) -> anyhow::Result<Self> {
         let text = Zeroizing::new(
             roost_config::read_text(file)
@@ -132,7 +132,7 @@ pub(crate) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
 }
 
 /// Writes a new file. With a key, only encrypted bytes reach the disk.
-pub struct Writer(Sealer<BufWriter<File>>);
+pub struct Writer(Encryptor<BufWriter<File>>);
 
 impl Writer {
     /// Makes the file.
@@ -145,7 +145,7 @@ impl Writer {
         key: Option<&Key>,
         nonce: [u8; NONCE_BYTES],
     ) -> anyhow::Result<Self> {
-        Ok(Self(Sealer::new(BufWriter::new(create(path)?), key, nonce)?))
+        Ok(Self(Encryptor::new(BufWriter::new(create(path)?), key, nonce)?))
     }
 
     /// Ends the file, and makes it durable.
@@ -165,7 +165,7 @@ impl Write for Writer {
 }
 
 /// Encrypts what is written through it, if it has a key.
-pub(crate) struct Sealer<W> {
+pub(crate) struct Encryptor<W> {
     file: W,
     stream: Option<StreamBE32<XChaCha20Poly1305>>,
     /// The part that is being filled, and its number.
@@ -173,7 +173,7 @@ pub(crate) struct Sealer<W> {
     number: u32,
 }
 
-impl<W: Write> Sealer<W> {
+impl<W: Write> Encryptor<W> {
     pub(crate) fn new(
         mut file: W,
         key: Option<&Key>,
@@ -203,7 +203,7 @@ impl<W: Write> Sealer<W> {
     }
 }
 
-impl<W: Write> Write for Sealer<W> {
+impl<W: Write> Write for Encryptor<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.stream.is_none() {
             return self.file.write(bytes);
@@ -221,8 +221,8 @@ impl<W: Write> Write for Sealer<W> {
     }
 }
 
-/// Reads a sealed file at any offset.
-pub(crate) struct Opener {
+/// Decrypts a file with random access.
+pub(crate) struct Decryptor {
     file: File,
     stream: StreamBE32<XChaCha20Poly1305>,
     /// The length of the plaintext.
@@ -231,13 +231,13 @@ pub(crate) struct Opener {
     cached: Mutex<(u64, Vec<u8>)>,
 }
 
-impl fmt::Debug for Opener {
+impl fmt::Debug for Decryptor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Opener").field("file", &self.file).finish_non_exhaustive()
     }
 }
 
-impl Opener {
+impl Decryptor {
     /// Checks the key, and that the file's end is there.
     pub(crate) fn new(key: &Key, file: File) -> io::Result<Self> {
         const SEALED_PART: u64 = (PART_BYTES + TAG_BYTES) as u64;
@@ -291,7 +291,7 @@ impl Opener {
     }
 }
 
-/// A new file that only its owner can read: a backup holds all that people wrote, and secrets of webhooks.
+/// Creates a file that only its owner can read, since backups contain messages and webhook secrets.
 pub(crate) fn create(path: &Path) -> anyhow::Result<File> {
     let mut options = File::options();
     let file = options.write(true).create(true).truncate(true).mode(0o600).open(path);
@@ -311,7 +311,7 @@ mod tests {
     }
 
     fn open(key: &Key, from: &Path) -> io::Result<Vec<u8>> {
-        let opener = Opener::new(key, File::open(from)?)?;
+        let opener = Decryptor::new(key, File::open(from)?)?;
         let mut plain = vec![0; opener.len as usize];
         opener.read_at(0, &mut plain).map(|()| plain)
     }

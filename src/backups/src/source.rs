@@ -9,9 +9,9 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use roost_storage::fs::{Disk, DiskFile, OpenMode};
 
-use super::sealed::{Key, Opener, is_sealed};
+use super::sealed::{Decryptor, Key, is_sealed};
 
-/// A file that can be read any number of times; it is open only meanwhile.
+/// A backup file, which is reopened for each read.
 #[derive(Debug, Clone)]
 pub struct Source {
     /// Its name in error messages.
@@ -41,7 +41,7 @@ impl Source {
     fn open(&self) -> io::Result<Content> {
         let file = File::open(&self.path)?;
         Ok(match &self.key {
-            Some(key) => Content::Sealed(Opener::new(key, file)?),
+            Some(key) => Content::Sealed(Decryptor::new(key, file)?),
             None => Content::Plain(file.metadata()?.len(), file),
         })
     }
@@ -50,7 +50,7 @@ impl Source {
 #[derive(Debug)]
 enum Content {
     Plain(u64, File),
-    Sealed(Opener),
+    Sealed(Decryptor),
 }
 
 struct Cursor {
@@ -103,7 +103,7 @@ impl DiskFile for Content {
     }
 }
 
-/// The store reads snapshots from a disk. On this one, every path is the file.
+/// The store reads snapshots through `Disk`. This adapter maps every path to the backup file.
 impl Disk for Source {
     fn open(&self, _: &Path, _: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         Ok(Arc::new(self.open()?))

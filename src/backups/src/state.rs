@@ -1,4 +1,4 @@
-//! Saves a full backup as its bytes arrive. Nothing but the destination needs space for it.
+//! Streams a full backup to its destination, so that no other disk needs space for it.
 
 use std::io::{self, Read, Write};
 
@@ -13,11 +13,11 @@ use roost_storage::store::Lineage;
 use tokio::sync::mpsc;
 
 use crate::list::List;
-use crate::place::{Content, move_into};
-use crate::sealed::{Sealer, create};
+use crate::location::{Content, move_into};
+use crate::sealed::{Encryptor, create};
 use crate::{Key, Location, Name, SHARD, Scratch, Source, Stop, check_backup};
 
-/// A state whose beginning has arrived, which is enough to name it.
+/// An incoming full backup, of which enough has arrived to choose its file name.
 #[doc(hidden)]
 pub struct NewBackup<'a> {
     pub lineage: Lineage,
@@ -108,7 +108,7 @@ async fn verify_and_seal(
         let mut tee = Tee {
             from,
             piece: Bytes::new(),
-            to: Sealer::new(ChannelWriter(to), key.as_ref(), rand::random())?,
+            to: Encryptor::new(ChannelWriter(to), key.as_ref(), rand::random())?,
         };
         let files = files_of_snapshot(&mut tee, SHARD).context(UNUSABLE)?;
         tee.to.finish()?;
@@ -144,7 +144,7 @@ async fn write_file(
 struct Tee {
     from: mpsc::Receiver<Bytes>,
     piece: Bytes,
-    to: Sealer<ChannelWriter>,
+    to: Encryptor<ChannelWriter>,
 }
 
 impl Read for Tee {

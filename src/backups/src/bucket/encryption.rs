@@ -1,5 +1,7 @@
-//! An encrypted object: a random nonce of 12 bytes, then the part under AES-256-GCM. Its key is the HMAC-SHA256 of its name under
-//! the destination's key, so no number of objects makes a repeated nonce likely.
+//! Encrypts the parts of uploaded files that are stored in a bucket.
+//!
+//! An object is a random 12-byte nonce followed by the AES-256-GCM ciphertext. Each object has its own key, the
+//! HMAC-SHA256 of its name under the destination's key, so nonce reuse stays unlikely however many objects there are.
 
 use bytes::Bytes;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};

@@ -1,8 +1,8 @@
-//! A prefix in a bucket of an S3-compatible store.
+//! An S3 client for the objects under one bucket prefix.
 //!
-//! Transfers have no overall time limit. After a failure a download resumes at its offset, and an upload at its part.
-//! An upload that fails or is stopped is aborted. The library retries what the service refuses for now. Lost connections are
-//! retried here, since the library would give up by a total time.
+//! Transfers have no overall timeout. After a failure, a download resumes at its offset and a multipart upload at its
+//! part. A failed or cancelled upload is aborted. `object_store` retries temporary error responses. Lost connections are
+//! retried here, because that library limits the total retry time.
 
 mod transport;
 pub(crate) mod errors;
@@ -37,7 +37,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::transport::{Connector, Transient, is_on};
 use super::limits::MAX_LISTING_PAGES;
-use super::place::Content;
+use super::location::Content;
 use super::sealed::create;
 
 pub use self::transport::reach_buckets;
@@ -139,7 +139,7 @@ impl Bucket {
         let Failures { count, stalls, .. } = *failures;
         let is_hopeless = match why {
             Transient::Status(..) => bail!("{why}"),
-            // A reader waits, or a job repeats it.
+            // File requests give up early: either a client is waiting, or a job will retry.
             _ if !self.connector.is_for_backups => count >= 3 || stalls >= 1,
             _ if !self.has_answered.load(Ordering::Relaxed) => count >= 6 || stalls >= 2,
             _ => {

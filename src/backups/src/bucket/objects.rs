@@ -1,4 +1,5 @@
-//! The objects of files that have moved to an S3-compatible bucket. Each is one part, so no upload has several requests.
+//! Stores uploaded files in an S3-compatible bucket. Each object is one part (chunk) of a file, so no multipart upload
+//! is needed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,7 +55,7 @@ pub fn new_destination(url: String, encrypts: bool) -> Destination {
     Destination::new(url, rand::random(), encrypts.then(rand::random))
 }
 
-/// Reaches buckets as the `AWS_*` variables say.
+/// An S3 object store, configured by the `AWS_*` variables.
 #[derive(Debug, Default)]
 pub struct S3Objects {
     /// The folders that were used last, with their connections.

@@ -1,4 +1,5 @@
-//! Puts the [shared client](roost_outbound) under `object_store`, whose own time limit covers a whole request.
+//! An HTTP connector that makes `object_store` use the [shared client](roost_outbound), which has a stall timeout
+//! instead of a timeout for the whole request.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -67,7 +68,7 @@ pub(super) fn is_true(value: &str) -> bool {
     ["1", "true", "on", "yes", "y"].contains(&value.to_lowercase().as_str())
 }
 
-/// Makes clients.
+/// Creates HTTP clients for `object_store`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Connector {
     /// The stall timeout.
@@ -109,7 +110,7 @@ fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> 
     let idle = time(Key::PoolIdleTimeout).transpose()?;
     let ping = time(Key::Http2KeepAliveInterval).transpose()?;
     let pong = time(Key::Http2KeepAliveTimeout).transpose()?;
-    let most_idle = number(Key::PoolMaxIdlePerHost).transpose()?;
+    let max_idle = number(Key::PoolMaxIdlePerHost).transpose()?;
     let frame = number(Key::Http2MaxFrameSize).transpose()?;
     let agent = option(Key::UserAgent);
     let is_set = |name| std::env::var_os(name).is_some_and(|it| !it.is_empty());
@@ -128,7 +129,7 @@ fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> 
         let http = pong.into_iter().fold(http, ClientBuilder::http2_keep_alive_timeout);
         let http = if is_on(Key::Http1Only) { http.http1_only() } else { http };
         let http = if is_on(Key::Http2Only) { http.http2_prior_knowledge() } else { http };
-        http.pool_max_idle_per_host(most_idle.map_or(usize::MAX, |it| it as usize))
+        http.pool_max_idle_per_host(max_idle.map_or(usize::MAX, |it| it as usize))
             .http2_keep_alive_interval(ping)
             .http2_keep_alive_while_idle(is_on(Key::Http2KeepAliveWhileIdle))
             .http2_max_frame_size(frame)

@@ -62,7 +62,7 @@ impl Location {
         Ok((Self::parse(location)?, name.to_owned()))
     }
 
-    /// Its path, unless it is a bucket.
+    /// The local path; `None` for a bucket.
     pub fn folder(&self) -> Option<&Path> {
         self.bucket.is_none().then(|| Path::new(&self.address))
     }
@@ -72,7 +72,7 @@ impl Location {
         format!("{}/{name}", self.address.trim_end_matches('/'))
     }
 
-    /// Moves a file there; it has its name once it is complete. An upload ends early with the error that `stop` gives.
+    /// Moves a file to this location, where it appears only when complete. `stop` cancels an upload with its error.
     pub async fn put(
         &self,
         file: &Path,
@@ -150,22 +150,22 @@ impl Location {
         Ok(())
     }
 
-    /// A folder in it.
+    /// A subfolder of this location.
     pub(crate) fn folder_in(&self, name: &str) -> anyhow::Result<Self> {
         Ok(Self { reserve: self.reserve, ..Self::parse(&self.address(name))? })
     }
 
-    /// The files directly in it.
+    /// The catalog of the files directly in this location.
     pub async fn catalog(&self) -> anyhow::Result<Catalog> {
         self.names().await.map(Catalog::new)
     }
 
-    /// Their names.
+    /// The names of the files directly in this location.
     pub(crate) async fn names(&self) -> anyhow::Result<Vec<String>> {
         Ok(self.sizes().await?.into_iter().map(|(name, _)| name).collect())
     }
 
-    /// Their names and lengths.
+    /// The names and sizes of the files directly in this location.
     pub(crate) async fn sizes(&self) -> anyhow::Result<Vec<(String, u64)>> {
         let names = match &self.bucket {
             Some(bucket) => bucket.sizes().await,
@@ -226,7 +226,7 @@ pub(crate) fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Resul
         fs::create_dir_all(folder)?;
         match fs::rename(file, &to) {
             Err(error) if error.kind() == ErrorKind::CrossesDevices => {
-                // With the permissions of the first one.
+                // The copy keeps the source's permissions.
                 fs::copy(file, &draft)?;
                 File::open(&draft)?.sync_all()?;
                 fs::rename(&draft, &to)?;
