@@ -17,11 +17,11 @@ const ROOT: &str = "../..";
 fn main() {
     println!("cargo::rerun-if-env-changed=ROOST_COMMIT");
     println!("cargo::rerun-if-changed={ROOT}/.commit");
-    let said = env::var("ROOST_COMMIT").ok().filter(|commit| !commit.is_empty());
+    let from_env = env::var("ROOST_COMMIT").ok().filter(|commit| !commit.is_empty());
     let version = env::var("CARGO_PKG_VERSION").unwrap_or_default();
     let is_debug = env::var("PROFILE").is_ok_and(|profile| profile == "debug");
     let asked = || if is_debug { None } else { cloned() };
-    let version = match said.or_else(archived).or_else(asked) {
+    let version = match from_env.or_else(archived).or_else(asked) {
         Some(commit) => format!("{version} ({commit})"),
         None => version,
     };

@@ -41,7 +41,7 @@ impl From<&NodeConfig> for DiskLimits {
 }
 
 impl DiskLimits {
-    /// Whether the folder may grow.
+    /// The folder's disk usage and limit.
     pub fn room(&self) -> DiskSpace {
         self.measure().space()
     }
@@ -80,7 +80,7 @@ impl DiskLimits {
     }
 }
 
-/// Whether a node failed since nothing more could be written: others' files may fill its disk too.
+/// Whether a node failed because its disk is full, possibly with other programs' files.
 pub fn is_full_disk(failure: &anyhow::Error) -> bool {
     let text = format!("{failure:#}");
     let full = [Errno::NOSPC, Errno::DQUOT].map(|errno| io::Error::from(errno).to_string());

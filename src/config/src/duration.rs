@@ -1,4 +1,4 @@
-//! Durations in flags, settings and requests, which may be typed in any case.
+//! Case-insensitive parsing of durations in flags, settings and requests.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 use crate::limits::MAX_EXCERPT_BYTES;
 use crate::quote::{excerpt, shorten};
 
-/// Reads one. `M` means months to some and minutes to others, so it is refused.
+/// Parses a duration. `M` is rejected, since it could mean months or minutes.
 pub fn parse(text: &str) -> anyhow::Result<Duration> {
     let text = text.trim();
     if text.split(|letter: char| !letter.is_alphabetic()).any(|unit| unit == "M") {

@@ -1,4 +1,4 @@
-//! The setting `peer_latency`: the same text works as a flag, as a variable and in the file.
+//! Parses the `peer_latency` setting from a flag, an environment variable or the configuration file.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 use crate::duration;
 use crate::values::plain;
 
-/// The expected round trip plus sync time, as the timers that follow from it.
+/// The Raft timers derived from the expected round-trip plus sync time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PeerLatency(pub Timing);
 

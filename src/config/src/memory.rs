@@ -20,7 +20,7 @@ const QUIC_SESSION_BYTES: usize = 32 * 1024;
 pub struct MemoryBudget(pub Option<usize>);
 
 impl MemoryBudget {
-    /// One part in `parts` of the budget, and `default` at most.
+    /// The budget divided by `parts`, capped at `default`.
     fn share(self, parts: usize, default: usize) -> usize {
         self.0.map_or(default, |budget| default.min(budget / parts))
     }

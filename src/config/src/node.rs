@@ -61,7 +61,7 @@ pub struct NodeConfig {
     pub verify_store: Option<bool>,
     /// The memory that the node should stay within.
     pub memory: MemoryBudget,
-    /// The most client sessions, if the operator has set that.
+    /// The configured limit of client sessions, if any.
     pub max_connections: Option<usize>,
     /// Dirty state that the hot tier may hold, in bytes.
     pub dirty_bytes: usize,
@@ -83,11 +83,11 @@ pub struct NodeConfig {
     pub token_jwks: Vec<String>,
     /// The accepted `iss` values of tokens signed by those key sets; empty if it is not checked.
     pub token_issuers: Vec<String>,
-    /// The most that tokens signed by those key sets may do.
+    /// The maximum rights of tokens signed by those key sets.
     pub token_provider_rights: Rights,
     /// Accepted `aud` values besides `roost`.
     pub token_audiences: Vec<String>,
-    /// The most that tokens of the application's own keys may do.
+    /// The maximum rights of tokens signed by the application's own keys.
     pub token_rights: Rights,
     /// Origins that a browser may connect from, besides the node's own, as browsers send them; `*` for any.
     pub allowed_origins: Vec<String>,
@@ -128,7 +128,7 @@ impl NodeConfig {
         Some(TlsFiles { certificate, key })
     }
 
-    /// What these settings leave open, if they accept a provider's tokens without checking the issuer.
+    /// A security warning, if a provider's tokens are accepted without checking the issuer.
     pub fn unchecked_issuer(&self) -> Option<String> {
         let rights = match self.token_provider_rights {
             Rights::User => "",

@@ -8,11 +8,11 @@ use roost_cluster::PEER_FILES;
 use roost_storage::fs::real::engine_files;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files of the log (80 segments and more, while a follower catches up), of checkpoints, snapshots and
-/// merges under way, and what every process has.
+/// Descriptors for the log (80 or more segments while a follower catches up), checkpoints, snapshots, compactions and
+/// the process itself.
 const OWN_FILES: usize = 192;
 
-/// The most files that a node sets aside for anything but WebSockets: its own and its peers', 900 for the engine, and 1,536
+/// Maximum descriptors reserved for anything but WebSockets: the node's own, its peers', 900 for the engine, and 1,536
 /// for other connections.
 pub const MOST_RESERVED: usize = OWN_FILES + PEER_FILES + 900 + 1_536;
 

@@ -4,11 +4,11 @@ use url::Url;
 
 use super::values::plain;
 
-/// An origin as browsers send it (RFC 6454): lower case, no port that the scheme has anyway, no slash at the end. A
-/// host without a scheme stands for both, `http` and `https`.
+/// Normalizes an origin as browsers send it (RFC 6454): lower case, without a default port or trailing slash. A bare
+/// host yields both `http` and `https`.
 ///
 /// # Errors
-/// What to write in its place, for what no browser sends.
+/// If no browser would send this origin; the message suggests a replacement.
 pub(crate) fn origins(text: &str) -> Result<Vec<String>, String> {
     let text = plain(text);
     if text == "*" || text.eq_ignore_ascii_case("null") {

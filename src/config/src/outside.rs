@@ -1,4 +1,4 @@
-//! Settings for outside services, normalized: names for ACME, and the outbound proxy.
+//! Validates and normalizes the settings for external services: ACME domain names and the outbound proxy.
 
 use url::{Host, Url};
 

@@ -41,7 +41,7 @@ fn resolve(written: PathBuf, home: Option<&Path>) -> Result<PathBuf, String> {
     }
 }
 
-/// [`path`] for a value in the file; one that is set to nothing is not set.
+/// Applies [`path`] to a value in the configuration file. An empty value counts as unset.
 pub(crate) fn in_file<'de, D: Deserializer<'de>>(file: D) -> Result<Option<PathBuf>, D::Error> {
     let written = PathBuf::deserialize(file)?;
     if written.as_os_str().is_empty() {
@@ -50,7 +50,7 @@ pub(crate) fn in_file<'de, D: Deserializer<'de>>(file: D) -> Result<Option<PathB
     path(written).map(Some).map_err(serde::de::Error::custom)
 }
 
-/// [`path`] for a list of them in the file.
+/// Applies [`path`] to a list in the configuration file.
 pub(crate) fn all_in_file<'de, D: Deserializer<'de>>(
     file: D,
 ) -> Result<Option<Vec<PathBuf>>, D::Error> {

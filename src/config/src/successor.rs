@@ -21,7 +21,7 @@ pub struct Successor {
     pub node_id: u64,
     /// Its former IDs.
     pub formerly: Vec<u64>,
-    /// Of the key beside the file, in PEM. The key folder may be shared, or read-only.
+    /// The node's certificate in PEM, for the key beside this file. The key folder may be shared or read-only.
     pub certificate: String,
     /// The others' peer addresses at that time.
     #[serde(rename = "neighbours")]

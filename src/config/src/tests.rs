@@ -1,4 +1,4 @@
-//! Settings from all their sources.
+//! Tests of loading settings from flags, environment variables and the configuration file.
 
 use clap::{CommandFactory as _, Parser};
 use roost_storage::engine::EngineKind;

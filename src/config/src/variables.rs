@@ -1,4 +1,4 @@
-//! `ROOST_*` variables as compose files, `.env` files and Kubernetes set them.
+//! Handles empty and unknown `ROOST_*` environment variables, which Compose, `.env` files and Kubernetes often set.
 
 use std::collections::BTreeSet;
 use std::env;

@@ -5,10 +5,10 @@ use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// The first second after the year 9999. What is later was meant in milliseconds.
+/// The first second after the year 9999. Larger values are taken to be milliseconds by mistake.
 const END_OF_DATES_S: u64 = 253_402_300_800;
 
-/// What a token may do besides being its user; each includes those before it.
+/// A token's privilege level. Each includes the previous ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Rights {
@@ -16,7 +16,7 @@ pub enum Rights {
     User,
     /// The HTTP API for the application's back end: conversations, messages, queues, tokens.
     Backend,
-    /// That, and the cluster: its state, its nodes, its leader.
+    /// Backend rights, plus cluster administration.
     Admin,
 }
 
@@ -120,7 +120,7 @@ impl Seconds {
         }
     }
 
-    /// Whether there is such a date.
+    /// Whether the value is within the range of valid dates.
     pub(super) fn is_date(self) -> bool {
         self.to_ms().is_none_or(|ms| ms < END_OF_DATES_S * 1_000)
     }

@@ -12,12 +12,12 @@ use parking_lot::RwLock;
 
 use super::{MAX_KEYS, VerifyingKey};
 
-/// Whose keys they are.
+/// The source of a set of keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Owner {
     /// The cluster's nodes.
     Nodes,
-    /// An identity provider, by where its set is.
+    /// An identity provider, identified by its key set's URL or path.
     Provider(String),
 }
 
@@ -44,7 +44,7 @@ impl Others {
     }
 }
 
-/// Nodes' keys, by name the `x` of each one's JWK.
+/// Builds the nodes' verification keys from key IDs and JWK `x` values.
 pub(super) fn of_nodes<'a>(
     keys: impl Iterator<Item = (&'a String, &'a String)>,
 ) -> Vec<VerifyingKey> {

@@ -22,7 +22,7 @@ impl Default for ProviderRules {
 }
 
 impl ProviderRules {
-    /// The most that a token with these claims may do, if its issuer matches exactly (OpenID Connect Core, 3.1.3.7).
+    /// The maximum rights of a token with these claims. Its issuer must match exactly (OpenID Connect Core, 3.1.3.7).
     pub(super) fn max_rights(&self, claims: &Claims) -> Result<Rights, AuthError> {
         let issuer = claims.iss.as_ref().and_then(serde_json::Value::as_str);
         let is_accepted =

@@ -1,4 +1,4 @@
-//! Signing tokens.
+//! Issues JWTs, signed with a node's Ed25519 key.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;

@@ -186,7 +186,7 @@ impl ClusterKeys {
         Self::read(&self.folder, &self.writable)
     }
 
-    /// Gives restored keys a new authority if they could not start this node otherwise; whether it did.
+    /// Creates a new CA if the restored keys could not otherwise start this node. Returns whether it did.
     pub fn complete_for(self, node_id: u64) -> Result<bool, KeyError> {
         if self.can_sign() || self.stored_pair(node_id).is_some() {
             return Ok(false);

@@ -1,4 +1,4 @@
-//! The keys of a node that joins a cluster: it makes them itself, so that its private keys never travel.
+//! Key generation for a joining node. The node creates its own private keys, so they never cross the network.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ use super::{
     replace, sync_folder, tokens,
 };
 
-/// The node's private key, as long as nobody has certified it.
+/// The file of the node's private key, until the key is certified.
 const KEY: &str = "joining.key";
 
 /// A node without an ID yet.
@@ -39,7 +39,7 @@ impl Newcomer {
         self.key.public_key_pem()
     }
 
-    /// Makes the folder whole: with the authority's certificate, the node's own, and a new key for tokens.
+    /// Completes the key folder with the CA's certificate, the node's certificate and a new token signing key.
     ///
     /// # Errors
     /// [`KeyError`].

@@ -1,5 +1,5 @@
-//! The keys of a node that takes a new ID. It generates a key in its data directory, which any node with `ca.key`
-//! certifies.
+//! Keys for a "successor": a node that lost its log and rejoins under a new ID. The node generates a key in its data
+//! directory, which any node with `ca.key` can certify.
 
 use std::path::{Path, PathBuf};
 
@@ -61,7 +61,7 @@ impl Authority for KeyFolder {
     }
 
     fn certify(&self, node: u64, request: &CertificateRequest) -> Result<String, String> {
-        // Peers know each other by such names.
+        // Names with this suffix identify nodes to their peers.
         let of_nodes = format!(".{CLUSTER_NAME}");
         let mut hosts = request.hosts.clone();
         hosts.retain(|host| !host.to_ascii_lowercase().ends_with(&of_nodes));
