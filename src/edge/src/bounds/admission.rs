@@ -6,7 +6,7 @@
 
 use std::net::IpAddr;
 
-use super::places::{Origin, Slot, SlotPool};
+use super::slot_pool::{Origin, Slot, SlotPool};
 use crate::EdgeOptions;
 
 /// This node's slot pools.

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 pub(crate) const BUSY_SESSIONS: u32 = 16;
 /// The time for which active sessions are counted.
 const PERIOD_MS: u64 = 50;
-/// The longest that anything is held.
+/// Maximum delay of an acknowledgement or write.
 const HOLD_MS: u64 = 50;
 /// Holds end at multiples of this, so that sessions share timer ticks and log entries.
 const TICK_MS: u64 = 10;
@@ -42,12 +42,12 @@ impl Load {
         now.saturating_duration_since(self.began).as_millis() as u64
     }
 
-    /// The period of this time. The first is not the default, which stands for none.
+    /// The period that contains `now`. It is never the default value, which means "no period".
     pub(crate) fn period(&self, now: Instant) -> Period {
         Period((self.elapsed_ms(now) / PERIOD_MS + 1) as u32)
     }
 
-    /// When a hold ends that begins now.
+    /// The deadline for output that is delayed now.
     pub(crate) fn hold_until(&self, now: Instant) -> Instant {
         self.began + Duration::from_millis((self.elapsed_ms(now) + HOLD_MS) / TICK_MS * TICK_MS)
     }

@@ -2,7 +2,7 @@
 //!
 //! Excess clients are rejected at once, with a retry delay; admitted work is completed.
 
-pub(crate) mod places;
+pub(crate) mod slot_pool;
 
 pub(crate) mod admission;
 

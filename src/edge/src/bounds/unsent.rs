@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::session::machine::MAX_QUEUED_BYTES;
 
-/// Unsent bytes of one connection while the node has too many.
+/// The per-connection limit while the node-wide limit is exceeded.
 const TIGHT_BYTES: usize = 4 * 1024;
 
 /// The node's unsent bytes.
@@ -28,7 +28,7 @@ impl Unsent {
         Self(Arc::new(Total { bytes: AtomicUsize::new(0), max }))
     }
 
-    /// One connection's part.
+    /// Creates a counter for one connection.
     pub(crate) fn share(&self) -> UnsentBytes {
         UnsentBytes { all: Arc::clone(&self.0), own: 0 }
     }

@@ -1,4 +1,4 @@
-//! Signing users out, and suspending them.
+//! Routes that sign out and suspend users.
 
 use roost_api::access::{SIGN_OUT_PATH, SUSPENSION_PATH};
 

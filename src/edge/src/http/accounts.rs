@@ -1,4 +1,4 @@
-//! Deleting users, allowing their IDs again, and exporting their data.
+//! Routes that delete users, release their IDs for reuse, and export their data.
 
 use std::io;
 use std::sync::Arc;

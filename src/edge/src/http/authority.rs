@@ -1,4 +1,4 @@
-//! The cluster's certificate authority and its rotation, and the keys that sign tokens.
+//! Routes for rotating the cluster's certificate authority, and for managing token signing keys.
 
 use roost_api::authority::{
     CA_PATH, CA_ROTATION_FINISH_PATH, CA_ROTATION_PATH, TOKEN_KEY_PATH, TOKEN_KEYS_PATH,

@@ -1,4 +1,4 @@
-//! Downloading a backup, and the schedule of automatic ones.
+//! Routes for downloading and scheduling backups.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A node's view of the cluster, the cluster's members, and the check of a node's data.
+//! Routes for cluster status, membership changes and a node's data integrity check.
 
 use std::sync::Arc;
 

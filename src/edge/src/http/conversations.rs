@@ -1,4 +1,4 @@
-//! Conversations, their members, and messages on behalf of users.
+//! Routes for conversations, their members, and messages sent on behalf of users.
 
 use std::sync::Arc;
 

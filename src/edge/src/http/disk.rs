@@ -1,4 +1,4 @@
-//! The settings of eviction and erasure.
+//! Routes for eviction (deleting old messages when a disk fills) and erasure (purging deleted text from disk).
 
 use roost_api::disk::{DISK_DRY_RUN_PATH, DISK_PATH};
 use roost_api::erasure::ERASURE_PATH;

@@ -1,4 +1,4 @@
-//! The event feed, by polling or over a WebSocket.
+//! The route that serves the event feed, by polling or over a WebSocket.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The settings of the message filter.
+//! Routes that configure the message filter, an external moderation endpoint.
 
 use std::sync::Arc;
 

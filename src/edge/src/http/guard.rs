@@ -92,10 +92,11 @@ fn bearer(value: &str) -> Option<&str> {
 }
 
 /// CORS for the pages of other nodes and for the allowed origins.
-pub(super) fn pages_of_other_nodes(context: &Arc<Context>) -> CorsLayer {
+pub(super) fn cors_layer(context: &Arc<Context>) -> CorsLayer {
     let context = Arc::clone(context);
-    let is_allowed =
-        move |_: &HeaderValue, request: &Parts| origin::may_speak(&request.headers, &context);
+    let is_allowed = move |_: &HeaderValue, request: &Parts| {
+        origin::is_origin_allowed(&request.headers, &context)
+    };
     let sent = [AUTHORIZATION, CONTENT_TYPE, IF_MATCH, IF_NONE_MATCH, IF_RANGE, RANGE].into_iter();
     let read = [ETAG, LOCATION, RETRY_AFTER, ACCEPT_RANGES, CONTENT_RANGE, CONTENT_DISPOSITION]
         .into_iter();
@@ -112,7 +113,7 @@ pub(super) fn pages_of_other_nodes(context: &Arc<Context>) -> CorsLayer {
 }
 
 /// Ends a request that takes too long, its body included. An upload has deadlines for its progress instead.
-pub(super) async fn in_time(
+pub(super) async fn enforce_timeout(
     State(context): State<Arc<Context>>,
     request: Request,
     next: Next,
@@ -120,7 +121,7 @@ pub(super) async fn in_time(
     if is_upload(request.method(), request.uri().path()) {
         return next.run(request).await;
     }
-    // More than a command's own time, so that its answer comes first.
+    // Longer than the command timeout, so that the command's own error arrives first.
     let waits = request.uri().path() == EVENTS_PATH;
     let time_limit =
         context.options.request_timeout * 3 / 2 + if waits { MAX_WAIT } else { Duration::ZERO };

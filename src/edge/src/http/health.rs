@@ -1,4 +1,4 @@
-//! A node's liveness, readiness and metrics, and the description of its API.
+//! Routes for liveness, readiness, metrics and the OpenAPI description.
 
 use std::sync::Arc;
 

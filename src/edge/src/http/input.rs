@@ -76,7 +76,7 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiE
     let mut json = serde_json::Deserializer::from_slice(bytes);
     let mut track = Track::new();
     let tracked = serde_path_to_error::Deserializer::new(&mut json, &mut track);
-    let read = serde_ignored::deserialize(tracked, noting(unknown));
+    let read = serde_ignored::deserialize(tracked, record_unknown(unknown));
     let body = read.map_err(|why| unusable(&why, &track.path()))?;
     json.end().map(|()| body).map_err(|_| {
         ApiError::new(
@@ -86,9 +86,9 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiE
     })
 }
 
-/// One closure for all kinds of input, which so share the code that reads their fields.
-fn noting(unknown: &Unknown) -> impl FnMut(serde_ignored::Path<'_>) {
-    |path| unknown.note(&path.to_string())
+/// A callback that records unknown fields. All inputs use this one closure type, so they share deserializer code.
+fn record_unknown(unknown: &Unknown) -> impl FnMut(serde_ignored::Path<'_>) {
+    |path| unknown.record(&path.to_string())
 }
 
 fn unread(why: &BytesRejection) -> ApiError {
@@ -140,7 +140,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
         let query = serde_urlencoded::Deserializer::new(pairs);
         let mut track = Track::new();
         let query = serde_path_to_error::Deserializer::new(query, &mut track);
-        let read = serde_ignored::deserialize(query, noting(&unknown));
+        let read = serde_ignored::deserialize(query, record_unknown(&unknown));
         read.map(Self).map_err(|_| {
             let message = format!("the parameter `{}` is invalid", track.path());
             ApiError::new(ErrorCode::BadRequest, message)

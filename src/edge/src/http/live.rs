@@ -65,15 +65,15 @@ async fn serve(
         .max_frame_size(Some(MAX_FEED_MESSAGE_BYTES));
     let socket = Socket::from_partially_read(stream, read, Role::Server, Some(config)).await;
     let (mut to, mut from) = socket.split();
-    let goodbye = tokio::select! {
+    let close_frame = tokio::select! {
         why = send_pages(context, &mut to, first, reader) => why.ok(),
         () = listen(&mut from, context.options.idle_timeout) => None,
         () = context.stopping() => Some(close(CloseCode::Away, "this node is shutting down")),
     };
-    if let Some(goodbye) = goodbye {
+    if let Some(close_frame) = close_frame {
         // Closing before the peer has read everything may discard the last frames.
         let last = async {
-            to.send(Message::Close(Some(goodbye))).await?;
+            to.send(Message::Close(Some(close_frame))).await?;
             while from.next().await.transpose()?.is_some() {}
             Ok::<_, Error>(())
         };

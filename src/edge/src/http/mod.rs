@@ -7,8 +7,8 @@
 
 mod error;
 mod server;
-mod visit;
-mod pace;
+mod client_connection;
+mod phase;
 mod guard;
 mod unknown;
 mod input;
@@ -57,13 +57,13 @@ use super::limits::MAX_REQUEST_BODY_BYTES;
 use super::listeners::ws;
 use super::pages::{self, dev, links};
 
+pub(crate) use client_connection::overloaded;
 pub use error::status;
 pub(crate) use error::{ApiError, no_such_route};
 pub(crate) use input::{By, JsonBody};
-pub(crate) use pace::Paced;
+pub(crate) use phase::TrackedStream;
 pub(crate) use server::serve;
 pub(crate) use unknown::NoBody;
-pub(crate) use visit::overloaded;
 
 /// Every route, in the order of the description.
 fn routes() -> Vec<Route> {
@@ -124,8 +124,8 @@ fn router(context: &Arc<Context>) -> Router {
         .fallback(error::no_such_route)
         .method_not_allowed_fallback(error::no_such_method)
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BODY_BYTES))
-        .layer(from_fn_with_state(Arc::clone(context), guard::in_time))
-        .layer(guard::pages_of_other_nodes(context))
+        .layer(from_fn_with_state(Arc::clone(context), guard::enforce_timeout))
+        .layer(guard::cors_layer(context))
         .layer(from_fn_with_state(Arc::clone(context), files::tus::versioned))
         .layer(from_fn_with_state(Arc::clone(context), guard::count))
         .with_state(Arc::clone(context))

@@ -1,4 +1,4 @@
-//! The built-in push senders.
+//! Routes that manage the built-in push notification senders.
 
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
-//! The limits of users' queues, and dry runs of limits and retentions.
+//! Routes for users' queue limits, and for dry runs of limit and retention changes.
 //!
-//! A dry run is a route of its own rather than a parameter, which an older node would ignore and then delete.
+//! A dry run is a separate route, because an older node would ignore a parameter and really delete.
 
 use std::sync::Arc;
 

@@ -135,7 +135,7 @@ macro_rules! signatures {
 
 signatures! { () (A) (A B) (A B C) (A B C D) (A B C D E) (A B C D E F) }
 
-/// Any handler. Boxed, since axum's services around a handler are much to compile for each of them.
+/// A type-erased handler. Boxing avoids compiling axum's wrappers for each handler.
 type Answer = Arc<dyn Fn(Request, Arc<Context>) -> BoxFuture<'static, Response> + Send + Sync>;
 
 /// A successful response.
@@ -218,7 +218,7 @@ impl Route {
         Self { is_read: true, ..self }
     }
 
-    /// It describes or connects to this node, and must respond however far behind that is.
+    /// Skips the read-your-writes wait, for routes that must respond however far this node lags.
     pub(crate) fn immediate(self) -> Self {
         Self { is_read: false, ..self }
     }

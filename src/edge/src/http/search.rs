@@ -1,4 +1,4 @@
-//! Searching messages, and operating the search index.
+//! Routes for searching messages and managing the search index.
 
 use std::sync::Arc;
 

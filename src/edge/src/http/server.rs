@@ -18,9 +18,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 use tracing::Instrument as _;
 
-use super::pace::{Pace, Paced};
+use super::client_connection::{ClientInfo, HttpClient, Watch};
+use super::phase::{PhaseTracker, TrackedStream};
 use super::router;
-use super::visit::{ClientInfo, HttpClient, Watch};
 use crate::Context;
 use crate::limits::{MAX_HEAD_BYTES, MAX_HEADERS};
 use crate::listeners::client_span;
@@ -48,12 +48,12 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
                     context.metrics.refused.inc();
                     continue;
                 };
-                let pace = Pace::begin();
+                let pace = PhaseTracker::begin();
                 let secured = Secured::default();
                 let may_be_plain = context.options.plain_http == PlainHttp::Anywhere
-                    || is_from_here(&stream, address.ip());
+                    || is_local_client(&stream, address.ip());
                 let wire = Wire::new(prepared(stream), tls.clone(), secured.clone());
-                let stream = Paced::new(wire, pace.clone());
+                let stream = TrackedStream::new(wire, pace.clone());
                 let context = Arc::clone(&context);
                 let client_info = ClientInfo { origin, secured, may_be_plain };
                 let client = HttpClient::new(context, routes.clone(), client_info, slot, pace);
@@ -71,7 +71,7 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
 }
 
 /// Whether a client is on this machine, whichever of its addresses it uses.
-fn is_from_here(stream: &TcpStream, client: IpAddr) -> bool {
+fn is_local_client(stream: &TcpStream, client: IpAddr) -> bool {
     let client = client.to_canonical();
     client.is_loopback() || stream.local_addr().is_ok_and(|own| own.ip().to_canonical() == client)
 }
@@ -82,7 +82,7 @@ fn prepared(stream: TcpStream) -> TcpStream {
     stream
 }
 
-async fn connection(client: Arc<HttpClient>, stream: Paced) {
+async fn connection(client: Arc<HttpClient>, stream: TrackedStream) {
     let mut watch = Watch::for_client(Arc::clone(&client));
     let context = Arc::clone(client.context());
     let service = service_fn(move |request| Arc::clone(&client).answer(request));

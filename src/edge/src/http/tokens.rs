@@ -1,4 +1,4 @@
-//! Tokens for users.
+//! The route that issues user tokens.
 
 use std::sync::Arc;
 

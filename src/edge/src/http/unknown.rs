@@ -23,7 +23,7 @@ pub(super) struct Unknown(Arc<Mutex<Found>>);
 #[derive(Debug, Default)]
 struct Found {
     names: Vec<String>,
-    /// Whether somebody has read the query.
+    /// Whether an extractor has parsed the query.
     query_read: bool,
 }
 
@@ -33,8 +33,8 @@ impl Unknown {
         request.get::<Self>().cloned().unwrap_or_default()
     }
 
-    /// Notes a field of the body or a parameter.
-    pub(super) fn note(&self, name: &str) {
+    /// Records an unknown body field or parameter.
+    pub(super) fn record(&self, name: &str) {
         let mut found = self.0.lock();
         if found.names.len() < MAX_NAMES {
             found.names.push(name.chars().take(MAX_NAME_CHARS).collect());
@@ -55,7 +55,7 @@ pub(super) async fn report(mut request: Request, next: Next) -> Response {
     let response = next.run(request).await;
     if let Some(query) = query.filter(|_| !unknown.0.lock().query_read) {
         for (name, _) in url::form_urlencoded::parse(query.as_bytes()) {
-            unknown.note(&name);
+            unknown.record(&name);
         }
     }
     let names = std::mem::take(&mut unknown.0.lock().names);
@@ -95,7 +95,7 @@ impl<S: Send + Sync> FromRequest<S> for NoBody {
         let unknown = Unknown::of(request.extensions());
         let bytes = request.extract::<Bytes, _>().await.unwrap_or_default();
         if let Ok(fields) = serde_json::from_slice::<Map<String, Value>>(&bytes) {
-            fields.keys().for_each(|name| unknown.note(name));
+            fields.keys().for_each(|name| unknown.record(name));
         }
         Ok(Self)
     }

@@ -1,4 +1,4 @@
-//! Webhooks, and the retention of the event feed.
+//! Routes that manage webhooks and the event feed's retention.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! Sessions without a network: a pair of channels in place of a socket. The simulation carries its
-//! clients' frames through them, to the same sessions that QUIC and WebSocket have.
+//! An in-process transport for the simulation. A pair of channels replaces the socket, and feeds the same session code
+//! as QUIC and WebSocket.
 
 use std::future::Future;
 use std::io;
@@ -19,7 +19,7 @@ use tokio::sync::mpsc::error::SendError;
 
 use super::transport::{CloseReason, Inbound, Link, Outbox};
 use crate::bounds::load::Load;
-use crate::bounds::places::Origin;
+use crate::bounds::slot_pool::Origin;
 use crate::session::driver;
 use crate::{Context, EdgeOptions, Hub};
 
@@ -33,14 +33,14 @@ impl LocalEdge {
     /// Sessions over a cluster; `hub` is the one that observes it.
     pub fn new(cluster: Cluster, hub: Arc<Hub>, auth: Auth, options: EdgeOptions) -> Self {
         let service = Service::run_local(cluster, hub, auth, options);
-        // The simulation has few clients, and is to meet a busy node too.
+        // A low threshold, so that the simulation's few clients also exercise the busy path.
         Self { context: Context::new(service, Load::busy_from(2)) }
     }
 
-    /// The operations behind the HTTP API, and the proof that they take, for a backend's token.
+    /// Authenticates a backend's token, and returns the service with the proof of rights that its methods require.
     ///
     /// # Errors
-    /// What the HTTP API would respond to that token.
+    /// The HTTP API's error for that token.
     #[doc(hidden)]
     pub async fn backend(&self, token: &str) -> Result<(&Arc<Service>, Backend), ErrorBody> {
         let caller = self.context.authenticate(token, Backend::RIGHTS).await?;
@@ -52,7 +52,7 @@ impl LocalEdge {
         self.context.call_webhooks(receiver);
     }
 
-    /// Carries one session until it has ended, or the client's sender is gone.
+    /// Runs one session until it ends or the client's sender is dropped.
     pub async fn carry(
         &self,
         encoding: Encoding,
@@ -121,5 +121,5 @@ impl Link for Local {
         self.probe = true;
     }
 
-    async fn close(self, _farewell: CloseReason, _linger: Duration) {}
+    async fn close(self, _close_reason: CloseReason, _linger: Duration) {}
 }

@@ -16,7 +16,7 @@ const FORWARDED_HOST: &str = "x-forwarded-host";
 pub(crate) const FORWARDED_PROTO: &str = "x-forwarded-proto";
 
 /// Whether the origin is a node of this cluster, or is allowed by the settings.
-pub(crate) fn may_speak(headers: &HeaderMap, context: &Context) -> bool {
+pub(crate) fn is_origin_allowed(headers: &HeaderMap, context: &Context) -> bool {
     allowed(headers, &context.options.allowed_origins)
         || origin(headers).is_some_and(|(_, page)| {
             members(context).iter().any(|member| is_same_address(member, page))
@@ -52,7 +52,7 @@ fn first<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 }
 
 /// The address by which the client reached this node.
-pub(crate) fn asked_for(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn requested_host(headers: &HeaderMap) -> Option<&str> {
     hosts(headers).find(|host| is_address(host))
 }
 
@@ -75,7 +75,7 @@ pub(crate) fn others(context: &Context) -> Vec<String> {
 
 fn addresses(context: &Context, matches: impl Fn(NodeId) -> bool) -> Vec<String> {
     let addresses = context.client_addresses().filter(|(id, _)| matches(*id)).map(|(_, it)| it);
-    addresses.filter(|address| is_address(address) && !is_everywhere(address)).collect()
+    addresses.filter(|address| is_address(address) && !is_wildcard(address)).collect()
 }
 
 /// Whether a string has only address characters, and so is safe to embed.
@@ -85,7 +85,7 @@ fn is_address(text: &str) -> bool {
 }
 
 /// Whether it is a wildcard address, which clients cannot connect to.
-fn is_everywhere(address: &str) -> bool {
+fn is_wildcard(address: &str) -> bool {
     address.parse().is_ok_and(|address: SocketAddr| address.ip().is_unspecified())
 }
 
@@ -155,8 +155,8 @@ mod tests {
     #[test]
     fn the_address_is_the_one_that_the_browser_knows_and_nothing_but_one() {
         let pairs = [("host", "127.0.0.1:7070"), ("x-forwarded-host", "chat.example")];
-        assert_eq!(asked_for(&headers(&pairs)), Some("chat.example"));
-        assert_eq!(asked_for(&headers(&pairs[..1])), Some("127.0.0.1:7070"));
-        assert_eq!(asked_for(&headers(&[("host", "a b; script-src *")])), None);
+        assert_eq!(requested_host(&headers(&pairs)), Some("chat.example"));
+        assert_eq!(requested_host(&headers(&pairs[..1])), Some("127.0.0.1:7070"));
+        assert_eq!(requested_host(&headers(&[("host", "a b; script-src *")])), None);
     }
 }

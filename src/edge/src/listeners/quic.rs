@@ -23,7 +23,7 @@ use socket2::SockRef;
 use tokio::time::timeout;
 
 use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, Unfinished};
-use crate::bounds::places::{Origin, Slot};
+use crate::bounds::slot_pool::{Origin, Slot};
 use crate::session::driver;
 use crate::{Certificate, Context, EdgeError, EdgeOptions};
 
@@ -34,7 +34,7 @@ const MIN_SEND_WINDOW: u64 = 2 * BURST_BYTES as u64;
 const MAX_SEND_WINDOW: u64 = 1024 * 1024;
 /// Maximum incoming connections that wait to be accepted.
 const MAX_INCOMING: usize = 1_024;
-/// Bytes that those may have sent already, each and all together.
+/// Buffer limits for connections not yet accepted: per connection, and in total.
 const INCOMING_BYTES: u64 = 64 * 1024;
 const INCOMING_BYTES_TOTAL: u64 = 4 * 1024 * 1024;
 /// Bytes that are taken from a stream at a time.
@@ -95,7 +95,7 @@ pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<
     Endpoint::new(EndpointConfig::default(), Some(config), socket, runtime)
 }
 
-/// Takes clients until the node stops.
+/// Accepts connections until the node stops.
 pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
     while let Some(incoming) = jobs::idle(endpoint.accept()).await {
         if context.gate.handshakes_crowded() && incoming.may_retry() {
@@ -117,7 +117,7 @@ pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
     }
 }
 
-/// Carries one connection, from its first packet.
+/// Serves one connection, including its handshake.
 async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, handshake: Slot) {
     let time_limit = context.options.connect_timeout;
     let Ok(connecting) = incoming.accept() else { return };
@@ -133,7 +133,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
     if refused.is_some() {
         context.metrics.refused.inc();
     }
-    // The stream shows itself with the client's first frame.
+    // QUIC reveals the stream only with the client's first frame.
     let Ok(Ok((send, recv))) = timeout(time_limit, connection.accept_bi()).await else {
         connection.close(number(CloseCode::Idle), CloseCode::Idle.as_str().as_bytes());
         return;

@@ -17,8 +17,7 @@ use tokio::time::Instant;
 /// Capacity that an empty outbox retains.
 const KEPT_CHUNKS: usize = 16;
 
-/// Unsent bytes from which on a buffer on the way to a client takes no more. A response waits behind them, for about four
-/// seconds at 30 kbit/s.
+/// The limit of unsent bytes in each buffer towards a client. They delay a response by about four seconds at 30 kbit/s.
 pub(crate) const BURST_BYTES: usize = 16 * 1024;
 
 /// Each part of this size of an incoming frame restarts the frame's timeout.

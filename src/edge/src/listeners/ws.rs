@@ -33,9 +33,9 @@ use super::origin;
 use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, Unfinished};
 use super::wire::Wire;
 use crate::Context;
-use crate::bounds::places::{Origin, Slot};
+use crate::bounds::slot_pool::{Origin, Slot};
 use crate::http::route::{Route, get, group};
-use crate::http::{ApiError, Paced, overloaded};
+use crate::http::{ApiError, TrackedStream, overloaded};
 use crate::session::driver;
 
 /// Bytes that are read at a time.
@@ -45,7 +45,7 @@ const WRITE_SLICES: usize = 32;
 
 thread_local! {
     /// The thread's shared read buffer.
-    static READ_ROOM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    static READ_BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -65,7 +65,7 @@ pub(crate) fn routes() -> Vec<Route> {
 }
 
 async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> Response {
-    if !origin::may_speak(request.headers(), &context) {
+    if !origin::is_origin_allowed(request.headers(), &context) {
         let page = request.headers().get(ORIGIN);
         tracing::warn!(
             ?page,
@@ -110,7 +110,7 @@ pub(crate) fn accept_handshake(
 /// The upgraded stream without its HTTP state, and any bytes already read.
 pub(crate) async fn into_stream(context: &Context, upgraded: OnUpgrade) -> Option<(Wire, Bytes)> {
     let upgraded = timeout(context.options.connect_timeout, upgraded).await.ok()?.ok()?;
-    let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<Paced>>().ok()?;
+    let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<TrackedStream>>().ok()?;
     Some((io.into_inner().into_inner(), read_buf))
 }
 
@@ -168,7 +168,7 @@ pub(crate) struct WebSocket {
     /// Whether a ping is due.
     ping: bool,
     /// What answers the client's close frame.
-    goodbye: Vec<u8>,
+    close_frame: Vec<u8>,
     unfinished: Unfinished,
     /// Time for each part of a frame.
     read_timeout: Duration,
@@ -178,8 +178,18 @@ impl WebSocket {
     fn new(stream: Wire, encoding: Encoding, read: &[u8], read_timeout: Duration) -> Self {
         let (decoder, buffer) = (WebSocketDecoder::default(), BytesMut::from(read));
         let unfinished = Unfinished::default();
-        let (pong, ping, goodbye) = Default::default();
-        Self { stream, encoding, decoder, buffer, pong, ping, goodbye, unfinished, read_timeout }
+        let (pong, ping, close_frame) = Default::default();
+        Self {
+            stream,
+            encoding,
+            decoder,
+            buffer,
+            pong,
+            ping,
+            close_frame,
+            unfinished,
+            read_timeout,
+        }
     }
 
     /// Reads through the thread's shared buffer unless a frame is incomplete, so that idle connections hold no buffer.
@@ -191,7 +201,7 @@ impl WebSocket {
             // This future is cancel-safe.
             return pin!(self.stream.read_buf(&mut self.buffer)).poll(cx);
         }
-        READ_ROOM.with_borrow_mut(|buffer| {
+        READ_BUFFER.with_borrow_mut(|buffer| {
             buffer.resize(READ_BYTES, 0);
             let mut buffer = ReadBuf::new(buffer);
             ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
@@ -217,7 +227,7 @@ impl WebSocket {
             }
             (Incoming::Pong, _) => Inbound::Pong,
             (Incoming::Close(bytes), _) => {
-                self.goodbye = websocket::close_answer(&bytes);
+                self.close_frame = websocket::close_answer(&bytes);
                 Inbound::Ended
             }
         }
@@ -290,13 +300,13 @@ impl Link for WebSocket {
         let payload = match close_reason {
             Some((code, reason)) => [&code.number().to_be_bytes(), reason.as_bytes()].concat(),
             // The peer closes: its close frame is answered.
-            None => std::mem::take(&mut self.goodbye),
+            None => std::mem::take(&mut self.close_frame),
         };
-        let goodbye = async {
+        let graceful_close = async {
             self.stream.write_all(&websocket::frame(Opcode::Close, &payload)).await?;
             drain(&mut self.stream).await
         };
-        let _ = timeout(linger, goodbye).await;
+        let _ = timeout(linger, graceful_close).await;
     }
 }
 

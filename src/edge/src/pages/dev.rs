@@ -1,4 +1,4 @@
-//! Only on `roost dev`: the nodes on the chat page, and the button that kills one.
+//! Routes, only under `roost dev`, with which the chat page lists the nodes and kills one to demonstrate failover.
 
 use std::sync::Arc;
 

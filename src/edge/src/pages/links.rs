@@ -49,7 +49,7 @@ async fn create(
     headers: HeaderMap,
     JsonBody(request): JsonBody<NewLink>,
 ) -> Result<(StatusCode, Json<Link>), ApiError> {
-    let url = origin::asked_for(&headers).map(|address| url(&headers, address));
+    let url = origin::requested_host(&headers).map(|address| url(&headers, address));
     Ok((StatusCode::CREATED, Json(context.create_link(&by, request, url.as_deref())?)))
 }
 
@@ -59,7 +59,7 @@ async fn create_for_phone(
     headers: HeaderMap,
     _: NoBody,
 ) -> Result<(StatusCode, Json<PhoneLink>), ApiError> {
-    let url = on_the_network(&context, &headers).map(|address| url(&headers, &address));
+    let url = address_for_phone(&context, &headers).map(|address| url(&headers, &address));
     let Link { url, expires_in_s } = context.create_phone_link(&by, url.as_deref())?;
     let code = QrCode::new(&url)
         .map_err(|_| ApiError::new(ErrorCode::Internal, "the link is too long for a QR code"))?;
@@ -81,14 +81,14 @@ fn url(headers: &HeaderMap, address: &str) -> String {
 
 /// The node addresses for a page: first this node's, as the browser sees it, then the others.
 fn nodes(context: &Context, headers: &HeaderMap) -> Vec<String> {
-    let own = origin::asked_for(headers).map(str::to_owned);
+    let own = origin::requested_host(headers).map(str::to_owned);
     own.into_iter().chain(origin::others(context)).collect()
 }
 
 /// The address for a phone: the one that the browser used or the advertised one, or else a local interface's.
-fn on_the_network(context: &Context, headers: &HeaderMap) -> Option<String> {
+fn address_for_phone(context: &Context, headers: &HeaderMap) -> Option<String> {
     let received = context.client_addresses().find(|(id, _)| *id == context.node_id());
-    let known = origin::asked_for(headers).map(str::to_owned);
+    let known = origin::requested_host(headers).map(str::to_owned);
     let named = known.into_iter().chain(received.map(|(_, address)| address));
     if let Some(address) = named.into_iter().find(|address| !origin::is_local(address)) {
         return Some(address);

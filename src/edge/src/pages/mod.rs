@@ -1,9 +1,7 @@
-//! What a browser gets from a node: the chat page, the console and the API's reference, with the JavaScript SDK
-//! that they use.
+//! Serves the built-in web pages (chat demo, admin console, API reference) and the JavaScript SDK.
 //!
-//! The pages are plain files of `web/` and `sdk/js`, in the binary ([`files`]). A link signs one in by itself
-//! ([`links`]), as demo users or as an administrator. On `roost dev` the chat page shows the nodes and
-//! may kill one ([`dev`]).
+//! The static [`files`] of `web/` and `sdk/js` are embedded in the binary. Single-use [`links`] sign a browser in as
+//! demo users or as an administrator. Under `roost dev`, the chat page can list and kill nodes ([`dev`]).
 
 pub(crate) mod dev;
 pub(crate) mod files;

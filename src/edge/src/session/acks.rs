@@ -28,7 +28,7 @@ pub(crate) struct Acks {
 }
 
 impl Acks {
-    /// A request came. Its run is taken with [`Acks::next`].
+    /// Queues an acknowledgement request. [`Acks::next`] returns the next batch.
     pub(crate) fn push(&mut self, id: u64, seq: u64) {
         self.waiting.push_back((id, seq));
         self.newest = self.newest.max(seq);
@@ -44,7 +44,7 @@ impl Acks {
         self.newest
     }
 
-    /// The run that was proposed is done.
+    /// Marks the proposed batch as complete.
     pub(crate) fn done(&mut self) {
         self.proposed = false;
     }

@@ -72,13 +72,13 @@ struct Driver<L> {
     /// Whether the device may have been removed unnoticed.
     must_recheck_device: bool,
     device_session: Option<Arc<DeviceSession>>,
-    due: Deadlines,
+    deadlines: Deadlines,
     timer: Timer,
     /// The clock's reading when the task woke.
     now: Instant,
     /// The latest period in which this session counted towards the node's load.
     counted: Period,
-    /// What the session held when its timer was last set.
+    /// The kind of delayed output when the timer was last set.
     held: Option<Held>,
     stopping: bool,
     expires_at_ms: u64,
@@ -109,9 +109,9 @@ impl<L: Link> Driver<L> {
     fn new(context: Arc<Context>, link: L, framing: Framing, task: &Waker) -> Self {
         let options = &context.options;
         let now = Instant::now();
-        let due = Deadlines {
+        let deadlines = Deadlines {
             alarm: now + options.connect_timeout,
-            look: now + options.look_interval,
+            queue_poll: now + options.look_interval,
             probe: now + options.keep_alive,
             idle: L::WATCH_SILENCE.then_some(now + options.idle_timeout),
             write: None,
@@ -131,8 +131,8 @@ impl<L: Link> Driver<L> {
             registration: None,
             must_recheck_device: false,
             device_session: None,
-            timer: Timer::at(due.first(), task),
-            due,
+            timer: Timer::at(deadlines.first(), task),
+            deadlines,
             now,
             counted: Period::default(),
             held: None,
@@ -154,7 +154,7 @@ impl<L: Link> Driver<L> {
         self.session.set_busy(load.is_busy(load.period(self.now)));
         if !self.stopping && self.shutdown.poll(|cx| stopping.poll(cx)).is_ready() {
             self.stopping = true;
-            self.due.alarm = self.now + SHUTDOWN_TIMEOUT;
+            self.deadlines.alarm = self.now + SHUTDOWN_TIMEOUT;
             if let ControlFlow::Break(close_reason) = self.step(Event::ShuttingDown) {
                 return Poll::Ready(close_reason);
             }
@@ -180,8 +180,8 @@ impl<L: Link> Driver<L> {
                 cx.waker().wake_by_ref();
                 return ControlFlow::Continue(());
             }
-            let due = self.poll_due()?;
-            if !written && !due {
+            let any_expired = self.poll_deadlines()?;
+            if !written && !any_expired {
                 return ControlFlow::Continue(());
             }
         }
@@ -248,7 +248,7 @@ impl<L: Link> Driver<L> {
 
     fn on_inbound(&mut self, inbound: Inbound) -> ControlFlow<CloseReason, Event> {
         self.notifier.heard();
-        if let Some(idle) = &mut self.due.idle {
+        if let Some(idle) = &mut self.deadlines.idle {
             *idle = self.now + self.context.options.idle_timeout;
         }
         match inbound {
@@ -256,7 +256,8 @@ impl<L: Link> Driver<L> {
             Inbound::Alive => ControlFlow::Continue(Event::Nothing),
             Inbound::Pong => {
                 // Buffers on the way may free space in steps that take longer than the write timeout.
-                self.due.write = self.due.write.map(|at| self.due.idle.unwrap_or(at).max(at));
+                self.deadlines.write =
+                    self.deadlines.write.map(|at| self.deadlines.idle.unwrap_or(at).max(at));
                 ControlFlow::Continue(Event::Nothing)
             }
             Inbound::Unreadable(code) => ControlFlow::Continue(Event::Unreadable(code)),
@@ -295,6 +296,7 @@ impl<L: Link> Driver<L> {
             self.input.reset();
         }
         self.must_recheck_device |= marks.replaced;
+        // `look` requests a poll of the queue.
         if marks.look {
             let event = self.poll_queue();
             self.step(event)?;
@@ -308,7 +310,7 @@ impl<L: Link> Driver<L> {
         ControlFlow::Continue(Event::Grew(marks.tail))
     }
 
-    /// Writes what waits; whether a frame of the session got out.
+    /// Writes queued output. Returns whether a session frame was completed.
     fn write(&mut self, cx: &mut TaskContext<'_>) -> ControlFlow<CloseReason, bool> {
         let rest = match self.link.poll_write(&mut self.outbox, cx) {
             Poll::Ready(Ok(())) => false,
@@ -318,14 +320,14 @@ impl<L: Link> Driver<L> {
         let (frames, bytes) = self.outbox.take_written();
         let has_advanced = self.outbox.take_advanced();
         let options = &self.context.options;
-        if has_advanced && self.due.write.is_some() {
+        if has_advanced && self.deadlines.write.is_some() {
             // The client is reading, but cannot answer a ping that is queued behind a long frame.
-            self.due.idle = self.due.idle.map(|_| self.now + options.idle_timeout);
+            self.deadlines.idle = self.deadlines.idle.map(|_| self.now + options.idle_timeout);
         }
         if !rest {
-            self.due.write = None;
-        } else if has_advanced || self.due.write.is_none() {
-            self.due.write = self.due.write.max(Some(self.now + options.write_timeout));
+            self.deadlines.write = None;
+        } else if has_advanced || self.deadlines.write.is_none() {
+            self.deadlines.write = self.deadlines.write.max(Some(self.now + options.write_timeout));
         }
         if frames > 0 {
             let period = self.context.load.period(self.now);
@@ -337,7 +339,7 @@ impl<L: Link> Driver<L> {
         ControlFlow::Continue(frames > 0)
     }
 
-    /// Carries out an action; the event that follows from it at once, if there is one.
+    /// Executes an action, and returns any event that results immediately.
     fn execute(&mut self, action: Action) -> ControlFlow<CloseReason, Option<Event>> {
         self.spans.begin(&self.context, &action, self.now);
         match action {

@@ -219,7 +219,7 @@ impl Session {
         self.pump(self.busy && !releases && !self.shutting_down, out);
     }
 
-    /// Starts what has become possible.
+    /// Starts any pending work that is no longer blocked.
     fn pump(&mut self, may_hold: bool, out: &mut Vec<Action>) {
         self.send_backlog(out);
         if !may_hold || self.queued_frames > 0 {
@@ -263,7 +263,7 @@ impl Session {
             Ok(request) if self.is_open() => self.request(request, clock, out),
             Ok(request) => self.first_request(request, out),
 
-            // One that can't be read at all may have been `connect`.
+            // An undecodable request may have been `connect`.
             Err(DecodeError::Refused { id, operation, code, .. })
                 if !self.is_open()
                     && operation != Some(RequestKind::Connect)

@@ -16,8 +16,8 @@ use crate::session::event::{Action, Event, Job};
 pub(crate) struct Spans(Vec<(u64, Span)>);
 
 impl Spans {
-    /// Starts a span if the action belongs to a sampled request, which arrived at `came`.
-    pub(crate) fn begin(&mut self, context: &Context, action: &Action, came: Instant) {
+    /// Starts a span if the action belongs to a sampled request, which arrived at `arrived_at`.
+    pub(crate) fn begin(&mut self, context: &Context, action: &Action, arrived_at: Instant) {
         let Some(traces) = &context.traces else { return };
         let (id, operation) = match action {
             Action::Submit { id, request, .. } | Action::Read { id, request, .. } => {
@@ -25,10 +25,10 @@ impl Spans {
             }
             _ => return,
         };
-        if traces.samples(came) {
+        if traces.samples(arrived_at) {
             let span = SpanBuilder::from_name(operation.as_str())
                 .with_kind(SpanKind::Server)
-                .with_start_time(SystemTime::now() - came.elapsed());
+                .with_start_time(SystemTime::now() - arrived_at.elapsed());
             self.0.push((id, span.start(&traces.tracer)));
         }
     }

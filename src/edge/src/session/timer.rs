@@ -17,7 +17,7 @@ pub(super) struct Deadlines {
     /// The deadline for `connect`, token expiry or shutdown.
     pub(super) alarm: Instant,
     /// The next queue poll.
-    pub(super) look: Instant,
+    pub(super) queue_poll: Instant,
     /// The next liveness probe.
     pub(super) probe: Instant,
     /// The idle timeout.
@@ -31,7 +31,7 @@ pub(super) struct Deadlines {
 impl Deadlines {
     /// The earliest deadline.
     pub(super) fn first(&self) -> Instant {
-        let fixed = self.alarm.min(self.look).min(self.probe);
+        let fixed = self.alarm.min(self.queue_poll).min(self.probe);
         self.idle.into_iter().chain(self.write).chain(self.release).fold(fixed, Instant::min)
     }
 }
@@ -49,17 +49,17 @@ impl Timer {
         Self { sleep: Box::pin(sleep_until(armed)), armed, source: Source::new(task) }
     }
 
-    /// The time, once it is `due`.
-    pub(super) fn poll(&mut self, due: Instant) -> Poll<Instant> {
-        if due < self.armed {
-            self.set(due);
+    /// Ready with the current time once the deadline has passed.
+    pub(super) fn poll(&mut self, expires_at: Instant) -> Poll<Instant> {
+        if expires_at < self.armed {
+            self.set(expires_at);
         }
         while self.source.poll(|cx| self.sleep.as_mut().poll(cx)).is_ready() {
             let now = Instant::now();
-            if due <= now {
+            if expires_at <= now {
                 return Poll::Ready(now);
             }
-            self.set(due);
+            self.set(expires_at);
         }
         Poll::Pending
     }
@@ -85,8 +85,8 @@ mod tests {
             poll_fn(|cx| Poll::Ready(Timer::at(start + Duration::from_secs(600), cx.waker())))
                 .await;
         for ms in [3, 12, 12, 20] {
-            let due = start + Duration::from_millis(ms);
-            assert!(poll_fn(|_| timer.poll(due)).await >= due);
+            let expires_at = start + Duration::from_millis(ms);
+            assert!(poll_fn(|_| timer.poll(expires_at)).await >= expires_at);
         }
         assert!(start.elapsed() < Duration::from_secs(600));
     }

@@ -43,7 +43,7 @@ pub(crate) struct PushWindow {
     must_poll: bool,
     /// Whether the queue is said to have grown beyond `tail`.
     longer: bool,
-    /// How many items the page may have that is being read.
+    /// The item limit of the read in progress.
     reading: Option<usize>,
 }
 
@@ -99,7 +99,7 @@ impl PushWindow {
     /// The client has acknowledged up to `seq`; the device's cursor is now at least at `cursor`.
     pub(crate) fn acknowledge(&mut self, seq: u64, cursor: u64) {
         self.silent = false;
-        // One that has moved may have been moved further by others.
+        // If the cursor advanced, other connections may have moved it further.
         let acknowledged = if cursor > self.cursor { cursor } else { seq };
         self.acknowledged = self.acknowledged.max(acknowledged);
         self.cursor = self.cursor.max(cursor);
@@ -137,7 +137,7 @@ impl PushWindow {
             self.pushed = seq;
         }
         if self.pushed == before && limit != Some(0) {
-            // A hint named more than the queue has: the next one, or the tick, will tell.
+            // The hint was ahead of the queue. Wait for the next hint or poll.
             self.tail = tail.min(self.pushed);
         } else {
             self.tail = self.tail.max(tail);

@@ -1,5 +1,5 @@
-//! Simplifies derived schemas for readers and client generators: constrained values stand where they are used, flattened
-//! fields join their object, and descriptions are paragraphs.
+//! Simplifies derived OpenAPI schemas for readers and client generators: inlines constrained values, merges flattened
+//! fields into their object, and unwraps the lines of descriptions.
 
 use std::collections::BTreeMap;
 

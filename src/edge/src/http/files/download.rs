@@ -1,4 +1,4 @@
-//! Downloads, with a token or a signed URL, whole or by one range.
+//! Routes for file downloads, authorized by a token or a signed URL. A single `Range` is supported.
 
 use std::io;
 use std::sync::Arc;

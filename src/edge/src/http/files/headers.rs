@@ -23,7 +23,7 @@ fn inline_type(declared: &str, bytes: &[u8]) -> Option<String> {
     sniff(declared, bytes).and_then(|(kind, matches)| matches.then_some(kind))
 }
 
-/// Whether its first bytes matter.
+/// Whether the file may be shown inline, depending on its magic bytes.
 pub(super) fn may_be_inline(file: &Attachment) -> bool {
     sniff(&file.content_type, &[]).is_some()
 }
@@ -87,7 +87,7 @@ pub(super) fn of(file: &Attachment, beginning: Option<&[u8]>) -> HeaderMap {
 /// A parsed `Range` header.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum RequestedRange {
-    /// It is malformed, or names several ranges.
+    /// The whole file, because the header is malformed or has several ranges.
     All,
     Some(Range<u64>),
     PastTheEnd,

@@ -1,4 +1,4 @@
-//! Lists of files, their removal, and quotas.
+//! Routes that list and delete uploaded files, and manage quotas.
 
 use roost_api::files::{FILE_PATH, FILE_QUOTA_PATH, FILE_USAGE_PATH, FILES_PATH};
 

@@ -28,7 +28,7 @@ pub(super) fn routes() -> Vec<Route> {
     )
 }
 
-/// Marks a response that is a file: its client needs only to make progress.
+/// Marks a file response, which has a progress timeout instead of a total one.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Transfer;
 

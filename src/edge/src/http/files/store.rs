@@ -1,4 +1,4 @@
-//! The bucket that files move to.
+//! Routes that configure, check and repair the S3 bucket for uploaded files.
 
 use roost_api::file_store::{FILE_STORE_CHECK_PATH, FILE_STORE_PATH, FILE_STORE_REPAIR_PATH};
 

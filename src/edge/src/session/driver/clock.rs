@@ -20,9 +20,9 @@ const ECHO_HOLD: Duration = Duration::from_millis(10);
 
 impl<L: Link> Driver<L> {
     /// Handles expired deadlines. Returns whether there were any.
-    pub(super) fn poll_due(&mut self) -> ControlFlow<CloseReason, bool> {
+    pub(super) fn poll_deadlines(&mut self) -> ControlFlow<CloseReason, bool> {
         self.plan_release();
-        let Poll::Ready(now) = self.timer.poll(self.due.first()) else {
+        let Poll::Ready(now) = self.timer.poll(self.deadlines.first()) else {
             return ControlFlow::Continue(false);
         };
         self.now = now;
@@ -30,53 +30,53 @@ impl<L: Link> Driver<L> {
         ControlFlow::Continue(true)
     }
 
-    /// Sets the time by which the session releases what it holds.
+    /// Sets the deadline for flushing the session's delayed output.
     fn plan_release(&mut self) {
         let held = self.session.held();
         // The command has come: the push now waits for its reply.
         if std::mem::replace(&mut self.held, held) == Some(Held::Echo) && held == Some(Held::Push) {
-            self.due.release = None;
+            self.deadlines.release = None;
         }
-        self.due.release = held.map(|held| {
+        self.deadlines.release = held.map(|held| {
             let latest = match held {
                 Held::Echo => self.now + ECHO_HOLD,
                 Held::Push | Held::Acks => self.context.load.hold_until(self.now),
             };
-            self.due.release.map_or(latest, |earlier| earlier.min(latest))
+            self.deadlines.release.map_or(latest, |earlier| earlier.min(latest))
         });
     }
 
     fn due_now(&mut self) -> ControlFlow<CloseReason> {
         let now = self.now;
         let context = Arc::clone(&self.context);
-        if self.due.write.is_some_and(|at| at <= now) {
+        if self.deadlines.write.is_some_and(|at| at <= now) {
             context.metrics.slow_clients.inc();
             return ControlFlow::Break(Some(TOO_SLOW));
         }
-        if self.due.release.take_if(|at| *at <= now).is_some() {
+        if self.deadlines.release.take_if(|at| *at <= now).is_some() {
             self.step(Event::Release)?;
         }
-        if self.due.alarm <= now {
+        if self.deadlines.alarm <= now {
             let event = self.alarm();
             self.step(event)?;
         }
-        if self.due.idle.is_some_and(|at| at <= now) {
+        if self.deadlines.idle.is_some_and(|at| at <= now) {
             // The idle timeout does not apply while reading is paused.
             if self.session.wants_input() {
                 self.step(Event::End(CloseCode::Idle))?;
             }
-            self.due.idle = Some(now + context.options.idle_timeout);
+            self.deadlines.idle = Some(now + context.options.idle_timeout);
         }
-        if self.due.probe <= now {
-            self.due.probe = now + context.options.keep_alive;
+        if self.deadlines.probe <= now {
+            self.deadlines.probe = now + context.options.keep_alive;
             // The link notices a stalled frame only when it is polled.
             self.input.reset();
             if L::WATCH_SILENCE {
                 self.link.probe();
             }
         }
-        if self.due.look <= now {
-            self.due.look = now + context.options.look_interval;
+        if self.deadlines.queue_poll <= now {
+            self.deadlines.queue_poll = now + context.options.look_interval;
             self.input.reset();
             let event = self.poll_queue();
             self.step(if planted::is(Bug::HintLost) { Event::Nothing } else { event })?;
@@ -105,7 +105,7 @@ impl<L: Link> Driver<L> {
         }
         if !self.session.is_open() {
             // Looked at again only if an admission is under way.
-            self.due.alarm = self.now + self.context.options.connect_timeout;
+            self.deadlines.alarm = self.now + self.context.options.connect_timeout;
             return Event::ConnectTimeout;
         }
         if self.expires_at_ms <= self.context.unix_ms() {
@@ -117,6 +117,6 @@ impl<L: Link> Driver<L> {
 
     pub(super) fn set_token_alarm(&mut self) {
         let left = Duration::from_millis(self.expires_at_ms.saturating_sub(self.context.unix_ms()));
-        self.due.alarm = self.now + left.min(LONGEST_TIMER);
+        self.deadlines.alarm = self.now + left.min(LONGEST_TIMER);
     }
 }

@@ -71,7 +71,7 @@ impl Session {
         }
     }
 
-    /// Whether the transport has all that it gets at a time.
+    /// Whether the transport's write buffer is full.
     pub(crate) fn is_saturated(&self) -> bool {
         self.queued_bytes >= BURST_BYTES
     }

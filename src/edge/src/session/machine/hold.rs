@@ -46,7 +46,7 @@ pub(super) struct Hold {
 }
 
 impl Open {
-    /// Takes an acknowledgement in.
+    /// Queues an acknowledgement.
     pub(super) fn acknowledge(&mut self, id: u64, seq: u64, may_hold: bool) {
         // It joins an acknowledgement that is already due.
         let joins = self.hold.acks || self.acks.waiting() == 0;
@@ -92,7 +92,7 @@ impl Session {
         }
     }
 
-    /// Acknowledgements have their outcome.
+    /// Handles the result of submitted acknowledgements.
     pub(super) fn acknowledged(
         &mut self,
         (ids, seq): (Vec<u64>, u64),
@@ -128,8 +128,7 @@ impl Session {
         }
     }
 
-    /// The connection ends. A client may leave without waiting for its last reply, so those that are held, or that wait
-    /// for an earlier one, still take effect.
+    /// Submits the remaining acknowledgements on close, since a client may leave without waiting for their replies.
     pub(super) fn submit_last_acks(&mut self, out: &mut Vec<Action>) {
         if let Phase::Open(open) = &mut self.phase {
             open.acks.done();

@@ -24,18 +24,18 @@ pub(super) enum Phase {
     /// Between requests.
     Idle,
     /// Reading the request head.
-    Asking,
+    ReadingHead,
     /// Running the handler, whose own timeout covers the request body.
-    Working,
+    Handling,
     /// Writing the response.
-    Answering,
+    Responding,
 }
 
 /// The phase and its start time. Clones share them.
 #[derive(Debug, Clone)]
-pub(super) struct Pace(Arc<Mutex<(Phase, Instant)>>, Arc<AtomicBool>);
+pub(super) struct PhaseTracker(Arc<Mutex<(Phase, Instant)>>, Arc<AtomicBool>);
 
-impl Pace {
+impl PhaseTracker {
     /// The initial state. Proxies and browsers connect before they have a request.
     pub(super) fn begin() -> Self {
         Self(Arc::new(Mutex::new((Phase::Idle, Instant::now()))), Arc::default())
@@ -67,16 +67,16 @@ impl Pace {
     }
 }
 
-/// A stream that updates its connection's [`Pace`].
-pub(crate) struct Paced {
+/// A stream that updates its connection's [`PhaseTracker`].
+pub(crate) struct TrackedStream {
     stream: Wire,
-    pace: Pace,
+    pace: PhaseTracker,
     /// Bytes written since the time for an answer was last renewed.
     written: usize,
 }
 
-impl Paced {
-    pub(super) fn new(stream: Wire, pace: Pace) -> Self {
+impl TrackedStream {
+    pub(super) fn new(stream: Wire, pace: PhaseTracker) -> Self {
         Self { stream, pace, written: 0 }
     }
 
@@ -84,7 +84,7 @@ impl Paced {
         self.written += bytes;
         if self.written >= if self.pace.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES } {
             self.written = 0;
-            self.pace.step(Phase::Answering, Phase::Answering);
+            self.pace.step(Phase::Responding, Phase::Responding);
         }
         bytes
     }
@@ -95,26 +95,26 @@ impl Paced {
     }
 }
 
-impl AsyncRead for Paced {
+impl AsyncRead for TrackedStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
-        self.pace.step(Phase::Idle, Phase::Asking);
+        self.pace.step(Phase::Idle, Phase::ReadingHead);
         Poll::Ready(Ok(()))
     }
 }
 
-impl AsyncWrite for Paced {
+impl AsyncWrite for TrackedStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         // A streamed response continues after a flush.
-        self.pace.step(Phase::Idle, Phase::Answering);
+        self.pace.step(Phase::Idle, Phase::Responding);
         Pin::new(&mut self.stream).poll_write(cx, bytes).map_ok(|bytes| self.wrote(bytes))
     }
 
@@ -123,7 +123,7 @@ impl AsyncWrite for Paced {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.pace.step(Phase::Idle, Phase::Answering);
+        self.pace.step(Phase::Idle, Phase::Responding);
         Pin::new(&mut self.stream).poll_write_vectored(cx, slices).map_ok(|bytes| self.wrote(bytes))
     }
 
@@ -134,7 +134,7 @@ impl AsyncWrite for Paced {
     /// hyper comes here once it has nothing left to write.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
-        self.pace.step(Phase::Answering, Phase::Idle);
+        self.pace.step(Phase::Responding, Phase::Idle);
         Poll::Ready(Ok(()))
     }
 

@@ -26,11 +26,11 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::ApiError;
 use super::files::Transfer;
-use super::pace::{Pace, Phase};
+use super::phase::{Phase, PhaseTracker};
 use crate::Context;
-use crate::bounds::places::{Origin, Slot};
+use crate::bounds::slot_pool::{Origin, Slot};
 use crate::limits::MAX_HEAD_BYTES;
-use crate::listeners::origin::{FORWARDED_PROTO, asked_for};
+use crate::listeners::origin::{FORWARDED_PROTO, requested_host};
 use crate::listeners::wire::Secured;
 
 /// How long a request waits for a slot.
@@ -49,7 +49,7 @@ pub(super) type Routes = TowerToHyperService<axum::Router>;
 pub(super) struct ClientInfo {
     pub(super) origin: Origin,
     pub(super) secured: Secured,
-    /// Whether it may do without TLS.
+    /// Whether the client may use plain HTTP.
     pub(super) may_be_plain: bool,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct HttpClient {
     context: Arc<Context>,
     routes: Routes,
     visitor: ClientInfo,
-    pace: Pace,
+    pace: PhaseTracker,
     held: Mutex<HeldSlot>,
 }
 
@@ -74,7 +74,7 @@ impl HttpClient {
         routes: Routes,
         client_info: ClientInfo,
         slot: Slot,
-        pace: Pace,
+        pace: PhaseTracker,
     ) -> Self {
         let held = Mutex::new(HeldSlot { slot, is_provisional: true });
         Self { context, routes, visitor: client_info, pace, held }
@@ -89,18 +89,18 @@ impl HttpClient {
         self: Arc<Self>,
         mut request: Request<Incoming>,
     ) -> Result<Response, Infallible> {
-        self.pace.enter(Phase::Working);
+        self.pace.enter(Phase::Handling);
         request.extensions_mut().insert(self.visitor.origin);
         if self.visitor.secured.is() {
             // Set the header as a reverse proxy would.
             let headers = request.headers_mut();
             headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("https"));
         } else if !self.visitor.may_be_plain {
-            self.pace.enter(Phase::Answering);
-            return Ok(in_tls_only(&request));
+            self.pace.enter(Phase::Responding);
+            return Ok(require_tls(&request));
         }
         if head_bytes(&request) > MAX_HEAD_BYTES {
-            self.pace.enter(Phase::Answering);
+            self.pace.enter(Phase::Responding);
             let message =
                 format!("the request line and headers are longer than {MAX_HEAD_BYTES} bytes");
             let refusal = ApiError::new(ErrorCode::TooLarge, message);
@@ -108,23 +108,24 @@ impl HttpClient {
                 .with_status(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE)
                 .into_response());
         }
-        let seated = self.acquire_slot(Duration::ZERO).await;
+        let has_http_slot = self.acquire_slot(Duration::ZERO).await;
         // WeChat does not repeat a callback that is turned away.
-        let at_door = !seated
+        let uses_arrival_slot = !has_http_slot
             && (ARRIVAL_PATHS.contains(&request.uri().path())
                 || super::wechat::is_signed(&self.context, request.uri()));
-        let seated = seated || !at_door && self.acquire_slot(SLOT_TIMEOUT).await;
-        let mut response = if seated || at_door {
+        let has_http_slot =
+            has_http_slot || !uses_arrival_slot && self.acquire_slot(SLOT_TIMEOUT).await;
+        let mut response = if has_http_slot || uses_arrival_slot {
             self.routes.call(request).await?
         } else {
             self.context.metrics.refused.inc();
             overloaded("this node has too many connections").into_response()
         };
-        if !seated && !response.status().is_informational() {
+        if !has_http_slot && !response.status().is_informational() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         self.pace.set_transfer(response.extensions().get::<Transfer>().is_some());
-        self.pace.enter(Phase::Answering);
+        self.pace.enter(Phase::Responding);
         Ok(response)
     }
 
@@ -149,10 +150,10 @@ impl HttpClient {
         let (phase, since) = self.pace.now();
         let max = match phase {
             Phase::Idle => options.http_idle_timeout,
-            Phase::Asking => options.connect_timeout,
-            Phase::Working => return (None, None),
-            Phase::Answering if self.pace.is_transfer() => TRANSFER_TIMEOUT,
-            Phase::Answering => options.write_timeout,
+            Phase::ReadingHead => options.connect_timeout,
+            Phase::Handling => return (None, None),
+            Phase::Responding if self.pace.is_transfer() => TRANSFER_TIMEOUT,
+            Phase::Responding => options.write_timeout,
         };
         let spare = match phase {
             _ if self.held.lock().is_provisional => Some(since + ARRIVAL_TIMEOUT),
@@ -171,12 +172,12 @@ fn head_bytes(request: &Request<Incoming>) -> usize {
 }
 
 /// Redirects browsers to HTTPS, and tells other clients to use it.
-fn in_tls_only<B>(request: &Request<B>) -> Response {
+fn require_tls<B>(request: &Request<B>) -> Response {
     let headers = request.headers();
     let wants_page = headers
         .get(ACCEPT)
         .is_some_and(|accept| accept.to_str().is_ok_and(|text| text.contains("text/html")));
-    let slot = asked_for(headers).zip(request.uri().path_and_query());
+    let slot = requested_host(headers).zip(request.uri().path_and_query());
     let response = match slot.filter(|_| wants_page && request.method() == Method::GET) {
         Some((host, path)) => Redirect::temporary(&format!("https://{host}{path}")).into_response(),
         None => {
@@ -212,7 +213,7 @@ impl Watch {
             let (spare, end) = self.visit.limits();
             let now = Instant::now();
             if end.is_some_and(|end| end <= now) {
-                if self.visit.pace.now().0 == Phase::Answering {
+                if self.visit.pace.now().0 == Phase::Responding {
                     self.visit.context.metrics.slow_clients.inc();
                 }
                 return Poll::Ready(());
@@ -260,7 +261,7 @@ mod tests {
     fn without_tls_a_browser_is_sent_on_and_a_program_is_refused() {
         let ask = |accept: &str| {
             let request = Request::get("/?a=b").header(HOST, "chat.example:7070");
-            in_tls_only(&request.header(ACCEPT, accept).body(()).unwrap())
+            require_tls(&request.header(ACCEPT, accept).body(()).unwrap())
         };
         let sent_on = ask("text/html,*/*");
         assert!(sent_on.status().is_redirection());
