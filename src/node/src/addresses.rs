@@ -1,4 +1,4 @@
-//! Peer addresses of other nodes, in files of the data folder.
+//! Reads and writes the files in the data folder that map node IDs to peer addresses.
 
 use std::collections::BTreeMap;
 use std::io;

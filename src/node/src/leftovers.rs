@@ -12,8 +12,8 @@ use roost_storage::store::{INCOMING_PREFIX, Spool};
 
 use super::{lock, open_disk, open_store, repair, shard_folder};
 
-/// Removes all such files, and the log if a checkpoint would not fit beside it, unless a node runs on the directory. It blocks. What cannot be
-/// removed stays: the next start reports why.
+/// Removes leftover files, and also the log if a checkpoint would not fit beside it. Does nothing while a node uses the
+/// directory. Blocking. Failures are left for the next start to report.
 #[doc(hidden)]
 pub fn remove(config: &NodeConfig) {
     let data = config.data.as_path();
@@ -42,6 +42,7 @@ fn shrink_storage(config: &NodeConfig, kind: EngineKind) -> anyhow::Result<()> {
         LogOptions { zeros_ahead: false, recycled_segments: 0, ..config.memory.log_options() };
     let log = Log::open(disk, &shard_folder().join("log"), options)?;
     // The next checkpoint may take as much space as the log.
+    // `room` is the disk space: `used` bytes of a limit of `most`.
     let (mut space, stats) = (DiskLimits::from(config).room(), log.stats());
     space.used += stats.disk_bytes;
     if space.is_full() && stats.segments > 1 {

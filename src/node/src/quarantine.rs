@@ -83,6 +83,7 @@ fn delete(copy: &Path, reason: &str) {
 /// Deletes copies, the oldest first, as long as `needed` more bytes would make disk space scarce.
 pub fn release(limits: &DiskLimits, needed: u64) {
     for copy in copies(&limits.data) {
+        // `room` is the disk space: `used` bytes of a limit of `most`.
         let space = limits.room();
         if !(DiskSpace { used: space.used.saturating_add(needed), ..space }).is_scarce() {
             return;

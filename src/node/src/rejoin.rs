@@ -22,8 +22,8 @@ use super::{IDENTITY_FILE, Node, bootstrap, cluster_options, peer_tls, read_iden
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Node {
-    /// Returns once this node has been given a lost member's place, and is to be started again; never, for a node that has
-    /// data or is being added in another way.
+    /// Returns once this node has replaced a lost member and must restart. Never returns for a node that has data or is
+    /// being added in another way.
     pub async fn rejoined(&self, config: &NodeConfig) -> Renumbered {
         let is_new = matches!(Joined::read(&config.data), Ok(None))
             && matches!(Successor::read(&config.data), Ok(None));

@@ -89,8 +89,8 @@ async fn record_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bo
     let result = host::run_blocking(move || {
         store.damage().map(|damage| write_marker(&data, disk.as_ref(), &Incident::now(&damage)))
     });
-    let Ok(Some(noted)) = result.await else { return false };
-    noted.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
+    let Ok(Some(marker)) = result.await else { return false };
+    marker.inspect_err(|why| tracing::error!("{why:#}")).is_ok()
 }
 
 /// Marks the store as corrupt.
@@ -184,10 +184,10 @@ pub(crate) async fn open(
     if let Ok(why) = roost_config::read_start(&config.data.join(OUTDATED_FILE)) {
         return Err(abandon_copy(config, disk.as_ref(), options, peers, &why).await?.into());
     }
-    let noted =
+    let marker =
         roost_config::read_start(&config.data.join(NOTE_FILE)).ok().filter(|_| !peers.is_empty());
     let mut repairs = Repairs::read(&config.data);
-    let pending = repairs.pending.clone().filter(|it| noted.as_ref() == Some(&it.fault));
+    let pending = repairs.pending.clone().filter(|it| marker.as_ref() == Some(&it.fault));
     let replacement = Replacement { config, disk, options, peers: &peers, incident: None };
     if pending.is_none() && config.data.join(replacement::MARKER).exists() {
         let files = allocated_bytes(&config.data.join(roost_storage::parts::FOLDER));
@@ -205,16 +205,16 @@ pub(crate) async fn open(
         Some(incident) => incident,
         None if replacement::abandoned_engine(&config.data).is_some() => Incident::now(LOG_GONE),
         None => {
-            // Another build's note is only a suspicion. If it misjudged the store, it did so on every node, and they would
-            // all wait for each other's state.
-            let verify_store = noted.as_ref().map(|_| true).or(config.verify_store);
+            // Another build's corruption marker is only a suspicion. If that build misjudged the store, it did so on
+            // every node, and they would all wait for each other's state.
+            let verify_store = marker.as_ref().map(|_| true).or(config.verify_store);
             match open_storage(&NodeConfig { verify_store, ..config.clone() }, disk).await {
                 Err(failure) if is_damage(&failure) && !peers.is_empty() => {
                     Incident::now(&format!("{failure:#}"))
                 }
                 Ok((log, _)) if had_log && log.state().vote.is_none() => Incident::now(LOG_GONE),
                 opened => {
-                    if let (Ok(_), Some(fault)) = (&opened, noted) {
+                    if let (Ok(_), Some(fault)) = (&opened, marker) {
                         forget(disk.as_ref())?;
                         tracing::info!(
                             "the store was marked as corrupt, but passed verification: {fault}"

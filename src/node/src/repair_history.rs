@@ -1,8 +1,8 @@
-//! The record of a node's self-repairs, which ends them when they do not help.
+//! Records a node's self-repairs, to stop a repair loop.
 //!
-//! A peer's state cures a disk error. If the fault returns all the same, the hardware keeps failing or every node has the
-//! same defect, and more repairs would only hide that. The record counts for the build that wrote it: an upgrade may have
-//! fixed the cause, and may judge the same bytes differently.
+//! Fetching a peer's state fixes a one-off disk error. If the fault recurs, the hardware is failing or every node has
+//! the same defect, and more repairs would hide that. The record applies only to the build that wrote it: an upgrade may
+//! fix the cause, or judge the same bytes differently.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ const VERSION: u32 = 1;
 const BUILD: &str = roost_config::BUILD_VERSION;
 /// How long a repair counts against later ones, in hours.
 const WINDOW_HOURS: u64 = 24;
-/// The most repairs in that time, whatever their faults.
+/// Maximum repairs of any kind within that window.
 const MAX_REPAIRS: usize = 5;
 
 /// A fault that calls for a repair.

@@ -28,14 +28,14 @@ use super::{SHARD, quarantine, replace, shard_folder};
 /// Asks the next start to replace the store. Once the store is given up, it has [`ABANDONED`] and the engine's name.
 pub(crate) const MARKER: &str = "replacing";
 const ABANDONED: &str = "without a store: ";
-/// The spool. It becomes the store's directory.
+/// The download folder ("spool"), which becomes the store's directory.
 pub(crate) const FOLDER: &str = "shards/0/transfer";
 pub(crate) const REASON: &str = "the leader's snapshot does not fit beside this node's store";
 /// How long to retry peers while the node still has a store to fall back on.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// A disk with less is full.
+/// With less free space, the disk counts as full.
 const MIN_FREE: u64 = 2 * 1024 * 1024;
 
 fn folder(config: &NodeConfig, name: &str) -> PathBuf {
@@ -47,6 +47,7 @@ fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
     let [own, state, spool] =
         ["engine", "state", "transfer"].map(|name| allocated_bytes(&folder(config, name)));
     let limits = DiskLimits::from(config);
+    // `room` is the disk space: `used` bytes of a limit of `most`.
     let (space, disk) = (limits.room(), DiskLimits { max_disk: None, ..limits }.room());
     // `max_disk` counts the files, which the measurement takes for another program's.
     let limit = config
@@ -87,7 +88,7 @@ pub(crate) fn start(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>
     restart
 }
 
-/// One replacement.
+/// The context of one store replacement.
 pub(crate) struct Replacement<'a> {
     pub(crate) config: &'a NodeConfig,
     pub(crate) disk: &'a Arc<dyn Disk>,
@@ -214,7 +215,7 @@ impl Replacement<'_> {
         .await?
     }
 
-    /// Leaves an empty engine of the same kind. It may be repeated.
+    /// Replaces the store with an empty engine of the same kind. Idempotent.
     fn abandon_store(&self) -> anyhow::Result<()> {
         let (data, engine) = (&self.config.data, folder(self.config, "engine"));
         let known = abandoned_engine(data);

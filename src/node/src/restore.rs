@@ -36,7 +36,7 @@ use super::restore_files::{
 };
 use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
 
-/// More IDs than the lost history has assigned.
+/// IDs to skip after a restore, so that none assigned after the backup is reused.
 const MIN_SKIPPED_IDS: u64 = 1 << 36;
 
 /// A full backup and the log saved after it.
@@ -72,7 +72,7 @@ impl Saved {
     }
 }
 
-/// Gives the bytes of a part of an uploaded file, which match it; `None` if the backups lack them.
+/// Returns the verified bytes of an uploaded file's part; `None` if the backups lack them.
 pub type SavedPart<'a> = &'a dyn Fn(PartName, Part) -> anyhow::Result<Option<Vec<u8>>>;
 
 /// The result of a restore.
@@ -237,6 +237,7 @@ fn build(
         bail!("{}: its content does not match its digest", unusable());
     }
     if source.bucket.is_none() {
+        // `room` is the disk space: `used` bytes of a limit of `most`.
         check_space(&store, DiskLimits::from(config).room())?;
     }
     let RestoredFiles { count: mut files, missing: mut missing_files, destination } =
@@ -297,7 +298,9 @@ fn begin_history_with(
 ) -> anyhow::Result<()> {
     // From its first entry on, this history differs from every other one that continues the backup.
     let mut first = vec![
+        // `Rules` activates a state machine version.
         Command::Rules { version: version::NEWEST },
+        // `Life` begins a new epoch.
         Command::Life { id: rand::random() },
         Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
     ];
@@ -309,6 +312,7 @@ fn begin_history_with(
     // And the old cluster's signed URLs are not valid here.
     for about in [authority_setting(), url_key_setting(), FileSource::about_node()] {
         if store.view(|view| view.metadata(&about))?.is_some() {
+            // A `Note` command sets or removes the metadata record with the key `about`.
             first.push(Command::Note { about, value: None });
         }
     }
@@ -316,8 +320,8 @@ fn begin_history_with(
     Ok(())
 }
 
-/// Whether a state and a part of the log that leaves no gap after it can be of one history. Without the part's lineage only
-/// the terms tell.
+/// Whether a full backup and the adjoining incremental one can belong to the same history. Without the latter's lineage,
+/// only Raft terms are compared.
 fn is_one_history(
     state: &Lineage,
     file: &Source,
@@ -341,6 +345,7 @@ fn is_one_history(
 
 /// Commands that give the cluster its own id for backups, so that it neither continues nor prunes the old one's chains.
 fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
+    // `about()` returns the metadata key under which a type is stored.
     let old = store.view(|view| view.metadata(&Record::about()))?;
     let old: Record = old.and_then(|old| serde_json::from_slice(&old).ok()).unwrap_or_default();
     let Some(cluster) = old.cluster(&store.lineage()) else { return Ok(Vec::new()) };
@@ -365,7 +370,7 @@ fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
         })
         .collect();
     commands.extend(store.view(|view| roost_service::wechat::pause_all(view, PAUSED_BY_RESTORE))?);
-    // Nor may it remove the old one's backups.
+    // The restored cluster must not prune the old cluster's backups either.
     if let Some(record) = store.view(|view| view.metadata(&schedule_key()))?
         && let Ok(schedule) = serde_json::from_slice::<Schedule>(&record)
     {

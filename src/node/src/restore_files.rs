@@ -1,4 +1,5 @@
-//! Puts a backup's uploaded files on the restored node's disk, or those that had moved into a new folder of a bucket.
+//! Restores a backup's uploaded files to the node's disk. Files that were stored in a bucket may go to a new bucket
+//! folder instead.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ const CONCURRENCY: usize = 16;
 /// Retries of a failed page, after which the operator has to resume.
 const RETRIES: u64 = 5;
 
-/// Gives the bytes of several parts, which match them; `None` for each that the backups lack.
+/// Returns the verified bytes of several parts; `None` for each that the backups lack.
 pub type SavedParts<'a> = &'a dyn Fn(&[(PartName, Part)]) -> anyhow::Result<Vec<Option<Vec<u8>>>>;
 
 /// Stores an object, and verifies it.
@@ -42,7 +43,8 @@ pub(crate) struct Pass<'a> {
 #[derive(Clone, Copy)]
 pub(crate) enum Scope<'a> {
     All,
-    /// Only unfinished uploads, which are cancelled unless they are whole. The others come later, from there.
+    /// Only unfinished uploads, which are cancelled if parts are missing. Other files are fetched later from this
+    /// source.
     Unfinished(&'a FileSource),
     /// Those that have not moved to the bucket.
     Disk,
