@@ -117,7 +117,7 @@ pub struct Profile {
     pub has_system_proxy: bool,
     /// Whether a host's addresses are tried in random order.
     pub is_shuffled: bool,
-    /// Sets what else the service needs. A proxy that it adds comes first.
+    /// Customizes the client builder. A proxy added here takes precedence.
     pub adapt: Box<dyn Fn(ClientBuilder) -> ClientBuilder + Send + Sync>,
 }
 
@@ -140,9 +140,10 @@ pub struct Client {
     profile: Profile,
     /// The newest pools, by whether they use the proxy and whether they are [`Pool::Empty`].
     pools: Mutex<[[Option<reqwest::Client>; 2]; 2]>,
-    /// Each origin's, and when its route was chosen.
+    /// Each origin's state, and when its route (proxy or direct) was chosen.
     hosts: Mutex<HashMap<String, (Arc<Host>, Instant)>>,
-    /// Bytes in the socket's buffer move unseen, which looks like a stall on a slow link: each doubles the limit for uploads.
+    /// How often the upload stall timeout has doubled. A draining socket buffer shows no progress, which looks like a
+    /// stall on a slow link.
     doublings: AtomicU32,
 }
 

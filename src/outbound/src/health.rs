@@ -1,4 +1,5 @@
-//! Which destinations fail, judged by the latest outcome of each device, so that retries do not multiply one.
+//! Detects persistently failing outbound destinations, for operator warnings. Only each device's latest outcome counts,
+//! so retries do not inflate the failure rate.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
@@ -15,7 +16,7 @@ use crate::Error;
 const REPORT_AFTER: Duration = Duration::from_secs(15);
 /// How long a failure counts once other requests succeed: a device's, which spans its longest backoff, and any other.
 const WINDOWS: (Duration, Duration) = (Duration::from_secs(180), Duration::from_secs(45));
-/// How long it counts while none does.
+/// How long a failure counts while no request succeeds.
 const KEPT: Duration = Duration::from_secs(65 * 60);
 /// Maximum outcomes of a destination.
 const MAX_OUTCOMES: usize = 2_048;
@@ -24,13 +25,13 @@ const MAX_OUTCOMES: usize = 2_048;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Scope {
-    /// The settings', whatever else succeeds.
+    /// A configuration error, reported even if other requests succeed.
     Settings = 0,
-    /// The service's or the network's.
+    /// The remote service or the network failed.
     Service = 1,
-    /// Perhaps only this request's.
+    /// The error may be specific to this request.
     Request = 2,
-    /// Usually the device's.
+    /// The error is usually specific to the device.
     Device = 3,
 }
 
@@ -94,7 +95,7 @@ pub struct Finding {
     pub destination: String,
     /// The error.
     pub problem: Problem,
-    /// How many recent devices or requests have it, of how many.
+    /// The number of recent devices or requests with this error, and their total.
     pub share: (usize, usize),
 }
 

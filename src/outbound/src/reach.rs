@@ -1,4 +1,4 @@
-//! Restrictions on outbound addresses.
+//! Restricts the addresses of outbound requests, against server-side request forgery (SSRF).
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, LazyLock};
@@ -53,7 +53,7 @@ pub enum Reach {
     Within(Arc<[IpNet]>),
     /// Public addresses only.
     Public,
-    /// Both of these.
+    /// Addresses that either `Public` or `Within` allows.
     PublicOr(Arc<[IpNet]>),
 }
 
