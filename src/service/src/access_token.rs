@@ -1,4 +1,5 @@
-//! Another service's access token: fetched once for all who need it, and renewed before it expires.
+//! Caches an external service's access token. Concurrent callers share one fetch, and the token is renewed before it
+//! expires.
 
 use std::time::Duration;
 

@@ -29,7 +29,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use self::order::{Attempt, Kept};
+use self::order::{Attempt, StoredAccount};
 use self::stored::Issued;
 use crate::Service;
 use crate::outbound::{ACME, with_cause};
@@ -42,7 +42,7 @@ pub use self::stored::MAX_CHAIN_BYTES;
 
 /// Poll interval when no settings change is signalled.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
-/// Pauses after attempts. Each failure takes two steps, since authorities count them.
+/// Retry backoff. Each failure advances it two steps, since CAs rate-limit failures.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(6 * 3_600));
 /// The longest `Retry-After` that is honoured, in milliseconds.
 const LONGEST_HOLD_MS: u64 = 86_400_000;
@@ -51,7 +51,7 @@ type Failure = Box<dyn Error + Send + Sync>;
 
 /// The challenge digests by domain, in base64.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Proofs(BTreeMap<String, String>);
+struct ChallengeDigests(BTreeMap<String, String>);
 
 /// A time before which no node contacts an authority about these names.
 #[derive(Clone, Serialize, Deserialize)]
@@ -150,7 +150,7 @@ async fn need(service: &Service) -> Result<Action, Failure> {
     }
     let now_ms = service.cluster.unix_ms();
     let hold = get::<Hold>(service, HOLD).await?.filter(|hold| {
-        // One that is further away was written by a wrong clock.
+        // A hold further in the future was written by a wrong clock.
         hold.request == order::request(&service.options)
             && (now_ms..now_ms + 2 * LONGEST_HOLD_MS).contains(&hold.until_ms)
     });
@@ -164,14 +164,17 @@ async fn is_due(service: &Service) -> Result<bool, Failure> {
     let directory = match issued.origin.directory {
         Some(directory) => Some(directory),
         // Older versions did not record it, but their account is at the authority that issued it.
-        None => get::<Kept>(service, ACCOUNT).await?.and_then(Kept::directory_if_unversioned),
+        None => get::<StoredAccount>(service, ACCOUNT)
+            .await?
+            .and_then(StoredAccount::directory_if_unversioned),
     };
     Ok(directory.as_ref() != Some(&service.options.acme_directory)
         || !validity.covers(&service.options.acme_domains)
         || service.cluster.unix_ms() >= renewal_ms(&validity, issued.origin.obtained_ms))
 }
 
-/// After two thirds of its lifetime; but a certificate that was backdated that far is used for half of what it had left.
+/// The renewal time: after two thirds of the lifetime or, for a certificate backdated that far, after half of its
+/// remaining time.
 fn renewal_ms(Validity { from_ms, until_ms, .. }: &Validity, obtained_ms: u64) -> u64 {
     let by_lifetime = until_ms - until_ms.saturating_sub(*from_ms) / 3;
     by_lifetime.max(until_ms - until_ms.saturating_sub(obtained_ms) / 2)
@@ -192,9 +195,9 @@ async fn clean_up(service: &Service) -> Result<(), Failure> {
 
 /// Serves the stored certificate and challenge responses.
 async fn show(service: &Service, shown: &Certificates) {
-    let (mut answered, mut taken, mut reported) = (Proofs::default(), None, None);
+    let (mut answered, mut taken, mut reported) = (ChallengeDigests::default(), None, None);
     while jobs::tick().await {
-        let proofs = get::<Proofs>(service, PROOFS).await.map(Option::unwrap_or_default);
+        let proofs = get::<ChallengeDigests>(service, PROOFS).await.map(Option::unwrap_or_default);
         // Each challenge response needs a new key. Those of a failed order stay until the next order.
         if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
             shown.answer(proofs.0.iter().filter_map(|(name, digest)| {

@@ -101,7 +101,7 @@ fn members(service: &Service) -> BTreeSet<NodeId> {
     service.cluster.status().nodes.into_keys().collect()
 }
 
-/// Does something with this node's keys, whose disk may be slow.
+/// Runs a closure on this node's keys off the async runtime, since the disk may be slow.
 pub async fn with_keys<T: Send + 'static, E: From<KeyError> + Send + 'static>(
     service: &Service,
     work: impl FnOnce(ClusterKeys) -> Result<T, E> + Send + 'static,
@@ -149,7 +149,7 @@ impl InUse {
         let Certificate { chain, key } = certificate.copy();
         let drops_one = self.trusted.iter().any(|ca| !keys.trusted().contains(ca));
         service.cluster.renew_tls(&PeerTls::new(keys.trusted(), chain, key)?, drops_one)?;
-        self.https.set_clusters(certificate.copy()).map_err(Error::msg)?;
+        self.https.set_node_certificate(certificate.copy()).map_err(Error::msg)?;
         (self.on_renewal)(certificate.copy())?;
         (self.certificate, self.trusted) = (certificate, keys.trusted().to_vec());
         let trusted: Vec<_> = self.trusted.iter().map(fingerprint).collect();

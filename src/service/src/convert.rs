@@ -58,6 +58,7 @@ pub(crate) fn user_ids(texts: &[CompactString]) -> Result<Vec<model::UserId>, Er
 /// Encodes a resume token as 22 opaque characters.
 pub(crate) fn mark_out(mark: Mark) -> CompactString {
     let mut bytes = [0; 16];
+    // In a `Mark`, `life` is the epoch and `at` the log position.
     bytes[..8].copy_from_slice(&mark.life.to_be_bytes());
     bytes[8..].copy_from_slice(&mark.at.to_be_bytes());
     let mut text = [0; 22];

@@ -1,4 +1,4 @@
-//! The measured round trips and syncs, as `GET /v1/cluster` shows them.
+//! Reports measured peer round-trip times and log sync times for `GET /v1/cluster`.
 
 use std::time::Duration;
 

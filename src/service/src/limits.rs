@@ -18,9 +18,9 @@ pub use crate::presence::MAX_WATCHED;
 pub const MAX_RECEIVER_RESPONSE_BYTES: usize = 2 * 1024 * 1024;
 /// An upload of at most this many bytes waits for no other user's. A download always gets pieces of this length.
 pub const SMALL_TRANSFER_BYTES: usize = 128 * 1024;
-/// Maximum longer uploads at a node at once. Others wait.
+/// Maximum concurrent uploads per node above [`SMALL_TRANSFER_BYTES`]. Others wait.
 pub const MAX_TRANSFERS: usize = 256;
-/// Maximum uploads of one user at once, and most parts that are read for it. Others wait.
+/// Maximum concurrent uploads, and concurrent part reads, per user. Others wait.
 pub const MAX_TRANSFERS_PER_USER: usize = 8;
 /// A transfer ends if fewer bytes than this move in [`TRANSFER_TIMEOUT`].
 pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
@@ -28,13 +28,13 @@ pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
 pub const TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 /// The released name of [`TRANSFER_TIMEOUT`].
 pub const TRANSFER_PATIENCE: std::time::Duration = TRANSFER_TIMEOUT;
-/// Most signed URLs of one request.
+/// Maximum signed URLs per request.
 pub const MAX_FILE_URLS: usize = 100;
-/// How long a signed URL is valid at least, in milliseconds. It stays the same for as long.
+/// A signed URL's minimum validity, and the period in which requests get the same URL, in milliseconds.
 pub const FILE_URL_MS: u64 = 10 * 60 * 1_000;
-/// Signals that a user may send at one node in a minute. A sixth of them may come at once.
+/// Signals per user, node and minute, with a burst of a sixth of that.
 pub const SIGNALS_PER_MINUTE: u32 = 600;
-/// Searches that a user may make at one node in a minute. All of them may come at once.
+/// Searches per user, node and minute; also the burst size.
 pub const SEARCHES_PER_MINUTE: u32 = 120;
 /// Maximum searches that a node runs at once.
 pub const MAX_RUNNING_SEARCHES: usize = 2;
@@ -42,7 +42,7 @@ pub const MAX_RUNNING_SEARCHES: usize = 2;
 pub const MAX_WAITING_SEARCHES: usize = 32;
 /// Maximum members of a conversation in which a signal goes to all of them.
 pub const MAX_SIGNAL_MEMBERS: usize = 256;
-/// Calls of the filter that one user's streaming messages cause at a node in a second. As many may come at once.
+/// Filter calls for streaming messages per user, node and second; also the burst size.
 pub const FILTERED_PIECES_PER_SECOND: u32 = 10;
 /// Calls of the filter for one user that a node makes at a time.
 pub const FILTER_CALLS_PER_USER: usize = 64;
@@ -50,9 +50,9 @@ pub const FILTER_CALLS_PER_USER: usize = 64;
 pub const STREAMING_BYTES: usize = 64 * 1024 * 1024;
 /// One sender's maximum share of [`STREAMING_BYTES`].
 pub const STREAMING_BYTES_PER_USER: usize = 16 * 1024 * 1024;
-/// When a user comes or goes, that is recorded if the last record is older than this, in milliseconds.
+/// Minimum interval between last-seen updates on connect or disconnect, in milliseconds.
 pub const LAST_SEEN_MS: u64 = 60 * 1_000;
-/// All who are connected are recorded this often, in milliseconds.
+/// Interval of last-seen updates for connected users, in milliseconds.
 pub const LAST_SEEN_REFRESH_MS: u64 = 15 * 60 * 1_000;
 /// A filter's reason for a refusal is cut to this many bytes.
 pub const MAX_FILTER_REASON_BYTES: usize = 1_024;
@@ -78,7 +78,7 @@ pub const MAX_PUSH_RETRIES: usize = 10_000;
 pub const MAX_PUSH_AGE_MS: u64 = 60 * 60 * 1_000;
 /// Longest response of a push service or of WeChat's API, in bytes.
 pub const MAX_VENDOR_RESPONSE_BYTES: usize = 64 * 1024;
-/// Most WeChat bridges.
+/// Maximum WeChat bridges.
 pub const MAX_WECHAT_ACCOUNTS: usize = 16;
 /// Longest callback of WeChat, in bytes.
 pub const MAX_WECHAT_CALLBACK_BYTES: usize = 64 * 1024;

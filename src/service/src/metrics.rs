@@ -7,7 +7,7 @@ mod format;
 mod files;
 mod jobs;
 mod latency;
-mod outlets;
+mod outbound_calls;
 mod search;
 
 use std::path::PathBuf;
@@ -30,7 +30,7 @@ use self::certificate::CertificateMetrics;
 use self::files::FileMetrics;
 use self::jobs::JobMetrics;
 use self::latency::LatencyMetrics;
-use self::outlets::OutboundMetrics;
+use self::outbound_calls::OutboundMetrics;
 use crate::process::ProcessCosts;
 use crate::timed::Timed;
 use crate::webhooks::delivery::{self, lag};
@@ -398,7 +398,7 @@ impl Metrics {
         }
     }
 
-    /// The exposition.
+    /// Renders all metrics as text.
     pub fn exposition(&self, cluster: &Cluster, devices: usize) -> String {
         self.latency.refresh(cluster.latency());
         self.refresh(cluster, devices);
@@ -448,6 +448,7 @@ impl Metrics {
         self.clock_wrong.set(u64::from(status.time.clock == ClockTrust::Contradicted));
         self.settled_ms.set(status.time.settled_ms);
         self.alarm.set(u64::from(status.alarm.is_some()));
+        // `room` is the disk space: `used` bytes of a limit of `most`.
         self.data_limit.set(status.room.map_or(0, |space| space.most));
         self.eviction_blocked.set(u64::from(status.eviction_blocked.is_some()));
         self.jobs.refresh(cluster);

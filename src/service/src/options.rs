@@ -51,13 +51,13 @@ pub struct EdgeOptions {
     pub webhook_authorities: Vec<PathBuf>,
     /// The trace collector.
     pub otlp: Option<Otlp>,
-    /// On `roost dev`, who kills the nodes that the chat page names.
+    /// Under `roost dev`, the channel through which the chat page kills nodes.
     pub supervisor: Option<Supervisor>,
     /// Maximum concurrent sessions. Further clients get `overloaded`.
     pub max_sessions: usize,
-    /// Most WebSockets among them: each needs an open file.
+    /// Maximum WebSocket sessions: each needs a file descriptor.
     pub max_websockets: usize,
-    /// Most QUIC sessions among them: each takes eight times the memory of a WebSocket.
+    /// Maximum QUIC sessions: each takes eight times the memory of a WebSocket.
     pub max_quic_sessions: usize,
     /// Limit of unsent bytes across all clients; above it, each connection may buffer only a little.
     pub max_unsent_bytes: usize,
@@ -71,14 +71,13 @@ pub struct EdgeOptions {
     /// Maximum other TCP connections that are not sessions; idle ones are evicted. A further client waits a second, then
     /// gets `overloaded`.
     pub max_http_connections: usize,
-    /// Most QUIC handshakes at a time; a client beyond is refused. Past half of it, clients must
-    /// prove their address first.
+    /// Maximum concurrent QUIC handshakes. Above half of it, clients must validate their address first.
     pub max_handshakes: usize,
     /// Whether local clients are exempt from the per-address limit, since a local proxy carries everyone's connections.
     pub spare_loopback: bool,
     /// Time for a handshake, for the first request after it, and for the head of any HTTP request.
     pub connect_timeout: Duration,
-    /// Time for a request. HTTP's have half as much again, for their bodies.
+    /// The request timeout. HTTP requests get 50 % more, for their bodies.
     pub request_timeout: Duration,
     /// Timeout of the read barrier in `connect`.
     pub barrier_timeout: Duration,

@@ -47,7 +47,7 @@ impl Collector for ProcessCosts {
         let data = self.data.as_deref().map(allocated_bytes);
         let open_files =
             fs::read_dir(self.procfs.join("fd")).ok().map(|files| files.count() as u64);
-        let most_files = roost_config::open_files::limit() as u64;
+        let file_limit = roost_config::open_files::limit() as u64;
         let written = field(&io, "write_bytes:").map(ConstGauge::new);
         if let Some(written) = written {
             // Untyped, because the name lacks the suffix that OpenMetrics requires of counters.
@@ -72,7 +72,7 @@ impl Collector for ProcessCosts {
                 kib("VmHWM:"),
             ),
             ("process_open_fds", "Open file descriptors, including sockets", open_files),
-            ("process_max_fds", "Limit on open file descriptors", Some(most_files)),
+            ("process_max_fds", "Limit on open file descriptors", Some(file_limit)),
             ("roost_data_bytes", "Disk space used by the data directory, in bytes", data),
         ] {
             let Some(value) = value else { continue };

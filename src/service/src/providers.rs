@@ -1,5 +1,5 @@
-//! The keys of identity providers, which change them without notice: fetched periodically, and when a token names one
-//! that is not known. Such a token waits for that fetch, and gets a retryable error if the fetch fails.
+//! Fetches identity providers' key sets (JWKS): periodically, and when a token names an unknown key. Such a token waits
+//! for the fetch, and gets a retryable error if that fails.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -127,7 +127,7 @@ impl Source {
                 sleep_until(now + throttle).await;
                 self.state.send_modify(|state| state.throttled = false);
             }
-            // Either will do.
+            // Refetch on a request or on the timeout.
             let _ = jobs::idle(timeout(POLL_INTERVAL, self.key_requested.notified())).await;
         }
     }
@@ -142,7 +142,7 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, E
         let message = format!("the token is longer than {MAX_TOKEN_BYTES} bytes");
         return Err(error(ErrorCode::Unauthorized, message));
     }
-    // Read first: a set may arrive between a refusal and the question why.
+    // Read this first: a key set may arrive between the failed check and its diagnosis.
     let has_all_sets = service.providers.has_all_sets();
     let verifier = &service.auth.verifier;
     let sources = &service.providers.0;

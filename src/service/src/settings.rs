@@ -64,16 +64,17 @@ pub(crate) async fn keep<T: Serialize>(
     key: MetadataKey,
     value: Option<&T>,
 ) -> Result<(), ErrorBody> {
-    let done = service.propose(note(key, value)?, service.deadline()).await;
+    let done = service.propose(metadata_command(key, value)?, service.deadline()).await;
     done.map(drop).map_err(|why| submit_error(&why))
 }
 
 /// The command that sets or removes a metadata record.
-pub(crate) fn note<T: Serialize>(
+pub(crate) fn metadata_command<T: Serialize>(
     about: MetadataKey,
     value: Option<&T>,
 ) -> Result<Command, ErrorBody> {
     let value = value.map(serde_json::to_vec).transpose();
     let value = value.map_err(|why| bad_request(why.to_string()))?.map(Bytes::from);
+    // A `Note` command sets or removes the metadata record with the key `about`.
     Ok(Command::Note { about, value })
 }

@@ -17,16 +17,16 @@ use crate::errors::{bad_request, error};
 use crate::settings::change::{Write, encode, swap, update};
 use crate::settings::{decode, stored};
 
-/// Settings that hold keys, some forty each. The next one begins when one is full.
+/// The number of settings records ("pages") for keys. Each holds about forty, and they fill in order.
 const PAGES: usize = 16;
 /// Bytes that a new key leaves free in a setting, for the numbers of further nodes that hold its keys.
 const SPARE_BYTES: usize = 512;
 
-/// Public keys by their names, each as the `x` of its JWK with the nodes that hold it, `x@3@4`; empty for one that is
-/// retired.
+/// Public keys by key ID. A value is the JWK's `x` followed by the IDs of the nodes that hold the key, as in `x@3@4`;
+/// empty if retired.
 type Page = BTreeMap<String, String>;
 
-/// All keys, setting by setting.
+/// All published keys, by page.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Signers(Vec<Page>);
 
@@ -192,10 +192,10 @@ async fn record_retired(service: &Service, known: &Signers) {
     let shared = service.auth.signers().next().map(|key| key.kid().to_owned());
     let retired = shared.filter(|kid| known.keys().get(kid).is_some_and(Key::is_retired));
     let (Some(kid), Some(data)) = (retired, service.options.data.clone()) else { return };
-    let noted = host::run_blocking(move || {
+    let recorded = host::run_blocking(move || {
         if keys::is_retired(&data, &kid) { Ok(()) } else { keys::note_retired(&data, &kid) }
     });
-    if let Ok(Err(why)) = noted.await {
+    if let Ok(Err(why)) = recorded.await {
         tracing::warn!(%why, "cannot tell `roost token` on this machine that its key is retired");
     }
 }
@@ -206,13 +206,13 @@ pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
     known(service)
 }
 
-/// Has all nodes refuse the tokens of a key, from now on and for good.
+/// Permanently revokes a key's tokens on all nodes.
 pub(crate) async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
     update(service, || plan(service, |all| all.retire(kid))).await
 }
 
 /// The valid keys that a node holds and no other member does, by this node's state.
-pub(crate) fn only_of(service: &Service, node: NodeId) -> Result<Vec<String>, ErrorBody> {
+pub(crate) fn exclusive_keys(service: &Service, node: NodeId) -> Result<Vec<String>, ErrorBody> {
     let members = service.cluster.status().nodes;
     let stays = |holder: &NodeId| *holder != node && members.contains_key(holder);
     let keys = known(service)?.keys().into_iter();

@@ -1,4 +1,5 @@
-//! Values that a client holds and presents later, signed with HMAC-SHA-256 under a key that the cluster stores.
+//! Signs and verifies values that clients hold, such as file URLs and logout keys, using HMAC-SHA-256 with a replicated
+//! key.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -14,7 +15,7 @@ use crate::settings::change::change;
 use crate::{Service, settings};
 
 const SIGNATURE_BYTES: usize = 32;
-/// More than any signed value has.
+/// An upper bound on a signed value's size.
 const MAX_VALUE_BYTES: usize = 1_024;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]

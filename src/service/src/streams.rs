@@ -1,8 +1,9 @@
-//! Waking the local readers of large conversations.
+//! Wakes the local sessions of large conversations' members.
 //!
-//! A send to a conversation with a stream has one effect, whoever its members are. One task keeps an index of the users
-//! connected here by the streams that they subscribe to, and wakes them outside apply. It alone touches the index, and it
-//! wakes a user after it has indexed that user, so no event between a session's first read and then is missed.
+//! A large conversation has a stream: one shared event log that members subscribe to, instead of an entry in each
+//! member's queue. Applying a send therefore names no recipients. One task indexes the locally connected users by
+//! stream, and wakes them outside the apply path. It also wakes each user after indexing them, so no event since the
+//! session's first read is missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,9 +17,9 @@ use tokio::time::sleep;
 
 use crate::Service;
 
-/// Users who are looked up, or woken, before other work gets its turn.
+/// Users to index or wake before yielding.
 const SLICE: usize = 1_024;
-/// Before the next try, while the store cannot be read.
+/// Retry delay while the store is unavailable.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The task's pending work.

@@ -1,4 +1,4 @@
-//! Duration metrics.
+//! Exports the durations that other crates record as Prometheus histograms.
 
 use std::collections::HashMap;
 use std::fmt;

@@ -81,7 +81,7 @@ impl ConfiguredCertificate {
 pub struct Certificates {
     clusters: RwLock<Arc<CertifiedKey>>,
     own: RwLock<Option<ConfiguredCertificate>>,
-    /// Why that one could not be obtained or renewed, for the operator.
+    /// Why the HTTPS certificate could not be obtained or renewed.
     problem: RwLock<Option<String>>,
     /// ACME challenge certificates, by domain.
     answers: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
@@ -131,7 +131,7 @@ impl Certificates {
     }
 
     /// Replaces the certificate that the cluster's authority signed.
-    pub(crate) fn set_clusters(
+    pub(crate) fn set_node_certificate(
         &self,
         Certificate { chain, key }: Certificate,
     ) -> Result<(), String> {
@@ -162,7 +162,7 @@ impl ResolvesServerCert for Certificates {
         }
         let own = self.own.read();
         let own = own.as_ref().filter(|own| match hello.server_name() {
-            Some(name) => !is_clusters(name),
+            Some(name) => !is_internal_name(name),
             None => own.validity.names_addresses,
         });
         Some(own.map_or_else(|| Arc::clone(&self.clusters.read()), |own| Arc::clone(&own.key)))
@@ -170,7 +170,7 @@ impl ResolvesServerCert for Certificates {
 }
 
 /// Whether a name is one of those that the cluster's authority gives to nodes.
-fn is_clusters(name: &str) -> bool {
+fn is_internal_name(name: &str) -> bool {
     let last = name.rsplit('.').next().unwrap_or(name);
     last.eq_ignore_ascii_case(CLUSTER_NAME) || name.eq_ignore_ascii_case("localhost")
 }
@@ -220,11 +220,11 @@ async fn follow(certificates: &Certificates, files: &TlsFiles) {
         let replaced = found.and_then(|found| {
             certificates.replace(found, &[]).map_err(|why| format!("{file} is not used: {why}"))
         });
-        let is_news = certificates.set_problem(replaced.as_ref().err().map(String::as_str));
+        let is_new_problem = certificates.set_problem(replaced.as_ref().err().map(String::as_str));
         match replaced {
             Ok(true) => tracing::info!(%file, "a new certificate is in use"),
             // A renewal writes two files, which briefly mismatch. Each cause is logged once.
-            Err(why) if is_news => tracing::warn!("keeping the current certificate: {why}"),
+            Err(why) if is_new_problem => tracing::warn!("keeping the current certificate: {why}"),
             _ => {}
         }
     }
@@ -268,10 +268,10 @@ mod tests {
     #[test]
     fn the_clusters_names_are_its_own() {
         for name in ["roost", "node-3.roost", "localhost", "Roost"] {
-            assert!(is_clusters(name), "{name}");
+            assert!(is_internal_name(name), "{name}");
         }
         for name in ["chat.example.org", "roost.example.org", "myroost"] {
-            assert!(!is_clusters(name), "{name}");
+            assert!(!is_internal_name(name), "{name}");
         }
     }
 

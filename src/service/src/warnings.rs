@@ -55,7 +55,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
         all.push(Warning::new("files_unavailable", message, action, true));
     }
     let restoring = crate::backups::recovery::warning(service);
-    // Until a restore ends, missing objects are its concern.
+    // During a restore, its own warning covers missing objects.
     if let (objects @ 1.., None) = (service.cluster.file_status().lost_objects, &restoring) {
         let (message, action) = match service.cluster.bucket_refusal() {
             Some(why) => (
@@ -94,7 +94,7 @@ fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option
     const QUIET: Duration = Duration::from_secs(15);
     let (code, to) = match to {
         Recipient::Node(node) => ("state_transfer", format!("node {node}")),
-        // It is kept in case its last bytes got lost.
+        // A finished transfer is only kept in case its last bytes were lost.
         _ if sent >= total => return None,
         _ => ("backup_transfer", "a backup".to_owned()),
     };

@@ -28,7 +28,7 @@ use tokio::time::{Instant, sleep};
 
 use super::stored::{self, Issued, Origin};
 use super::{
-    ACCOUNT, Failure, HOLD, Hold, LONGEST_HOLD_MS, ORDER, PROOFS, Proofs, get, leads, set,
+    ACCOUNT, ChallengeDigests, Failure, HOLD, Hold, LONGEST_HOLD_MS, ORDER, PROOFS, get, leads, set,
 };
 use crate::limits::MAX_ACME_RESPONSE_BYTES;
 use crate::outbound::with_cause;
@@ -53,16 +53,16 @@ const LATEST_START_MS: u64 = 86_400_000;
 const PROOFS_AT_ONCE: usize = 12;
 const VERSION: u32 = 1;
 
-/// The account at an authority.
+/// The stored ACME account.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct StoredAccount {
     #[serde(default)]
     version: u32,
     directory: String,
     credentials: Value,
 }
 
-impl Kept {
+impl StoredAccount {
     /// The directory, if an older version of Roost created this account.
     pub(super) fn directory_if_unversioned(self) -> Option<String> {
         (self.version == 0).then_some(self.directory)
@@ -118,7 +118,7 @@ impl<'a> Attempt<'a> {
             self.write(|| set(self.service, HOLD, |known| *known = Some(hold.clone()))).await?;
         }
         if problem(why).is_some_and(|problem| is_kind(problem, "accountDoesNotExist")) {
-            set(self.service, ACCOUNT, |known: &mut Option<Kept>| *known = None).await?;
+            set(self.service, ACCOUNT, |known: &mut Option<StoredAccount>| *known = None).await?;
         }
         Ok(())
     }
@@ -167,8 +167,8 @@ impl<'a> Attempt<'a> {
     async fn account(&self) -> Result<Account, Failure> {
         let directory = &self.service.options.acme_directory;
         let builder = || Account::builder_with_http(Box::new(self.caller.clone()));
-        let is_ours = |kept: &Kept| kept.directory == *directory;
-        let kept = match get::<Kept>(self.service, ACCOUNT).await?.filter(is_ours) {
+        let is_ours = |kept: &StoredAccount| kept.directory == *directory;
+        let kept = match get::<StoredAccount>(self.service, ACCOUNT).await?.filter(is_ours) {
             Some(kept) => kept,
             None => {
                 // Configuring a CA implies agreeing to its terms.
@@ -179,9 +179,10 @@ impl<'a> Attempt<'a> {
                 };
                 let (_, credentials) = builder().create(&new, directory.clone(), None).await?;
                 let credentials = serde_json::to_value(credentials)?;
-                let new = Kept { version: VERSION, directory: directory.clone(), credentials };
+                let new =
+                    StoredAccount { version: VERSION, directory: directory.clone(), credentials };
                 // An account that another node has stored meanwhile stays.
-                let keep = |known: &mut Option<Kept>| {
+                let keep = |known: &mut Option<StoredAccount>| {
                     known.take_if(|known| !is_ours(known));
                     known.get_or_insert_with(|| new.clone()).clone()
                 };
@@ -263,7 +264,7 @@ impl<'a> Attempt<'a> {
         order: &mut Order,
         answered: &mut BTreeSet<String>,
     ) -> Result<(), Failure> {
-        let mut proofs = Proofs::default();
+        let mut proofs = ChallengeDigests::default();
         let mut authorizations = order.authorizations();
         while proofs.0.len() < PROOFS_AT_ONCE
             && let Some(found) = authorizations.next().await
@@ -348,7 +349,7 @@ fn is_gone(problem: &Problem) -> bool {
         || is_kind(problem, "unauthorized")
 }
 
-/// The HTTP client that everything here uses.
+/// Adapts the outbound HTTP client for the ACME library.
 #[derive(Clone)]
 struct Caller {
     http: Arc<Client>,

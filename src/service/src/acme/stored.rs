@@ -176,6 +176,7 @@ pub(super) async fn save(service: &Service, issued: &Issued) -> Result<(), Failu
             let version = service.cluster.store().settings_version().unwrap_or(0);
             let records = gather(|name| service.reads.metadata(&metadata_key(name)))?;
             let write = next_write(&records, issued).map_err(bad_request)?.map(|(name, value)| {
+                // A `Note` command sets or removes the metadata record with the key `about`.
                 (Command::Note { about: metadata_key(&name), value }, Condition::Settings(version))
             });
             let wrote = write.is_some();

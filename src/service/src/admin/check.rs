@@ -56,7 +56,7 @@ fn begin(service: &Service) -> watch::Receiver<Found> {
     let has_peers = !service.cluster.peers().is_empty();
     let on_passed = service.on_check_passed.get().cloned();
     let cluster = service.cluster.clone();
-    // It repairs itself, so it is not part of the result.
+    // The search index repairs itself, so it is not part of the result.
     service.hub.search_index().verify();
     host::spawn(async move {
         cluster.check_parts().await;

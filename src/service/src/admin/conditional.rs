@@ -1,4 +1,5 @@
-//! Conditional changes of settings: a read gives a tag, and a change that names it is refused if the setting has changed since.
+//! Optimistic concurrency for settings: a read returns an entity tag, and a write with that tag fails if the setting has
+//! changed since.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -16,7 +17,7 @@ fn tag(setting: &impl Serialize) -> String {
 #[derive(Debug)]
 pub struct Tagged<T> {
     pub value: T,
-    /// Names the setting's value, in double quotes.
+    /// The quoted entity tag.
     pub tag: String,
 }
 
@@ -34,7 +35,7 @@ impl<T: Serialize> Tagged<T> {
 /// A precondition for changing a setting.
 #[derive(Debug)]
 pub enum Precondition {
-    /// Anything.
+    /// No precondition.
     Any,
     /// A value with one of these tags.
     OneOf(Vec<String>),

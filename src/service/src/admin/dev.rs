@@ -1,4 +1,4 @@
-//! Only on `roost dev`: the nodes on the chat page, and the button that kills one.
+//! Lists and kills the nodes of `roost dev`, for the chat page's failover demo.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Admitting invited nodes. The invitation's secret is their proof.
+//! Admits invited nodes to the cluster. They authenticate with the invitation's secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::nodes::{add, peer_host, remove};
 use crate::errors::{bad_request, error};
 use crate::{Service, authority};
 
-/// Who requested a change, in the log.
+/// The requester that log lines name for these membership changes.
 const INVITATION: &str = "an invitation";
 
 impl Service {
@@ -99,7 +99,7 @@ async fn certify(
     Ok(NodeCertificate { node, certificate, authorities: Some(trusted), peers, replica })
 }
 
-/// Does something with this node's key directory, whose disk may be slow.
+/// Runs a closure on this node's keys off the async runtime, since the disk may be slow.
 async fn with_keys<T: Send + 'static>(
     service: &Service,
     work: impl FnOnce(&ClusterKeys) -> Result<T, InvitationError> + Send + 'static,

@@ -30,7 +30,7 @@ const MAX_LINKS: usize = 256;
 
 /// The identity that a link signs in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Guest {
+enum LinkIdentity {
     /// Two new demo users, side by side.
     People,
     /// A demo user who is signed in elsewhere, until that session ends.
@@ -42,7 +42,7 @@ enum Guest {
 struct Unopened {
     /// The secret's hash, so that comparisons leak nothing about the secret.
     secret: [u8; 32],
-    guest: Guest,
+    guest: LinkIdentity,
     until: Instant,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Links(Mutex<VecDeque<Unopened>>);
 
 impl Links {
     /// A new secret for a guest.
-    fn add(&self, guest: Guest) -> String {
+    fn add(&self, guest: LinkIdentity) -> String {
         let secret = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 16]>());
         let mut links = self.0.lock();
         let now = Instant::now();
@@ -65,7 +65,7 @@ impl Links {
     }
 
     /// Redeems a secret, at most once.
-    fn take(&self, secret: &str) -> Option<Guest> {
+    fn take(&self, secret: &str) -> Option<LinkIdentity> {
         let secret = hash(secret);
         let mut links = self.0.lock();
         let index = links.iter().position(|link| link.secret == secret)?;
@@ -86,8 +86,8 @@ impl Service {
         origin: Option<&str>,
     ) -> Result<Link, ErrorBody> {
         let (path, guest) = match request.page {
-            WebPage::Chat => ("/", Guest::People),
-            WebPage::Console => ("/console", Guest::Administrator(by.user.clone())),
+            WebPage::Chat => ("/", LinkIdentity::People),
+            WebPage::Console => ("/console", LinkIdentity::Administrator(by.user.clone())),
         };
         let origin = origin.ok_or_else(|| bad_request("the request has no Host header"))?;
         Ok(self.link(origin, path, guest))
@@ -106,10 +106,14 @@ impl Service {
         }
         let message = "this node is only reachable from its own machine; see the `listen` setting";
         let origin = origin.ok_or_else(|| error(ErrorCode::NotFound, message))?;
-        Ok(self.link(origin, "/", Guest::Person(by.user.clone(), by.expires_at_ms - LEEWAY_MS)))
+        Ok(self.link(
+            origin,
+            "/",
+            LinkIdentity::Person(by.user.clone(), by.expires_at_ms - LEEWAY_MS),
+        ))
     }
 
-    fn link(&self, origin: &str, path: &str, guest: Guest) -> Link {
+    fn link(&self, origin: &str, path: &str, guest: LinkIdentity) -> Link {
         let secret = self.links.add(guest);
         Link { url: format!("{origin}{path}#k={secret}"), expires_in_s: LINK_TTL.as_secs() }
     }
@@ -137,7 +141,7 @@ impl Service {
             })
         };
         let (people, expires_at_ms) = match guest {
-            Guest::Administrator(user) => {
+            LinkIdentity::Administrator(user) => {
                 let token = sign(&user, Rights::Admin, ends)?;
                 let user = user.as_str().to_owned();
                 return Ok(Session::Console(ConsoleSession {
@@ -147,8 +151,8 @@ impl Service {
                     expires_at_ms: ends,
                 }));
             }
-            Guest::People => (demo_users::draw(), ends),
-            Guest::Person(user, until) => {
+            LinkIdentity::People => (demo_users::draw(), ends),
+            LinkIdentity::Person(user, until) => {
                 let name = demo_users::name(&user).unwrap_or_default();
                 (vec![(user, name)], until.min(ends))
             }
@@ -170,9 +174,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_link_is_good_for_once_and_for_a_while() {
         let links = Links::default();
-        let (one, other) = (links.add(Guest::People), links.add(Guest::People));
+        let (one, other) = (links.add(LinkIdentity::People), links.add(LinkIdentity::People));
         assert_eq!(links.take("guessed"), None);
-        assert_eq!(links.take(&one), Some(Guest::People));
+        assert_eq!(links.take(&one), Some(LinkIdentity::People));
         assert_eq!(links.take(&one), None);
         tokio::time::advance(LINK_TTL).await;
         assert_eq!(links.take(&other), None);
@@ -181,7 +185,7 @@ mod tests {
     #[tokio::test]
     async fn the_oldest_link_is_evicted() {
         let links = Links::default();
-        let secrets: Vec<_> = (0..=MAX_LINKS).map(|_| links.add(Guest::People)).collect();
+        let secrets: Vec<_> = (0..=MAX_LINKS).map(|_| links.add(LinkIdentity::People)).collect();
         assert_eq!(links.take(&secrets[0]), None);
         assert!(links.take(&secrets[1]).is_some());
     }

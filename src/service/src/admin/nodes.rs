@@ -103,7 +103,7 @@ pub(crate) async fn remove(
     let removal = || change(service, by, NodeChange::Remove { node });
     if !retires {
         removal().await?;
-        let kids = signers::only_of(service, node).unwrap_or_default();
+        let kids = signers::exclusive_keys(service, node).unwrap_or_default();
         tracing::info!(node, ?kids, "the token keys of the removed node stay valid");
         return Ok(kids);
     }
@@ -119,7 +119,7 @@ pub(crate) async fn remove(
     if !is_self && !has_left {
         removal().await?;
     }
-    let kids = signers::only_of(service, node)?;
+    let kids = signers::exclusive_keys(service, node)?;
     for kid in &kids {
         signers::retire(service, kid).await?;
     }

@@ -43,6 +43,7 @@ impl Service {
         Ok(NodeStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             build: Some(roost_config::BUILD_VERSION.to_owned()),
+            // `knows_rules` is the newest supported state machine version, and `rules` the active one.
             knows_rules: Some(NEWEST_VERSION),
             rules: Some(status.rules),
             ready: Some(self.cluster.is_ready()),
@@ -73,6 +74,7 @@ impl Service {
             }),
             connected_devices: self.hub.devices() as u64,
             time: Some(time_status(status.time)),
+            // `room` is the disk space: `used` bytes of a limit of `most`.
             room: status.room.map(|space| DiskUsage { used: space.used, most: space.most }),
             eviction_blocked: status.eviction_blocked.map(eviction_blocked),
             alarm: status.alarm,

@@ -33,8 +33,8 @@ const MIN_LOG_INTERVAL_MS: u64 = 10_000;
 type File = BoxStream<'static, io::Result<Bytes>>;
 
 impl Service {
-    /// All that was acknowledged before, at one moment, or the log after an entry.
-    /// A file that ends early fails its verification.
+    /// Streams a consistent full backup with all acknowledged writes, or the log after an entry. A truncated file fails
+    /// verification.
     pub async fn backup(&self, _: &Admin, range: BackupRange) -> Result<File, ErrorBody> {
         self.cluster.keep_parts_for_backup();
         self.read_barrier().await?;
@@ -89,6 +89,7 @@ impl Service {
             let problem = lane.backlog(self, &schedule).and_then(|it| it.problem());
             |it: Outcome| outcome(Outcome { error: it.error.or(problem), ..it })
         };
+        // `about()` returns the metadata key under which a type is stored.
         let last = settings::read(self, Outcome::about()).await?.map(with_backlog(Lane::Full));
         let last_log =
             settings::read(self, Outcome::about_part()).await?.map(with_backlog(Lane::Log));
@@ -108,7 +109,7 @@ impl Service {
         self.read_barrier().await?;
         let old = or_default(settings::read(self, schedule_key()).await?);
         expected.check(&old)?;
-        // Encrypted files turn it on. Turning it off is refused below.
+        // An encrypted file store turns backup encryption on. Turning it off is refused below.
         request.encrypt |= !old.encrypt
             && request.to.as_deref().is_some_and(roost_backups::Location::is_bucket)
             && request.paused.is_none()

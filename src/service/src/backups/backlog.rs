@@ -1,6 +1,7 @@
-//! Copies the uploaded files of backups that are already saved, and then prunes.
+//! Background jobs that copy the uploaded files of saved backups, and then prune old backups.
 //!
-//! The destination's lists say what is left to do. A record in the replicated state wakes the leader's job, and tells every node.
+//! The manifests at the destination list the remaining work. A replicated record wakes the leader's job, and makes the
+//! status visible on every node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,14 +21,14 @@ use roost_storage::store::MetadataKey;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::{AGAIN_AFTER, POLL_INTERVAL, Service, destination, holds, refused, round};
+use super::{MAX_ROUND_INTERVAL, POLL_INTERVAL, Service, destination, holds, refused, round};
 use crate::settings::change::change;
 use crate::settings::{keep, read, stored};
 
 /// How long a round waits for its files, so that a small backup is complete when it is reported.
 const SETTLE: Duration = Duration::from_secs(3);
 
-/// Each has its own job, so that new files do not wait for a first copy of all.
+/// A queue of copy work with its own job, so that new files do not wait for a full backup's initial copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     Full,
@@ -39,9 +40,9 @@ pub(super) enum Lane {
 #[serde(default)]
 pub(super) struct Backlog {
     pub(super) to: String,
-    /// The newest file that it concerns.
+    /// The newest backup file with pending work.
     pub(super) name: String,
-    /// Otherwise only pruning is left.
+    /// Whether files remain to be copied; otherwise only pruning is left.
     pub(super) lacks_files: bool,
     /// The log entries whose files it needs, and for a full backup the ID of their hold.
     pub(super) entries: BackupHold,
@@ -75,6 +76,7 @@ impl Lane {
     pub(super) fn backlog(self, service: &Service, schedule: &Schedule) -> Option<Backlog> {
         let (backlog, record): (Backlog, Record) = (
             stored(service, &self.metadata_key()).ok()??,
+            // `about()` returns the metadata key under which a type is stored.
             stored(service, &Record::about()).ok()??,
         );
         let is_own = Name::parse(&backlog.name)?.cluster() == record.cluster?;
@@ -157,8 +159,11 @@ impl Lane {
                 .filter(|_| error != backlog.error)
                 .for_each(|why| tracing::error!("{why}"));
             (tried, retry_at) = (task, Instant::now() + pause);
-            pause =
-                if error.is_some() { AGAIN_AFTER.min(pause + pause / 4) } else { POLL_INTERVAL };
+            pause = if error.is_some() {
+                MAX_ROUND_INTERVAL.min(pause + pause / 4)
+            } else {
+                POLL_INTERVAL
+            };
             let record = self.edit(service, |now| match now {
                 Some(now) if error.is_some() => now.error.clone_from(&error),
                 // More was saved meanwhile.
@@ -184,7 +189,7 @@ impl Lane {
         if let Some(it) =
             self.backlog(service, schedule).filter(|it| self == Self::Full && it.lacks_files)
         {
-            // Without it, the copy finds that a file is missing.
+            // If the hold fails, the copy detects any missing file.
             let _ = holds::set_running(service, it.hold, Some(it.entries)).await;
         }
     }
@@ -199,7 +204,7 @@ impl Lane {
             destination::location(service, &backlog.to)?,
             Name::parse(&backlog.name).context("an invalid name")?,
         );
-        // It is in the previous leader's own directory, and this one starts a new chain.
+        // The backup is in the previous leader's local directory, so this leader starts a new chain.
         if !location.catalog().await?.files().contains(&newest) {
             return Ok(());
         }
@@ -215,7 +220,8 @@ impl Lane {
             .await?;
             holds::set_running(service, backlog.hold, None).await.map_err(refused)?;
             if !is_whole {
-                // Another full backup is due then, and no complete one gives way to this one.
+                // Clearing the outcome triggers another full backup. No complete backup is pruned for this incomplete
+                // one.
                 return keep::<Outcome>(service, Outcome::about(), None).await.map_err(refused);
             }
         }

@@ -1,4 +1,4 @@
-//! Tests a schedule before it is set, and finds the key that it encrypts with.
+//! Validates a backup schedule's destination before the schedule is stored, and loads its encryption key.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -49,6 +49,7 @@ pub(crate) async fn admit(service: &Service, old: &Schedule, new: &Schedule) -> 
         let fingerprint = Key::open_or_make(keys_folder(service)?)?.fingerprint();
         update(service, |record| record.key = Some(fingerprint.clone())).await?;
     } else if new.encrypt && starts && new.to.is_some() {
+        // `about()` returns the metadata key under which a type is stored.
         key(service, &read(service, Record::about()).await.map_err(refused)?.unwrap_or_default())?;
     }
     Ok(())

@@ -25,6 +25,7 @@ pub(super) async fn follow(service: &Service) {
 /// `None` without a schedule, or while the store can't be read.
 pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
     let schedule: Schedule = stored(service, &schedule_key()).ok()??;
+    // `about()` returns the metadata key under which a type is stored.
     let record: Option<Record> = stored(service, &Record::about()).ok()?;
     let full: Option<Outcome> = stored(service, &Outcome::about()).ok()?;
     let part: Option<Outcome> = stored(service, &Outcome::about_part()).ok()?;

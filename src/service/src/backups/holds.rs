@@ -1,4 +1,4 @@
-//! Backup access to uploaded files: holds against deletion, and reading parts.
+//! Gives backups access to uploaded files: reads their parts, and sets holds, which are leases that defer file deletion.
 
 use std::time::Duration;
 
@@ -20,13 +20,13 @@ use crate::errors::{bad_request, error, submit_error};
 use crate::settings::read;
 use crate::{Admin, Service};
 
-/// How long deleted files wait for a schedule that is paused or fails: if they take too much disk space, and at most.
+/// How long deleted files are kept for a paused or failing schedule: under disk pressure, and at most.
 const STALLED: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10 * 60));
 
 pub(super) const RENEW_INTERVAL: Duration = Duration::from_millis(HOLD_MS / 4);
 /// How long they wait for a log backup that is overdue for another reason, such as a slow full backup.
 const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
-/// The bytes on a node that may be in nobody's quota before the log is saved early.
+/// Bytes of deleted files, charged to no quota, above which an incremental backup runs early.
 const MAX_UNCHARGED_BYTES: u64 = 64 * 1024 * 1024;
 
 impl Service {
@@ -40,7 +40,7 @@ impl Service {
         set_running(self, id, Some(hold)).await.map(|()| hold)
     }
 
-    /// Ends it.
+    /// Releases the hold of a running backup.
     pub async fn end_backup_hold(&self, _: &Admin, id: u32) -> Result<Deleted, ErrorBody> {
         set_running(self, id, None).await?;
         Ok(Deleted { deleted: true, applied: self.cluster.applied() })
@@ -100,7 +100,7 @@ pub(super) async fn set_running(
     id: u32,
     hold: Option<BackupHold>,
 ) -> Result<(), ErrorBody> {
-    // Above the cluster's own.
+    // Offset the ID past those of the cluster's internal holds.
     let id = 1 << 32 | u64::from(id);
     service.read_barrier().await?;
     let matters = service.reads.view(move |view| {
@@ -126,7 +126,7 @@ pub(super) async fn begin_log(service: &Service, log_ms: u64) -> Result<(), Erro
 }
 
 /// Whether deleted files take so much disk space that they should not wait for the log's interval.
-pub(super) async fn keeps_too_much(service: &Service) -> bool {
+pub(super) async fn holds_too_much_space(service: &Service) -> bool {
     let stored = service.cluster.file_status().bytes;
     let is_too_much = service.reads.view(move |view| {
         let charged = view
@@ -167,7 +167,7 @@ async fn due_for_log(
     };
     let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
     let gives_up = |stalled| async move {
-        stalled >= STALLED.1 || stalled >= STALLED.0 && keeps_too_much(service).await
+        stalled >= STALLED.1 || stalled >= STALLED.0 && holds_too_much_space(service).await
     };
     let (backlog, has_given_up) = (Lane::Log.backlog(service, &schedule), gives_up(stalled).await);
     let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !has_given_up) else {
@@ -177,6 +177,7 @@ async fn due_for_log(
             ttl_ms: 0,
         }));
     };
+    // `about()` returns the metadata key under which a type is stored.
     let tip = read::<Record>(service, Record::about()).await?.and_then(|record| record.tip);
     let uncopied = match backlog {
         Some(it)

@@ -31,7 +31,7 @@ use crate::settings::{keep, read};
 /// Poll interval for leadership and due backups.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest pause after a full backup failed, and between two listings of the destination.
-const AGAIN_AFTER: Duration = Duration::from_secs(10 * 60);
+const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The shortest pause between two rounds that deleted files bring forward.
 const EARLY_PAUSE: Duration = Duration::from_secs(30);
 
@@ -119,9 +119,9 @@ impl Scheduler {
         let may_retry = now >= self.retry_at;
         let is_early = self.schedule.log_ms.is_some()
             && now >= self.early_at
-            && (self.delays_erasure(service) || holds::keeps_too_much(service).await);
+            && (self.delays_erasure(service) || holds::holds_too_much_space(service).await);
         if is_early || now >= self.next_round || may_retry && self.is_due(service).await {
-            let every = self.schedule.log_ms.map_or(AGAIN_AFTER, Duration::from_millis);
+            let every = self.schedule.log_ms.map_or(MAX_ROUND_INTERVAL, Duration::from_millis);
             self.next_round = now + every.min(Duration::from_millis(self.schedule.every_ms));
             self.round(service, may_retry).await;
         }
@@ -140,6 +140,7 @@ impl Scheduler {
 
     /// Whether the cluster knows of no recent full backup to this destination.
     async fn is_due(&self, service: &Service) -> bool {
+        // `about()` returns the metadata key under which a type is stored.
         let last = read::<Outcome>(service, Outcome::about()).await.ok().flatten();
         last.is_none_or(|last| {
             let age_ms = service.cluster.unix_ms().abs_diff(last.at_ms);
@@ -180,7 +181,7 @@ impl Scheduler {
         let is_saved = full.is_ok();
         self.is_failing &= !is_saved;
         if !(self.report(service, false, began_ms, full).await && is_saved) {
-            let pause = AGAIN_AFTER.min(Duration::from_millis(self.schedule.every_ms));
+            let pause = MAX_ROUND_INTERVAL.min(Duration::from_millis(self.schedule.every_ms));
             self.retry_at = Instant::now() + pause;
         }
     }

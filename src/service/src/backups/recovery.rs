@@ -21,7 +21,7 @@ use super::{POLL_INTERVAL, Service, destination, refused};
 use crate::settings::change::change;
 use crate::settings::stored;
 
-/// After a failure, at most.
+/// Maximum retry delay.
 const MAX_PAUSE: Duration = Duration::from_secs(5 * 60);
 
 pub(super) fn start(service: &Arc<Service>) {
@@ -178,6 +178,7 @@ fn key(service: &Service) -> anyhow::Result<Key> {
 
 fn scheduled(service: &Service) -> Option<FileSource> {
     let to = stored::<Schedule>(service, &schedule_key()).ok()??.to?;
+    // `about()` returns the metadata key under which a type is stored.
     let cluster = stored::<Record>(service, &Record::about()).ok()??.cluster?;
     Some(FileSource::of_clusters(&to, [cluster.as_str()], key(service).ok().as_ref()))
 }

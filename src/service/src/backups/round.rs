@@ -55,6 +55,7 @@ impl<'a> Round<'a> {
         location: Location,
     ) -> anyhow::Result<Self> {
         let catalog = list(service, &location).await?;
+        // `about()` returns the metadata key under which a type is stored.
         let record: Record =
             read(service, Record::about()).await.map_err(refused)?.unwrap_or_default();
         let key = schedule.encrypt.then(|| destination::key(service, &record)).transpose()?;
@@ -178,7 +179,8 @@ impl<'a> Round<'a> {
         Ok(full)
     }
 
-    /// Returns whether files have to follow. It leaves half of the time to others.
+    /// Streams the state to the destination at a 50 % duty cycle. Also returns whether uploaded files remain to be
+    /// copied.
     async fn stream_state(&self) -> anyhow::Result<(Tip, bool)> {
         /// Closes the transfer, which nobody will resume.
         struct Open(Arc<Transfer>);

@@ -20,7 +20,7 @@ const EXPIRED: u32 = 0;
 pub(crate) struct Link {
     /// 1 for a reply to a person.
     depth: u32,
-    /// Names what began the chain.
+    /// Identifies the event that began the chain.
     root: u32,
 }
 

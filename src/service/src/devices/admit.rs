@@ -20,7 +20,7 @@ use super::session::{DeviceSession, Grant};
 use crate::convert::device_id;
 use crate::errors::{bad_request, error, submit_error};
 use crate::hub::notifier::Notifier;
-use crate::hub::registry::{Registration, Undated};
+use crate::hub::registry::{Registration, UntimestampedSession};
 use crate::settings::active;
 use crate::{Service, providers};
 
@@ -49,7 +49,7 @@ pub struct Admission {
 pub struct Admitted {
     /// For the state machine.
     pub admission: Admission,
-    /// Held as long as the session lives.
+    /// The hub registration, held for the session's lifetime.
     pub seat: Registration,
     /// When the token ends, in milliseconds since the Unix epoch.
     pub expires_at_ms: u64,
@@ -78,7 +78,8 @@ pub async fn admit(
     let deadline = service.deadline();
 
     let arrival = service.hub.arrival();
-    let Fresh { since, index } = look_freshly(service, &identity.user, &connect, deadline).await?;
+    let Fresh { since, index } =
+        barrier_and_timestamp(service, &identity.user, &connect, deadline).await?;
     // The token's key may have been retired just before.
     let version = active::load(service)?.version;
     if version.is_none() || version != verified_at {
@@ -113,7 +114,7 @@ pub async fn admit(
         service.hub.register(&user, (&device, kind), (arrival, since), now_ms, notifier);
     match since {
         Some(since) => service.cluster.claim_device(&user, &device, since),
-        None => claim_later(service, registration.undated(), &user, &device),
+        None => claim_later(service, registration.untimestamped(), &user, &device),
     }
     // A sign-out since the check above found no session to close.
     service.reads.check_access(&user, Some(&device), issued_at_ms)?;
@@ -199,7 +200,7 @@ struct Fresh {
 /// Runs a read barrier and timestamps the connection. The timestamp comes first, since the client may move to another
 /// node during a long wait. If the barrier fails, a client is admitted only with a position that this node has and a
 /// resume token that it knows.
-async fn look_freshly(
+async fn barrier_and_timestamp(
     service: &Service,
     user: &UserId,
     connect: &Connect,
@@ -208,17 +209,17 @@ async fn look_freshly(
     let timeout = || (Instant::now() + service.options.barrier_timeout).min(deadline);
     let cluster = &service.cluster;
     let waits = connect.applied.is_some_and(|seen| seen > cluster.applied());
-    let (mut came, caught_up) = tokio::join!(
+    let (mut leader_read, caught_up) = tokio::join!(
         cluster.read_point(timeout()),
         service.reads.catch_up(connect.applied, deadline),
     );
     caught_up?;
-    if waits && came.is_err() {
+    if waits && leader_read.is_err() {
         // There may be a leader by now.
-        came = cluster.read_point(timeout()).await;
+        leader_read = cluster.read_point(timeout()).await;
     }
-    let since = came.as_ref().ok().map(|point| point.time);
-    let shown = match came {
+    let since = leader_read.as_ref().ok().map(|point| point.time);
+    let shown = match leader_read {
         Ok(point) => cluster.reach(point, timeout()).await.map(|()| point.index),
         Err(why) => Err(why),
     };
@@ -241,15 +242,20 @@ async fn look_freshly(
 }
 
 /// Announces a device that connected without a leader to the peers, once there is a leader.
-fn claim_later(service: &Service, registration: Undated, user: &UserId, device: &DeviceId) {
+fn claim_later(
+    service: &Service,
+    registration: UntimestampedSession,
+    user: &UserId,
+    device: &DeviceId,
+) {
     let (cluster, user, device) = (service.cluster.clone(), user.clone(), device.clone());
     let timeout = service.options.barrier_timeout;
     host::spawn(async move {
-        while registration.is_taken() {
+        while registration.is_registered() {
             match cluster.read_barrier(Instant::now() + timeout).await {
                 Ok(point) => {
                     // A client that vanished silently may be connected elsewhere by now.
-                    if registration.is_alive().await && registration.date(point.time) {
+                    if registration.is_alive().await && registration.set_timestamp(point.time) {
                         cluster.claim_device(&user, &device, point.time);
                     }
                     return;

@@ -1,5 +1,5 @@
-//! Connected devices: how they are [admitted](admit), where their pushes [resume], who they are ([`session`]) and the order
-//! of their commands ([`turns`]).
+//! Connected devices: [admission](admit) on `connect`, the position at which pushes [resume], device registration
+//! ([`session`]) and command ordering ([`turns`]).
 
 pub mod admit;
 pub mod resume;

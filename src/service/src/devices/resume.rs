@@ -4,18 +4,18 @@
 //! other items there, or none yet. A resume token reveals this, and the client restarts from the queue's head.
 //!
 //! A client without resume tokens relies on increasing sequences, and drops items at or below the newest that it knows.
-//! So its queue is *renumbered*: from the device's cursor on, it sees each sequence one [`LEAP`] higher. Any node can
+//! So its queue is *renumbered*: from the device's cursor on, it sees each sequence one [`RENUMBER_OFFSET`] higher. Any node can
 //! derive the offset from the client's next `after`.
 
 use roost_protocol::current::{Item, Request, Response};
 use roost_storage::store::QueueBounds;
 
 /// The offset that renumbering adds: larger than any queue, and easy to spot in decimal.
-const LEAP: u64 = 1_000_000_000_000;
+const RENUMBER_OFFSET: u64 = 1_000_000_000_000;
 /// Exclusive limit of `after`: larger JSON numbers are not exact everywhere.
 pub(crate) const MAX_AFTER: u64 = 1 << 53;
 
-const _: () = assert!(MAX_AFTER < u64::MAX - LEAP);
+const _: () = assert!(MAX_AFTER < u64::MAX - RENUMBER_OFFSET);
 
 /// The offset that a connection adds to its queue's sequences.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,12 +24,12 @@ pub struct Numbers(u64);
 impl Numbers {
     /// The offset implied by a client's sequence.
     pub(crate) fn of(shown: u64) -> Self {
-        Self(shown - shown % LEAP)
+        Self(shown - shown % RENUMBER_OFFSET)
     }
 
     /// The next higher offset.
     fn next(self) -> Self {
-        Self(self.0 + LEAP)
+        Self(self.0 + RENUMBER_OFFSET)
     }
 
     /// Converts a client's sequence to the queue's; 0 if it has an earlier offset.
@@ -68,7 +68,7 @@ impl Numbers {
                 self.show_items(&mut page.items, &mut page.tail);
             }
             Response::Acked(acked) => self.show(&mut acked.cursor),
-            // The change's own place in the queue.
+            // The change's own queue sequence.
             Response::Changed(changed) => self.show(&mut changed.seq),
             // No other response has a sequence of the queue.
             _ => {}
@@ -76,7 +76,7 @@ impl Numbers {
     }
 }
 
-/// What a client says of its position, and what this node knows of that.
+/// A client's reported position, and this node's validation of it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Claim {
     /// `after`, as the client has it.
@@ -147,7 +147,7 @@ mod tests {
     fn start(claim: Claim) -> (u64, u64, bool, bool) {
         let Start { after, numbers, resumed, missed, restored } = claim.start(QUEUE, 30);
         assert_eq!(missed > 0, !resumed && !restored);
-        (after, numbers.0 / LEAP, resumed, restored)
+        (after, numbers.0 / RENUMBER_OFFSET, resumed, restored)
     }
 
     #[test]
@@ -158,7 +158,7 @@ mod tests {
             for (after, expected) in [(40, (40, true)), (2, (2, true)), (1, (2, false))] {
                 let (at, resumed) = expected;
                 assert_eq!(start(Claim { after: Some(after), ..claim }), (at, 0, resumed, false));
-                let after = Some(5 * LEAP + after);
+                let after = Some(5 * RENUMBER_OFFSET + after);
                 assert_eq!(start(Claim { after, ..claim }), (at, 5, resumed, false));
             }
         }
@@ -167,7 +167,7 @@ mod tests {
     #[test]
     fn who_keeps_marks_starts_over_from_the_head() {
         let lost = Claim { ours: Some(false), ..Claim::default() };
-        for after in [None, Some(1), Some(35), Some(60), Some(LEAP + 35)] {
+        for after in [None, Some(1), Some(35), Some(60), Some(RENUMBER_OFFSET + 35)] {
             assert_eq!(start(Claim { after, ..lost }), (2, 0, false, true), "{after:?}");
         }
         let beyond = Claim { after: Some(41), ours: Some(true), ..lost };
@@ -181,24 +181,37 @@ mod tests {
         assert_eq!(start(Claim { after: Some(41), ..beyond }), (30, 1, false, true));
         let ahead = Claim { after: Some(35), ahead: true, ..beyond };
         assert_eq!(start(ahead), (30, 1, false, true));
-        assert_eq!(start(Claim { after: Some(LEAP + 35), ..ahead }), (35, 1, true, false));
-        assert_eq!(start(Claim { after: Some(LEAP + 60), ..ahead }), (30, 2, false, true));
-        // It comes back with what it had before it was told.
-        let again = Claim { after: Some(35), given: Numbers(LEAP), ..Claim::default() };
+        assert_eq!(
+            start(Claim { after: Some(RENUMBER_OFFSET + 35), ..ahead }),
+            (35, 1, true, false)
+        );
+        assert_eq!(
+            start(Claim { after: Some(RENUMBER_OFFSET + 60), ..ahead }),
+            (30, 2, false, true)
+        );
+        // The client reconnects with its position from before the renumbering.
+        let again = Claim { after: Some(35), given: Numbers(RENUMBER_OFFSET), ..Claim::default() };
         assert_eq!(start(again), (30, 1, false, true));
-        assert_eq!(start(Claim { after: Some(LEAP + 35), ..again }), (35, 1, true, false));
+        assert_eq!(
+            start(Claim { after: Some(RENUMBER_OFFSET + 35), ..again }),
+            (35, 1, true, false)
+        );
         assert_eq!(start(Claim { after: None, ..again }), (30, 1, true, false));
     }
 
     #[test]
     fn what_a_client_names_by_earlier_numbers_is_below_all() {
-        let numbers = Numbers::of(3 * LEAP + 7);
+        let numbers = Numbers::of(3 * RENUMBER_OFFSET + 7);
         assert_eq!(
-            (numbers.read(3 * LEAP + 7), numbers.read(2 * LEAP + 9), numbers.read(9)),
+            (
+                numbers.read(3 * RENUMBER_OFFSET + 7),
+                numbers.read(2 * RENUMBER_OFFSET + 9),
+                numbers.read(9)
+            ),
             (7, 0, 0)
         );
         let mut seq = 7;
         numbers.show(&mut seq);
-        assert_eq!(seq, 3 * LEAP + 7);
+        assert_eq!(seq, 3 * RENUMBER_OFFSET + 7);
     }
 }

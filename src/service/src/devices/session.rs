@@ -70,10 +70,10 @@ impl DeviceSession {
     ) -> Result<(), ErrorBody> {
         let known = service.reads.device(&self.user, &self.device)?;
         // The first state machine version does not record use.
-        let noted = service.version() >= version::DEVICE_REPLACEMENT;
+        let records_use = service.version() >= version::DEVICE_REPLACEMENT;
         let long_ago_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
         if known.is_some_and(|record| {
-            record.kind == self.kind && (!noted || record.used_at_ms > long_ago_ms)
+            record.kind == self.kind && (!records_use || record.used_at_ms > long_ago_ms)
         }) {
             return Ok(());
         }

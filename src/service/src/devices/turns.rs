@@ -1,4 +1,7 @@
 //! Keeps a session's commands in order in the log, even if one has to wait or be resubmitted.
+//!
+//! Each command holds a [`Turn`], a position in a FIFO chain. Commands that are conditional on the same version of the
+//! cluster's settings may be pipelined: if one is rejected as stale, so are the later ones.
 
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
@@ -7,16 +10,17 @@ use tokio::sync::oneshot::error::TryRecvError;
 #[derive(Debug, Default)]
 pub struct Turns {
     last: Option<oneshot::Receiver<()>>,
-    /// The settings version on which the last one was submitted at once, if it was.
+    /// The settings version of the last command, if that was submitted immediately.
     version: Option<u64>,
-    /// The version on which the last one may still be submitted, and its [`Slot`].
+    /// The settings version on which the last command may still be submitted, and the signal of its [`Slot`].
     slot: Option<(u64, oneshot::Receiver<()>)>,
 }
 
-/// The chance to submit a command on a settings version before its turn. Dropping it has later ones wait for theirs.
+/// Permission to submit a command before its turn, conditional on a settings version. If the slot is dropped, later
+/// commands wait for their turns.
 #[derive(Debug)]
 pub(crate) struct Slot {
-    /// Whether it waits for nothing.
+    /// Whether the command may be submitted without waiting.
     is_open: bool,
     before: Option<oneshot::Receiver<()>>,
     next: oneshot::Sender<()>,
@@ -36,13 +40,12 @@ fn is_over(turn: &mut Option<oneshot::Receiver<()>>) -> bool {
 }
 
 impl Turns {
-    /// Whether a command may be submitted at once, on the condition of this settings version. It can overtake none that
-    /// went on the same condition: if that one is stale, so is this one.
+    /// Whether a command may be submitted immediately, conditional on this settings version.
     pub(crate) fn admits(&mut self, version: u64) -> bool {
         self.version == Some(version) || is_over(&mut self.last)
     }
 
-    /// The turn after all others, for a command that was submitted on a settings version, or that waits.
+    /// Appends a turn for a command that was submitted on `version`, or that waits (`None`).
     pub(crate) fn next(&mut self, version: Option<u64>) -> Turn {
         let (next, last) = oneshot::channel();
         (self.version, self.slot) = (version, None);
@@ -67,7 +70,7 @@ impl Slot {
             None => self.is_open,
         };
         if !follows {
-            turn.came().await;
+            turn.wait_for_earlier().await;
         }
     }
 
@@ -79,7 +82,7 @@ impl Slot {
 
 impl Turn {
     /// Waits until all earlier turns have ended.
-    pub(crate) async fn came(&mut self) {
+    pub(crate) async fn wait_for_earlier(&mut self) {
         if let Some(before) = self.before.take() {
             let _ = before.await;
         }
@@ -97,9 +100,9 @@ mod tests {
         let mut turns = Turns::default();
         assert!(turns.admits(1));
         let (mut first, mut second) = (turns.next(None), turns.next(None));
-        first.came().await;
+        first.wait_for_earlier().await;
         assert!(!turns.admits(1));
-        let waiting = tokio::spawn(async move { second.came().await });
+        let waiting = tokio::spawn(async move { second.wait_for_earlier().await });
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
         drop(first);

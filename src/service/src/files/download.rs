@@ -25,9 +25,9 @@ use crate::errors::{bad_request, field};
 use crate::limits::SMALL_TRANSFER_BYTES;
 use crate::{Authenticated, Service};
 
-/// The bytes by which a format is recognized.
+/// The number of leading bytes used to detect a file's format.
 const BEGINNING_BYTES: u32 = 16;
-/// The parts of a moved file that are requested before their reader wants them, since each request has the bucket's latency.
+/// Parts to prefetch for a file in the bucket, to hide request latency.
 const READ_AHEAD: u64 = 3;
 
 /// A part that was requested ahead, with its buffer. After a failure it is read again.
@@ -98,7 +98,7 @@ pub struct Download {
     slot: Slot,
     is_moved: bool,
     ahead: BTreeMap<u64, Requested>,
-    /// By when the response has to begin, until it has.
+    /// The deadline for the response's first bytes; `None` afterwards.
     deadline: Option<Instant>,
 }
 

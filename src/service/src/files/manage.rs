@@ -1,4 +1,4 @@
-//! Lists of files, their removal, and quotas.
+//! Service methods that list and delete uploaded files, and manage quotas.
 
 use roost_api::Deleted;
 use roost_api::files::{

@@ -1,7 +1,7 @@
-//! Files: who may upload and read them, within which limits. The bytes are the [cluster](roost_cluster::FileWriter)'s.
+//! Authorization and limits for uploaded files. The [cluster](roost_cluster::FileWriter) stores their contents.
 //!
-//! [`upload`] receives them, [`download`] serves them, [`urls`] signs addresses that need no token, and [`slots`] bounds
-//! the transfers that run at once. [`manage`] lists and removes files, and [`store`] moves them to a bucket.
+//! [`upload`] receives files, [`download`] serves them, [`urls`] signs URLs that need no token, and [`slots`] limits
+//! concurrent transfers. [`manage`] lists and deletes files, and [`store`] moves them to a bucket.
 
 mod download;
 mod manage;

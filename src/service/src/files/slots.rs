@@ -27,7 +27,7 @@ const BEGINNINGS: usize = 4_096;
 #[derive(Debug)]
 struct Turns {
     uploads: Semaphore,
-    /// From the disk, and from the bucket, whose outage must not hold up the former.
+    /// Separate read permits for the disk and the bucket, so that a bucket outage does not block disk reads.
     reads: [Semaphore; 2],
 }
 
@@ -43,7 +43,7 @@ type Transfers = (usize, Arc<Turns>);
 #[derive(Debug)]
 struct Shared {
     node: Turns,
-    /// Backends count as no user.
+    /// Transfers by user; `None` for backends.
     users: Mutex<HashMap<Option<UserId>, Transfers>>,
     ahead: Arc<Semaphore>,
     /// By transfer: the part's number, its bytes, and when they were last used.

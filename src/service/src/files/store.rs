@@ -1,4 +1,4 @@
-//! The setting that moves files to a bucket, its status, and the check of the bucket.
+//! Service methods that configure, check and repair the S3 bucket to which uploaded files move.
 
 use roost_api::file_store::{
     FileStore, FileStoreChange, FileStoreCheck, FileStoreCheckQuery, FileStoreRepair,

@@ -49,7 +49,7 @@ pub struct UploadState {
 /// Why bytes were not added to an upload.
 #[derive(Debug)]
 pub enum UploadError {
-    /// It is at another offset.
+    /// The request's offset does not match the upload's.
     Offset,
     /// Anything else.
     Other(ErrorBody),
@@ -354,9 +354,10 @@ async fn copy_body(
     skipped: u64,
     writer: &mut FileWriter,
 ) -> Result<(u64, Result<(), ErrorBody>), FileError> {
-    let (mut count, mut due, mut time_left) = (0, MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT);
+    let (mut count, mut bytes_to_progress, mut time_left) =
+        (0, MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT);
     loop {
-        // Only the time in which the client is waited for counts against it.
+        // Only time spent waiting for the client counts towards the timeout.
         let started = Instant::now();
         let piece = match timeout_at(started + time_left, body.next()).await {
             Ok(Some(Ok(piece))) => piece,
@@ -369,9 +370,9 @@ async fn copy_body(
                 return Ok((count, Err(error(ErrorCode::DeadlineExceeded, why))));
             }
         };
-        (due, time_left) = match due.saturating_sub(piece.len()) {
+        (bytes_to_progress, time_left) = match bytes_to_progress.saturating_sub(piece.len()) {
             0 => (MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT),
-            due => (due, time_left.saturating_sub(started.elapsed())),
+            bytes_to_progress => (bytes_to_progress, time_left.saturating_sub(started.elapsed())),
         };
         let known = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
         count += piece.len() as u64;

@@ -25,7 +25,7 @@ pub fn about_key() -> MetadataKey {
 #[derive(Serialize, Deserialize)]
 struct Grant {
     reading: Reading,
-    /// Of the token that asked for it: its user, device and time of issue, and whether it was a user's own.
+    /// The requesting token's user, device and issue time, and whether it was a user token.
     token: (UserId, Option<DeviceId>, Option<u64>, bool),
     until_ms: u64,
 }

@@ -18,7 +18,7 @@ use crate::{Admin, Service};
 const DEFAULT_TIMEOUT_MS: u64 = 1_000;
 
 impl Service {
-    /// The filter, and how its requests go at this node.
+    /// The filter's settings, and its health at this node.
     pub async fn filter_status(&self, _: &Admin) -> Result<FilterStatus, ErrorBody> {
         let fresh = active::fresh(self, self.deadline()).await?;
         let Settings { url, timeout_ms, otherwise, back_ends: backends, kinds, secrets: _ } =

@@ -43,7 +43,7 @@ const COOLDOWN: Duration = Duration::from_secs(5);
 const THROTTLED: &str = "the endpoint returned 429";
 /// Maximum concurrent calls per node. Further calls count as unanswered.
 const MAX_CALLS: usize = 1_024;
-/// Fields of an answer by which a filter may try to change what is no message.
+/// Response fields with which a filter may try to rewrite content other than a message.
 const CONTENT: [&str; 7] = ["body", "body_base64", "name", "picture", "data", "text", "reaction"];
 
 /// The filter's settings, stored as a metadata record.
@@ -164,7 +164,7 @@ impl Filter {
         self.caller.get_or_init(|| caller);
     }
 
-    /// Forgets how calls went: the filter has changed.
+    /// Resets the call status after the filter's settings have changed.
     pub(crate) fn reset(&self) {
         *self.status.lock() = CallStatus::default();
         self.monitor.reset();
@@ -200,8 +200,8 @@ impl Filter {
     }
 }
 
-/// The filter, if it wants to see this content from this origin.
-pub(crate) fn concerned<'a>(
+/// The filter's settings, if the filter applies to this content and origin.
+pub(crate) fn applicable<'a>(
     active: &'a Active,
     by: Option<Author>,
     content: Option<(Kind, &dyn Content)>,
@@ -212,7 +212,7 @@ pub(crate) fn concerned<'a>(
     (is_wanted && content.is_visible()).then_some(set)
 }
 
-/// Calls a filter that is [`concerned`], and returns its rewrite, if any.
+/// Calls a filter that is [`applicable`], and returns its rewrite, if any.
 ///
 /// # Errors
 /// The rejection to return to the sender.
@@ -230,7 +230,7 @@ pub(crate) async fn ask(
 ///
 /// # Errors
 /// The rejection to return to the sender.
-pub(crate) async fn ask_about_stream(
+pub(crate) async fn check_stream_text(
     service: &Service,
     settings: &Settings,
     (conversation, message): (&ConversationId, &Message),
@@ -269,7 +269,7 @@ async fn consult(
 async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Vec<u8>, Problem> {
     let id = format!("flt_{:032x}", rand::random::<u128>());
     let Settings { url, secrets, timeout_ms, .. } = settings;
-    let call = Call { url, secrets, id: &id, body: question.to_string(), is_asked: true };
+    let call = Call { url, secrets, id: &id, body: question.to_string(), expects_body: true };
     match timeout(Duration::from_millis(*timeout_ms), caller.attempt(call)).await {
         Ok(answer) => answer.map_err(|why| why.problem()),
         Err(_) => Err(Problem::new(
@@ -288,7 +288,7 @@ struct Answer {
     content_type: Option<CompactString>,
 }
 
-/// For the sender: a text, with one of the protocol's codes if the filter likes.
+/// A rejection for the sender: a message, optionally with a protocol error code.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Refusal {
@@ -330,7 +330,7 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
         return Ok(Verdict::Refuse(ErrorBody::new(code, reason)));
     }
     if wants_change {
-        // It cannot be changed, and the filter did not want it as it is.
+        // This content cannot be rewritten, so a rewrite counts as a rejection.
         return Ok(Verdict::Refuse(error(ErrorCode::Forbidden, "rejected by the filter")));
     }
     if body.is_none() && body_base64.is_none() {

@@ -1,4 +1,4 @@
-//! Builds the filter's request: everything in a write that other users will see.
+//! Builds the JSON request ("question") to the moderation filter, with everything in a write that other users will see.
 
 use roost_api::filter::FilterKind as Kind;
 use roost_protocol::ErrorBody;
@@ -12,7 +12,7 @@ use crate::messages::body_field;
 
 /// A write that may show something to other users.
 pub(crate) trait Content: Sync {
-    /// Whether this one does.
+    /// Whether this write has content that others will see.
     fn is_visible(&self) -> bool;
 
     /// Its fields of the question, as a JSON object. Nulls are left out.

@@ -15,7 +15,7 @@ use crate::limits::{FILTER_CALLS_PER_USER, FILTERED_PIECES_PER_SECOND};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// Users whose share is remembered before the idle ones are forgotten.
-const FEW_USERS: usize = 1_024;
+const EVICT_ABOVE_USERS: usize = 1_024;
 /// With more messages streaming at once, a user's pieces do not wait: a connection's requests would queue up behind them.
 const FEW_MESSAGES: usize = 8;
 
@@ -25,7 +25,7 @@ pub(crate) struct Shares(Mutex<HashMap<UserId, Share>>);
 #[derive(Debug)]
 struct Share {
     calls: Arc<Semaphore>,
-    /// When its calls about streaming messages would be over at their steady rate.
+    /// Leaky bucket state: when the user's calls for streaming messages will have drained.
     busy_until: Instant,
     /// The last few messages that had a piece in the past two seconds, and when.
     messages: Vec<((ConversationId, u64), Instant)>,
@@ -39,7 +39,7 @@ fn exceeded() -> ErrorBody {
 impl Shares {
     fn of(&self, user: &UserId) -> MappedMutexGuard<'_, Share> {
         let (mut all, now) = (self.0.lock(), Instant::now());
-        if all.len() >= FEW_USERS && all.len() == all.capacity() {
+        if all.len() >= EVICT_ABOVE_USERS && all.len() == all.capacity() {
             all.retain(|_, share| share.busy_until > now || Arc::strong_count(&share.calls) > 1);
         }
         let new = || Share {

@@ -39,7 +39,7 @@ impl Mailbox {
     ///
     /// # Errors
     /// [`Full`] if it was dropped.
-    pub(crate) fn put_passing(&self, push: &Arc<Push>) -> Result<(), Full> {
+    pub(crate) fn put_best_effort(&self, push: &Arc<Push>) -> Result<(), Full> {
         self.put_within(push, |_| MAX_WAITING)
     }
 
@@ -153,10 +153,10 @@ mod tests {
     #[test]
     fn a_full_mailbox_drops_transient_pushes_first_and_scales_with_watches() {
         let mailbox = Mailbox::default();
-        while mailbox.put_passing(&push()).is_ok() {}
+        while mailbox.put_best_effort(&push()).is_ok() {}
         assert_eq!(mailbox.put(&push()), Err(Full));
         assert_eq!(mailbox.watch(&alice(), &users(10), 10).unwrap().len(), 10);
-        assert_eq!(mailbox.put_passing(&push()), Err(Full));
+        assert_eq!(mailbox.put_best_effort(&push()), Err(Full));
         let more = std::iter::from_fn(|| mailbox.put(&push()).ok()).count();
         assert_eq!(more, 20);
         let (first, left) = mailbox.take();

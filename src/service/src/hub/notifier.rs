@@ -33,7 +33,7 @@ pub struct Notifier {
     marks: AtomicU8,
     /// Whether the queue grew by an unknown amount.
     longer: AtomicBool,
-    /// Whether it waits for its turn in a wave.
+    /// Whether the session is queued for a wave, a batched wake-up of many sessions.
     in_wave: AtomicBool,
     /// The number of the latest wave that woke it.
     last_wave: AtomicU16,
@@ -42,7 +42,7 @@ pub struct Notifier {
     /// Whether it gets typing indicators: once connected, unless pushes are off.
     attentive: AtomicBool,
     /// Whether a liveness probe is unanswered.
-    unheard: AtomicBool,
+    probe_pending: AtomicBool,
     /// Pushes that do not come from its queue.
     pub(crate) mail: Mailbox,
 }
@@ -81,8 +81,8 @@ impl Notifier {
     }
 
     /// Enqueues a best-effort push, which a slow session loses.
-    pub(crate) fn put_passing(&self, push: &Arc<Push>) {
-        if self.attentive.load(Ordering::Relaxed) && self.mail.put_passing(push).is_ok() {
+    pub(crate) fn put_best_effort(&self, push: &Arc<Push>) {
+        if self.attentive.load(Ordering::Relaxed) && self.mail.put_best_effort(push).is_ok() {
             self.mark(MAIL);
         }
     }
@@ -102,20 +102,20 @@ impl Notifier {
     }
 
     /// Requests a liveness probe of the client.
-    pub(crate) fn want_sign(&self) {
-        self.unheard.store(true, Ordering::Relaxed);
+    pub(crate) fn request_probe(&self) {
+        self.probe_pending.store(true, Ordering::Relaxed);
         self.mark(POLL);
     }
 
     /// Whether the probe is still unanswered.
     pub fn wants_sign(&self) -> bool {
-        self.unheard.load(Ordering::Relaxed)
+        self.probe_pending.load(Ordering::Relaxed)
     }
 
     /// Records that the client is alive.
     pub fn heard(&self) {
         if self.wants_sign() {
-            self.unheard.store(false, Ordering::Relaxed);
+            self.probe_pending.store(false, Ordering::Relaxed);
         }
     }
 

@@ -4,7 +4,7 @@
 //! a lookup for each queue that grew, and a flag on each of its sessions. A few sessions are woken inline, many in
 //! [`Waves`]. Notifications coalesce: a session flagged twice before it wakes reads its queue once.
 
-mod undated;
+mod untimestamped;
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ use roost_storage::planted::{self, Bug};
 use roost_storage::store::{MetadataKey, View};
 use tokio::sync::watch;
 
-pub(crate) use self::undated::Undated;
+pub(crate) use self::untimestamped::UntimestampedSession;
 use super::follow::Followed;
 use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
@@ -181,10 +181,10 @@ impl Hub {
 
     /// Which devices of these users are connected here: each user, with or without any.
     pub(crate) fn online(&self, users: &[UserId]) -> Vec<OnlineUser> {
-        let seated = self.users.lock();
+        let registered = self.users.lock();
         let online = users.iter().map(|user| OnlineUser {
             user: user.clone(),
-            devices: seated
+            devices: registered
                 .get(user)
                 .into_iter()
                 .flatten()
@@ -196,8 +196,8 @@ impl Hub {
 
     /// The sessions of these users.
     pub(crate) fn signals(&self, users: &[&UserId]) -> Vec<Arc<Notifier>> {
-        let seated = self.users.lock();
-        let sessions = users.iter().filter_map(|user| seated.get(*user)).flatten();
+        let registered = self.users.lock();
+        let sessions = users.iter().filter_map(|user| registered.get(*user)).flatten();
         sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
 
@@ -207,11 +207,11 @@ impl Hub {
         users: &[UserId],
         (sender, device): (&UserId, Option<&DeviceId>),
     ) -> Vec<Arc<Notifier>> {
-        let seated = self.users.lock();
+        let registered = self.users.lock();
         let sessions = users.iter().flat_map(|user| {
             let is_other =
                 move |entry: &&SessionEntry| user != sender || Some(&entry.device) != device;
-            seated.get(user).into_iter().flatten().filter(is_other)
+            registered.get(user).into_iter().flatten().filter(is_other)
         });
         sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
@@ -227,7 +227,7 @@ impl Hub {
     }
 
     /// Registers a device's session until the result is dropped. Of two sessions of one device, the later arrival
-    /// replaces the other. Without a timestamp, [`Undated::date`] must follow once it is known.
+    /// replaces the other. Without a timestamp, [`UntimestampedSession::set_timestamp`] must follow once it is known.
     pub(crate) fn register(
         self: &Arc<Self>,
         user: &UserId,
@@ -267,7 +267,7 @@ impl Hub {
     }
 
     /// Timestamps a session that was registered without a leader. Returns `false` if it is gone.
-    fn date(&self, user: &UserId, notifier: &Arc<Notifier>, time: ClaimTime) -> bool {
+    fn set_timestamp(&self, user: &UserId, notifier: &Arc<Notifier>, time: ClaimTime) -> bool {
         let mut users = self.users.lock();
         let sessions = users.get_mut(user).into_iter().flatten();
         let Some(entry) = sessions.into_iter().find(|entry| Arc::ptr_eq(&entry.notifier, notifier))
@@ -321,6 +321,7 @@ impl Observer for Hub {
         self.search.applied(index, effects);
         self.followed.applied(effects);
         self.bridged.applied(effects);
+        // `Noted` reports a change of the metadata record with the key `about`.
         if effects.iter().any(|one| matches!(one, Effect::Noted { about: MetadataKey::Setting(_) }))
         {
             self.settings.send_replace(());
@@ -464,8 +465,8 @@ pub struct Registration {
 
 impl Registration {
     /// A handle to timestamp this session later, which does not keep it registered.
-    pub(crate) fn undated(&self) -> Undated {
-        Undated {
+    pub(crate) fn untimestamped(&self) -> UntimestampedSession {
+        UntimestampedSession {
             hub: Arc::clone(&self.hub),
             user: self.user.clone(),
             notifier: Arc::clone(&self.notifier),

@@ -1,8 +1,8 @@
-//! Wakes many sessions at once, outside apply: in slices, and less often while messages come faster than waves.
+//! Batched wake-ups ("waves") for messages with many online recipients, run outside the apply path.
 //!
-//! Other tasks run between two slices, so commits continue during a wave. A session whose queue grows again before its
-//! turn is woken once, and pushes one frame. If queues grew again during their wave, or twice before it, a pause follows
-//! for as long as more messages gather. Otherwise nothing waits.
+//! A wave wakes sessions in slices and yields between them, so commits continue. A session whose queue grows again
+//! before its turn is woken once, and pushes one frame. If queues grew again during their wave, or twice before it, the
+//! next wave is delayed while more messages arrive. Otherwise there is no delay.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub(crate) const MIN_SIMULATED_WAVE: usize = 3;
 const SLICE: usize = 32;
 /// The ratio of a pause to its wave's duration, if all of the wave's queues grew again.
 const PAUSE_PER_WAVE: u32 = 2;
-/// The least that a wave is taken to cost for each session: with several workers, waking outruns the pushes.
+/// The minimum assumed cost per session: with several workers, waking is faster than the pushes that it causes.
 const SESSION_COST: Duration = Duration::from_micros(10);
 /// The timer cannot wait for less.
 const MIN_PAUSE: Duration = Duration::from_millis(1);

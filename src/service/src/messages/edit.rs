@@ -29,7 +29,7 @@ impl Write for Edit {
         let (conversation, seq) = (conversation_id(&self.conversation)?, self.seq);
         let (client_id, attempt) = (client_id(&self.client_id)?, by.attempt);
         let is_plain = self.data.is_none() && !self.interrupted && !self.is_final;
-        // Each edit is the oldest command that can express it.
+        // Use the oldest command format that can express the edit.
         let command = |asked, body| match (by.actor(), body, asked) {
             (Actor::User(user), Some(body), None) if is_plain => {
                 let revision = Revision::Edit { body };
@@ -144,13 +144,13 @@ impl Service {
             if sender.is_none() && !view.has_delivered_files(&conversation, seq)? {
                 return Ok(None);
             }
-            // The store knows changes by members alone: the sender, or the conversation's owner.
+            // The store requires an acting member: the sender, or the conversation's owner.
             if let Some(sender) = sender
                 && view.role_of(&sender, &conversation)?.is_some()
             {
                 return Ok(Some(Some(sender)));
             }
-            // One that users joined by themselves may have none.
+            // A conversation that users joined by themselves may have no owner.
             let any = view.members_after(&conversation, None, 1)?.pop().map(|(user, _)| user);
             Ok(Some(view.owner(&conversation)?.or(any)))
         });

@@ -1,4 +1,4 @@
-//! The older text format of Prometheus.
+//! Converts OpenMetrics output to the older Prometheus text format.
 
 use std::collections::HashMap;
 
@@ -11,9 +11,9 @@ pub fn as_prometheus_text(openmetrics: &str) -> String {
     let types: HashMap<&str, &str> = types.collect();
     let mut text = String::with_capacity(openmetrics.len() + types.len() * 16);
     for line in openmetrics.lines() {
-        let about =
+        let descriptor =
             ["# HELP ", "# TYPE "].iter().find_map(|key| Some((key, line.strip_prefix(key)?)));
-        match about.and_then(|(key, rest)| Some((key, rest.split_once(' ')?))) {
+        match descriptor.and_then(|(key, rest)| Some((key, rest.split_once(' ')?))) {
             Some((key, (name, rest))) => {
                 let end = match types.get(name).copied() {
                     Some("counter") => "_total",

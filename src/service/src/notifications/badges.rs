@@ -26,7 +26,7 @@ use crate::policies::PushTokens;
 use crate::settings::active;
 use crate::{Service, presence};
 
-/// Changes within a slot of this many milliseconds make one update, which comes half a slot after its end.
+/// The debounce window in milliseconds. Its changes make one update, half a window after its end.
 const SLOT_MS: u64 = 2_000;
 /// Checks that wait for their time; beyond that the sweep does them.
 const MAX_WAITING: usize = 200_000;
@@ -141,6 +141,7 @@ async fn record(
     let deadline = service.deadline();
     let submitted = shown.into_iter().map(|(about, shown)| {
         let value = shown.map(|shown| shown.encode().into());
+        // A `Note` command sets or removes the metadata record with the key `about`.
         service.cluster.submit(Command::Note { about, value }, deadline)
     });
     for result in join_all(submitted.collect::<Vec<_>>()).await {
@@ -225,7 +226,7 @@ impl Badges {
         }
     }
 
-    /// The next updates that are due. They stay so until they were [sent](Self::sent).
+    /// The next badge updates to send. They stay pending until marked as [sent](Self::sent).
     pub(crate) async fn due(
         &self,
         service: &Service,
@@ -243,13 +244,13 @@ impl Badges {
         let caught_up = updates.iter().filter(|update| update.is_caught_up);
         let caught_up: BTreeSet<UserId> = caught_up.map(|update| update.user.clone()).collect();
         let online = presence::online(service, &caught_up).await;
-        let mut due = DueUpdates { events: Vec::new(), notes: BTreeMap::new(), checks };
+        let mut due = DueUpdates { events: Vec::new(), badge_records: BTreeMap::new(), checks };
         for Update { user, device, events, shown, is_caught_up } in updates {
             let mut devices = online.iter().filter(|it| it.user == user).flat_map(|it| &it.devices);
             if !(is_caught_up && devices.any(|it| it.device == device)) {
                 due.events.extend(events);
             }
-            due.notes.insert(MetadataKey::Badge(user, device, id.clone()), shown);
+            due.badge_records.insert(MetadataKey::Badge(user, device, id.clone()), shown);
         }
         Ok(Some(due))
     }
@@ -260,7 +261,7 @@ impl Badges {
         service: &Service,
         due: DueUpdates,
     ) -> Result<(), ErrorBody> {
-        record(service, due.notes).await?;
+        record(service, due.badge_records).await?;
         for check in &due.checks {
             self.waiting.remove(check);
         }
@@ -294,7 +295,7 @@ impl Badges {
 /// Updates to send, and what to record afterwards.
 pub(crate) struct DueUpdates {
     pub(crate) events: Vec<Value>,
-    notes: BTreeMap<MetadataKey, Option<Shown>>,
+    badge_records: BTreeMap<MetadataKey, Option<Shown>>,
     checks: Vec<(u64, UserId)>,
 }
 

@@ -23,13 +23,16 @@ use crate::errors::{bad_request, needs_connection};
 use crate::limits::check_text;
 use crate::requests::caller::Origin;
 use crate::requests::write::{Encoder, Write};
-use crate::settings::note;
+use crate::settings::metadata_command;
 use crate::{Backend, Service};
 
 impl Write for SetPush {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
         let device = by.device.ok_or_else(needs_connection)?.clone();
-        note(MetadataKey::Device(by.user.clone(), device), PushToken::of(self.clone()).as_ref())
+        metadata_command(
+            MetadataKey::Device(by.user.clone(), device),
+            PushToken::of(self.clone()).as_ref(),
+        )
     }
 }
 
@@ -38,6 +41,7 @@ impl Write for SetNotifications {
         let (user, conversation) = (by.user.clone(), conversation_id(&self.conversation)?);
         Ok(match self.mentions && !self.on {
             true => Command::NotifyOfMentions { user, conversation },
+            // A `Wish` command updates a member's preferences for a conversation.
             false => Command::Wish {
                 user,
                 conversation,

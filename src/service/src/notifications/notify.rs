@@ -15,7 +15,7 @@ use crate::webhooks::batch::Source;
 use crate::webhooks::call::Failure;
 use crate::webhooks::receiver::Receiver;
 
-/// Notifications of one call.
+/// Maximum notifications per call.
 pub(crate) const PIECE: usize = 200;
 
 /// Whether a webhook wants notifications, and nothing else.
@@ -29,7 +29,7 @@ impl From<ErrorBody> for Failure {
     }
 }
 
-/// Calls a webhook with all notifications that the events up to its `next` make, in pieces; repeated, each has the same id.
+/// Sends a webhook the notifications for the events up to its `next`, in batches. A retried batch keeps its ID.
 pub(crate) async fn notify(
     to: &Receiver<'_>,
     source: &Source,
@@ -84,8 +84,7 @@ pub(crate) async fn update_badges(to: &Receiver<'_>, badges: &mut Badges) -> Res
     Ok(badges.sweep(to.service, to.id).await?)
 }
 
-/// Calls a webhook with events, in order, and in pieces that its receiver takes. Devices that name a built-in sender are
-/// left to that.
+/// Sends events to a webhook in order, in batches that its receiver accepts. Skips devices that use a built-in sender.
 async fn send(to: &Receiver<'_>, mut events: Vec<Value>) -> Result<(), Failure> {
     let built_in = senders::all(to.service);
     events

@@ -170,7 +170,7 @@ pub(crate) fn due(view: &View<'_>, after: u64, max: usize, now_ms: u64) -> Resul
     Ok(page.items.iter().take_while(is_due).last().map_or(after, |item| item.seq))
 }
 
-/// Whether an event is the one that members are notified of its message by: its sending, or the end of its streaming.
+/// Whether an event triggers its message's notification: the send, or the end of streaming.
 fn notifies(event: &ItemContent) -> bool {
     match event {
         ItemContent::Message { message, .. } => {
@@ -415,7 +415,7 @@ impl EventContext<'_> {
     }
 }
 
-/// A short name for a device, the same in each repetition.
+/// A short, stable identifier for a device.
 fn name(user: &UserId, device: &DeviceId) -> String {
     let hash = Sha256::new()
         .chain_update([u8::try_from(user.as_str().len()).unwrap_or(u8::MAX)])

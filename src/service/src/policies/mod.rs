@@ -158,7 +158,7 @@ async fn reach(
         .ok_or_else(|| refused(&format!("this cluster does not let you {what} this user")))
 }
 
-/// The fact that makes another user one of `whom`. [`Whom::Anyone`] needs none, and has none.
+/// The precondition that puts another user in the audience `whom`. [`Whom::Anyone`] needs none.
 fn ground(
     view: &View<'_>,
     user: &UserId,

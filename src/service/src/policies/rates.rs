@@ -24,7 +24,7 @@ const READ_RATE_FACTOR: u32 = 10;
 const MIN_READ_RATE: u32 = 1_800;
 
 /// Number of tracked users above which idle ones are evicted.
-const FEW_USERS: usize = 1_024;
+const EVICT_ABOVE_USERS: usize = 1_024;
 
 /// The `budget` column of the table of operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl RateLimiters {
         }
         let Some(rate) = rates.user else { return Ok(()) };
         let mut users = self.users.lock();
-        if users.len() >= FEW_USERS && users.len() == users.capacity() {
+        if users.len() >= EVICT_ABOVE_USERS && users.len() == users.capacity() {
             users.retain(|_, limiter| !limiter.is_idle(now));
         }
         users.entry(user.clone()).or_default().take(is_read, rate, now).map_err(wait)
@@ -167,6 +167,6 @@ mod tests {
 
             paces.take(rates, &user, &Mutex::default(), Allowance::ReadMarks, now).unwrap();
         }
-        assert!(paces.users.lock().len() <= 4 * FEW_USERS);
+        assert!(paces.users.lock().len() <= 4 * EVICT_ABOVE_USERS);
     }
 }

@@ -16,9 +16,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::Service;
 use crate::limits::{LAST_SEEN_MS, LAST_SEEN_REFRESH_MS};
 
-/// How long arrivals and departures gather, to share an entry of the log.
+/// How long connects and disconnects are batched, to share a log entry.
 const BATCH_DELAY: Duration = Duration::from_secs(1);
-/// Users who wait to be recorded. While the cluster takes no writes, further ones are not.
+/// Maximum pending users. Further updates are dropped while the cluster accepts no writes.
 const MAX_WAITING: usize = 200_000;
 
 /// Local connects and disconnects that are not yet recorded.

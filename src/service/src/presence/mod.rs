@@ -147,7 +147,7 @@ impl Presence {
         }
     }
 
-    /// A session no longer sees a user: all its devices are gone for it.
+    /// Hides a user from a session, which sees all of that user's devices go offline.
     pub(crate) fn hide(&self, notifier: &Arc<Notifier>, user: &UserId) {
         let mut state = self.state.lock();
         state.hidden += 1;
@@ -319,13 +319,13 @@ pub(crate) fn online_out(online: Vec<OnlineUser>) -> BTreeMap<CompactString, Vec
 }
 
 /// A query in progress. Its users' state is kept until it is dropped.
-struct Question<'a> {
+struct PendingQuery<'a> {
     presence: &'a Presence,
     users: &'a [UserId],
     number: u64,
 }
 
-impl<'a> Question<'a> {
+impl<'a> PendingQuery<'a> {
     fn begin(presence: &'a Presence, users: &'a [UserId]) -> Result<Self, LimitReached> {
         let number = presence.state.lock().watches.ask(users)?;
         presence.watched.notify_one();
@@ -333,16 +333,19 @@ impl<'a> Question<'a> {
     }
 }
 
-impl Drop for Question<'_> {
+impl Drop for PendingQuery<'_> {
     fn drop(&mut self) {
         self.presence.state.lock().watches.done(self.users);
     }
 }
 
 /// Queries all nodes, including this one, and waits until each has responded or timed out.
-async fn ask<'a>(service: &'a Service, users: &'a [UserId]) -> Result<Question<'a>, LimitReached> {
+async fn ask<'a>(
+    service: &'a Service,
+    users: &'a [UserId],
+) -> Result<PendingQuery<'a>, LimitReached> {
     let presence = &service.hub.presence;
-    let question = Question::begin(presence, users)?;
+    let question = PendingQuery::begin(presence, users)?;
     presence.refresh_local(service, users);
     let peers = service.cluster.peers();
     presence.keep_members(&peers);

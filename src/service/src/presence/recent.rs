@@ -10,7 +10,7 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub(crate) struct RecentSet<K> {
     period: Duration,
-    /// Most elements of one period.
+    /// Maximum elements per period.
     max: usize,
     /// When the present period ends.
     until: Option<Instant>,
@@ -24,7 +24,7 @@ impl<K: Eq + Hash> RecentSet<K> {
         Self { period, max, until: None, new: HashSet::new(), old: HashSet::new() }
     }
 
-    /// Whether this was put in lately.
+    /// Whether the key is present and has not expired.
     pub(crate) fn has(&mut self, key: &K, now: Instant) -> bool {
         self.turn(now);
         self.new.contains(key) || self.old.contains(key)

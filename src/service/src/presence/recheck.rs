@@ -62,7 +62,7 @@ impl Rechecks {
     }
 }
 
-/// Checks watches again whenever they are in doubt; it never returns.
+/// Runs scheduled rechecks. Never returns.
 pub(super) async fn run(service: &Service) {
     let doubts = &service.hub.presence.rechecks;
     let mut settings = service.hub.settings_changed();
@@ -82,8 +82,8 @@ pub(super) async fn run(service: &Service) {
     }
 }
 
-/// Ends those of the waiting watches that are not allowed, and of all if the policy is no longer `checked`. Returns the
-/// policy.
+/// Ends the queued watches that the policy forbids. Checks all watches if the policy differs from `checked`. Returns the
+/// current policy.
 async fn recheck(service: &Service, waiting: Waiting, checked: Whom) -> Result<Whom, ErrorBody> {
     let presence = &service.hub.presence;
     let policy = active::load(service)?.policies.presence;
@@ -106,7 +106,7 @@ async fn recheck(service: &Service, waiting: Waiting, checked: Whom) -> Result<W
     Ok(policy)
 }
 
-/// Ends a session's watches of those of these users whom it may not see. They are in the order of their ids.
+/// Ends a session's watches of the given users that it may not see. The users must be sorted by ID.
 async fn check(
     service: &Service,
     policy: Whom,

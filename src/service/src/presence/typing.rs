@@ -135,7 +135,7 @@ pub(crate) fn show(hub: &Hub, conversation: &ConversationId, typist: &UserId, me
     let mut left = MAX_RECIPIENTS;
     for some in others.chunks(MEMBERS_PER_LOCK) {
         for signal in hub.signals(some).into_iter().take(left) {
-            signal.put_passing(&push);
+            signal.put_best_effort(&push);
             left -= 1;
         }
         if left == 0 {

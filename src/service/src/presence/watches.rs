@@ -46,7 +46,7 @@ pub(crate) struct Watches {
     watches: usize,
     /// A logical clock that orders queries and updates.
     clock: u64,
-    /// Users of whom a device left, and when that counts.
+    /// Users with a disconnected device, and when its grace period ends.
     leaving: VecDeque<(Instant, UserId)>,
     /// The last user polled.
     turn: Option<UserId>,

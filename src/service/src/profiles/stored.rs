@@ -1,8 +1,8 @@
-//! The stored form of a profile, also of one whose JSON does not fit in a metadata record, although each field is within
-//! its limit.
+//! Encodes user profiles for storage in size-limited metadata records.
 //!
-//! JSON takes up to six bytes for one, and six more for each entry of a map. A value whose JSON fits is stored as JSON,
-//! which every release reads. Releases that do not know the other forms treat such a record as absent.
+//! A valid profile may exceed the limit as JSON, where escaping takes up to six bytes per byte and each map entry six
+//! more. Such a profile uses a packed format, which older releases treat as absent. All others are stored as JSON, which
+//! every release reads.
 
 use std::collections::BTreeMap;
 
@@ -120,11 +120,11 @@ mod tests {
 
     #[test]
     fn every_profile_within_its_limits_fits_in_a_metadata_record() {
-        let most_entries = full([(0, 0)].into_iter().chain([(1, 0); 128]).chain([(2, 0); 960]));
-        assert_eq!(most_entries.data.len(), 1_089);
-        let most_sizes = full((0..).flat_map(|sum| (0..=sum).map(move |key| (key, sum - key))));
-        assert!(most_sizes.data.len() > 150);
-        for profile in [most_entries, most_sizes, full([(1, MAX_DATA_BYTES - 1)].into_iter())] {
+        let max_entries = full([(0, 0)].into_iter().chain([(1, 0); 128]).chain([(2, 0); 960]));
+        assert_eq!(max_entries.data.len(), 1_089);
+        let max_sizes = full((0..).flat_map(|sum| (0..=sum).map(move |key| (key, sum - key))));
+        assert!(max_sizes.data.len() > 150);
+        for profile in [max_entries, max_sizes, full([(1, MAX_DATA_BYTES - 1)].into_iter())] {
             let record = encode_profile(&profile);
             assert!(record.len() <= MAX_NOTE_BYTES, "{}", record.len());
             assert_eq!(decode_profile(&record), Some(profile));

@@ -22,7 +22,7 @@ use crate::presence::MAX_WATCHED;
 const MAX_WATCHES: usize = 2_000_000;
 /// Profiles that are read at a time.
 const STEP: usize = 256;
-/// After each step, so that one who changes its profile all the time causes few pushes.
+/// The delay between batches, which coalesces frequent profile changes.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Who watches whose profile.
@@ -105,7 +105,7 @@ impl ProfileWatches {
         }
     }
 
-    /// Any may have.
+    /// Marks all watched profiles as possibly changed.
     pub(crate) fn all_changed(&self) {
         let State { watchers, changed, .. } = &mut *self.state.lock();
         changed.extend(watchers.keys().cloned());

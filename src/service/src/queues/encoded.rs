@@ -1,4 +1,4 @@
-//! A push that is encoded straight from the store's memory, without a copy of its messages.
+//! A fast path that encodes a push frame directly from the store's memory, without copying its messages.
 
 use bytes::Bytes;
 use roost_protocol::current::PlainItem;

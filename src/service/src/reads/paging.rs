@@ -2,14 +2,14 @@
 
 use roost_protocol::size::MAX_PAGE_BYTES;
 
-/// Elements of one piece of a page.
+/// Elements read per batch while building a page.
 pub(crate) const PIECE: usize = 64;
 
 /// The remaining bytes of a page.
 pub(crate) struct PageSpace(pub(crate) usize);
 
 impl PageSpace {
-    /// Whether an element of this size goes in. The first one always does: a frame holds any.
+    /// Reserves space for an element, and returns whether it fits. The first always does.
     pub(crate) fn take(&mut self, bound: usize, first: bool) -> bool {
         let left = self.0.checked_sub(bound + 1);
         self.0 = left.unwrap_or(0);
@@ -17,7 +17,7 @@ impl PageSpace {
     }
 }
 
-/// Of a page's elements as many as fit into a frame, and whether there are more then.
+/// Truncates a page to one frame, and returns whether more elements remain.
 pub(crate) fn fitting<T>(
     page: impl Iterator<Item = T>,
     bound: fn(&T) -> usize,

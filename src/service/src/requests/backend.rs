@@ -1,4 +1,4 @@
-//! A backend's requests, which come one at a time and have no connection.
+//! Executes protocol operations for an application backend, whose HTTP requests have no session.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub(crate) fn unique_key() -> CompactString {
 }
 
 impl Service {
-    /// Executes a write with the backend's rights, in nobody's name.
+    /// Executes a write with the backend's rights, without an acting user.
     pub(crate) async fn as_backend<O: Operation>(
         &self,
         operation: O,

@@ -157,7 +157,7 @@ impl Budget {
         // Commands admitted before the last decrease must not cause another.
         if state.lowered.is_none_or(|at| taken >= at) {
             let in_progress = state.commands.min(state.limit);
-            // So many would have been on time, if the rest of the cluster's work stays as it is.
+            // Scale the limit to what would have met the target latency, assuming that other load is constant.
             let share = (self.target.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
             let timely = (in_progress as f64 * share) as usize;
             state.limit = MIN_COMMANDS.max(timely).min(self.max_commands);
@@ -292,7 +292,7 @@ mod tests {
             taken.into_iter().for_each(|ticket| ticket.done(now));
             slots.push(fill(&budget, 0, now).len());
         }
-        // Twice as late as it may be: half as many.
+        // Twice the target latency halves the limit.
         assert!(slots.windows(2).all(|two| two[1] == MIN_COMMANDS.max(two[0] / 2)), "{slots:?}");
         assert_eq!(slots.last(), Some(&MIN_COMMANDS));
     }

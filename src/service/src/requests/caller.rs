@@ -49,14 +49,14 @@ impl Caller {
 #[derive(Debug)]
 pub struct Origin {
     pub(crate) caller: Caller,
-    /// Also whose share of the budget it counts towards. All writes in nobody's name have [`UserId::feed`].
+    /// The acting user, whose budget share is charged; [`UserId::feed`] if there is none.
     pub(crate) user: UserId,
     pub(crate) device: Option<DeviceId>,
     pub(crate) attempt: Attempt,
 }
 
 impl Origin {
-    /// A connected device's.
+    /// The origin of a connected device's write.
     pub fn device(session: &Arc<DeviceSession>, attempt: Attempt) -> Self {
         let (user, device) = (session.user.clone(), Some(session.device.clone()));
         Self { caller: Caller::Device(Arc::clone(session)), user, device, attempt }

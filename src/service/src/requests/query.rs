@@ -1,4 +1,4 @@
-//! Operations that a node answers from its own state.
+//! The [`Query`] trait, for operations that a node answers without writing to the Raft log.
 
 use std::sync::Arc;
 

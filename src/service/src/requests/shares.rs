@@ -55,7 +55,7 @@ struct State {
     /// How long a command takes without a heavy sender.
     base: Duration,
     round: Round,
-    /// Of the round before, whose commands end in this one.
+    /// Whether the previous round, whose commands complete in this one, had no heavy sender.
     was_light: bool,
     was_lowered: bool,
 }
@@ -66,7 +66,7 @@ struct Round {
     began: Instant,
     commands: u32,
     total: Duration,
-    /// The most that a sender had in flight before another of its commands.
+    /// The highest in-flight cost that a sender had when it submitted another command.
     peak: usize,
 }
 
@@ -148,7 +148,7 @@ impl Shares {
         self.0.lock().is_crowded = is_crowded;
     }
 
-    /// Notes the time of a command, and adjusts the share once a round.
+    /// Records a command's latency, and adjusts the share once per round.
     pub(super) fn learn(&self, began: Instant, now: Instant) {
         let mut state = self.0.lock();
         if began >= state.round.began && state.round.commands > 0 {

@@ -144,10 +144,10 @@ impl Service {
         Ok(done)
     }
 
-    /// Gives a write the position after all earlier ones of these `turns`. The call does that, not a later wait.
+    /// Starts a write, ordered after all earlier ones in `turns`. This call fixes the order, not the later wait.
     ///
     /// # Errors
-    /// Why it is invalid, or why the budget has no capacity for it.
+    /// If the write is invalid, or the budget has no capacity.
     pub fn start(
         &self,
         origin: Origin,
@@ -176,7 +176,7 @@ impl Service {
             && checks.device.is_none_or(|device| device.check(self, known.version).is_ok());
         let passes = is_admitted
             && restricting(checks, &row, &known).is_none()
-            && filter::concerned(&known, checks.filter, row.content).is_none();
+            && filter::applicable(&known, checks.filter, row.content).is_none();
         let Some(version) = known.version.filter(|version| passes && turns.admits(*version)) else {
             let is_optimistic = passes || is_admitted && matches!(request, Request::Send(_));
             if let Some(version) = known.version.filter(|_| is_optimistic) {
@@ -258,7 +258,7 @@ impl Service {
             Stage::Conditional(mut request, ticket, pending) => {
                 let result = outcome(ticket, pending).await;
                 if !is_stale(&result) {
-                    request.turn.came().await;
+                    request.turn.wait_for_earlier().await;
                     return result.map_err(Failure::Submit);
                 }
                 (request, Ok(()), None)
@@ -284,11 +284,11 @@ impl Service {
         if let Some(copy) = copy
             && let Some(result) = check.try_optimistic(&mut turn, copy, &mut answered).await
         {
-            turn.came().await;
+            turn.wait_for_earlier().await;
             return result;
         }
         let passed = check.pass(&mut turn, rates, paced, answered).await;
-        turn.came().await;
+        turn.wait_for_earlier().await;
         let (mut command, mut grounds) = passed?;
         let is_rewritten = matches!(
             command,
@@ -311,7 +311,7 @@ impl Service {
             None => None,
         };
         let pending = self.cluster.submit(command, deadline);
-        // It has its position: the next one may have the one behind it.
+        // This command's order is fixed, so the next may proceed.
         drop(turn);
         let result = outcome(ticket, pending).await;
         drop(submitted);
@@ -324,7 +324,7 @@ impl Service {
         Ok(result?)
     }
 
-    /// The last step: a write as the log has it.
+    /// Encodes a checked write as a log command.
     pub(super) fn encode(
         &self,
         origin: &Origin,
@@ -357,7 +357,7 @@ impl Service {
         row: &Row<'_>,
         settings: &Active,
     ) -> Result<Option<Rewrite>, ErrorBody> {
-        match filter::concerned(settings, checks.filter, row.content).zip(row.content) {
+        match filter::applicable(settings, checks.filter, row.content).zip(row.content) {
             Some((filter, content)) if !self.is_retry(user, row).await? => {
                 filter::ask(self, filter, user, content).await
             }
@@ -365,7 +365,7 @@ impl Service {
         }
     }
 
-    /// Whether the store has a write's outcome already, and will give it again.
+    /// Whether the write is a retry, whose outcome the store already has.
     async fn is_retry(&self, user: &UserId, row: &Row<'_>) -> Result<bool, ErrorBody> {
         let Some(id) = row.client_id else { return Ok(false) };
         let (user, id, clock_ms) = (user.clone(), client_id(id)?, self.cluster.unix_ms());

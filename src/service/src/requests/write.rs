@@ -14,7 +14,7 @@ use crate::policies::Policies;
 
 /// An operation that goes through the log.
 pub(crate) trait Write: Sync {
-    /// Validates it, and encodes it for the active state machine version. No other step knows its command.
+    /// Validates the operation, and encodes it as a command for the active state machine version.
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody>;
 }
 

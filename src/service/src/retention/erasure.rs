@@ -1,4 +1,4 @@
-//! Operating erasure: its deadline, requests for a pass, and this node's status.
+//! Administration of erasure, which purges deleted text from a node's files: its deadline, manual passes and status.
 
 use roost_api::Warning;
 use roost_api::erasure::{ErasureSettings, ErasureStatus};

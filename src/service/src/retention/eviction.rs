@@ -1,4 +1,4 @@
-//! The settings of eviction, and their dry run.
+//! Settings and dry runs for eviction, which deletes the oldest messages when a disk is nearly full.
 
 use roost_api::disk::{DiskChange, DiskSettings, EvictionBlocked, EvictionForecast, WhenFull};
 use roost_protocol::{ErrorBody, ErrorCode};
@@ -15,6 +15,7 @@ use crate::{Admin, Service};
 impl Service {
     /// The policy for nearly full disks.
     pub async fn disk_settings(&self, _: &Admin) -> Result<DiskSettings, ErrorBody> {
+        // `Oldest` is the stored eviction state; `goes` means that eviction is enabled.
         let (Oldest { goes, before_ms }, Eviction { min_age_ms, .. }) = read(self).await?;
         let when_full = if goes { WhenFull::LetGo } else { WhenFull::Refuse };
         let [kept_from_ms, min_age_ms] = [before_ms, min_age_ms].map(|ms| (ms > 0).then_some(ms));
@@ -31,6 +32,7 @@ impl Service {
         let command = match (enabled(request)?, request.min_age_ms) {
             (None, None) => return Err(bad_request("specify `when_full`, `min_age_ms`, or both")),
             // In the middle of an upgrade, only the older command is understood by all nodes.
+            // A `Note` command sets or removes the metadata record with the key `about`.
             (Some(goes), None | Some(0)) if self.version() < version::EVICTION => Command::Note {
                 about: MetadataKey::Oldest,
                 value: Some(Oldest { goes, ..known }.note()),

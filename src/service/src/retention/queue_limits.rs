@@ -59,6 +59,7 @@ impl Service {
 
     /// Returns a user's queue to the default limits.
     pub async fn remove_queue_limits(&self, _: &Admin, user: &str) -> Result<Removed, ErrorBody> {
+        // A `Note` command sets or removes the metadata record with the key `about`.
         self.commit(Command::Note { about: MetadataKey::Queue(user_id(user)?), value: None })
             .await?;
         Ok(Removed { deleted: true })
@@ -124,6 +125,7 @@ impl Service {
     }
 }
 
+/// Validates queue limits, and converts them to their stored form, `Kept`.
 fn validate(QueueLimits { items, ms }: QueueLimits) -> Result<Kept, ErrorBody> {
     if [items, ms].contains(&Some(0)) {
         return Err(bad_request("`items` and `ms` must be at least 1"));

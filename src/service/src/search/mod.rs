@@ -38,7 +38,7 @@ const PURGE_OVERDUE: Duration = Duration::from_secs(45 * 60);
 #[derive(Default)]
 pub(crate) struct Searches {
     admission: Admission,
-    /// Held while it is switched.
+    /// Locked while search is turned on or off.
     maintainer: Mutex<Maintainer>,
 }
 
@@ -83,6 +83,7 @@ async fn follow(service: &Arc<Service>) {
     while jobs::tick_after(every).await {
         let requested = is_enabled(service).ok();
         if requested == Some(true) {
+            // `room` is the disk space: `used` bytes of a limit of `most`.
             let space = service.cluster.status().room.map_or(Space::Ample, space);
             service.hub.search_index().set_space(space);
         }

@@ -1,7 +1,7 @@
-//! The settings that requests are checked against: this node's copy, with the version that it was read at.
+//! This node's versioned cache of the settings that requests are checked against.
 //!
-//! The copy may be stale, so it alone never decides a request. A command that the copy allows carries
-//! the version to the log, which refuses it if the settings have changed since. Every other check uses [`fresh`].
+//! The cache may be stale, so it never decides a request alone. A command that it allows carries the settings version,
+//! and is rejected at apply time if the settings have changed. Every other check uses [`fresh`].
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// The copy as it is.
+    /// The cached settings, which may be stale.
     pub(crate) fn get(&self) -> Arc<Active> {
         Arc::clone(&self.active.read())
     }

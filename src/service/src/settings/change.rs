@@ -65,6 +65,7 @@ pub(crate) fn guarded(service: &Service, command: Command, condition: Condition)
 /// Whether the state already reflects a command.
 fn is_applied(service: &Service, command: &Command) -> bool {
     match command {
+        // A `Note` command sets or removes the metadata record with the key `about`.
         Command::Note { about, value } => {
             service.reads.metadata(about).is_ok_and(|now| now == *value)
         }

@@ -1,5 +1,5 @@
-//! For `#[serde(with)]` on the one long text of a metadata record: a string, or `{"base64": …}` if escapes make that too
-//! long.
+//! A `#[serde(with)]` adapter for the long text field of a size-limited metadata record. The text is stored as a JSON
+//! string, or as `{"base64": …}` if escaping would exceed the limit.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,5 @@
-//! The leader's copy of a streaming message's text. A piece is added there first, so all nodes show the same text.
+//! Orders appends to streaming messages through the leader. Each piece of text is added to the leader's copy first, so
+//! all nodes show the same text.
 
 use std::time::Duration;
 

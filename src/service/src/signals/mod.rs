@@ -37,7 +37,7 @@ use crate::policies::rates::RateLimiter;
 use crate::requests::query::{Query, Reader};
 
 /// Number of rate-limited users above which idle ones are evicted.
-const FEW_USERS: usize = 1_024;
+const EVICT_ABOVE_USERS: usize = 1_024;
 /// How far [`Live::clock_ms`] may be behind. The last moments of a mute are left to the sender's node.
 const CLOCK_LAG_MS: u64 = 2_000;
 
@@ -56,7 +56,7 @@ pub(crate) struct Live {
 impl Live {
     fn pace(&self, user: &UserId) -> Result<(), ErrorBody> {
         let (mut paces, now) = (self.rate_limiters.lock(), Instant::now());
-        if paces.len() >= FEW_USERS && paces.len() == paces.capacity() {
+        if paces.len() >= EVICT_ABOVE_USERS && paces.len() == paces.capacity() {
             paces.retain(|_, pace| !pace.is_idle(now));
         }
         paces.entry(user.clone()).or_default().take(SIGNALS_PER_MINUTE, now).map_err(|left| {
@@ -225,5 +225,5 @@ fn deliver_piece(
 
 fn notify(hub: &Hub, recipients: &[UserId], from: (&UserId, Option<&DeviceId>), push: Push) {
     let push = Arc::new(push);
-    hub.signals_except(recipients, from).iter().for_each(|signal| signal.put_passing(&push));
+    hub.signals_except(recipients, from).iter().for_each(|signal| signal.put_best_effort(&push));
 }

@@ -137,13 +137,13 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
         };
         if let Some(waiting) = relay.lock().get_mut(&node) {
             if gaps.is_none() {
-                // They would come too late.
+                // The queued signals would be stale.
                 waiting.signals.clear();
             }
             for Gap { conversation, seq, offset } in gaps.into_iter().flatten() {
                 let key = (conversation, seq);
                 if let Some(grown) = writers.get(&key).filter(|grown| offset < grown.offset) {
-                    // All of it, so that the node can tell whether it continues its own text.
+                    // Resend the whole text, so that the node can check it against its own prefix.
                     waiting.grew(&key, &Grown { offset: 0, ..grown.clone() });
                 }
             }

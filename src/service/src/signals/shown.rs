@@ -1,4 +1,5 @@
-//! Adds the text that members were shown to the commands that end or report a streaming message.
+//! Attaches the text streamed so far to commands that end or report a streaming message. Until then, that text exists
+//! only in the nodes' memory.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -114,7 +115,7 @@ pub(crate) async fn complete(
     Ok(Command::EndStreaming(Box::new(end)))
 }
 
-/// Holds a message's text, and compares its end with that. An end without a body gets the text, as the filter wants it.
+/// Freezes a streaming message's text, and compares the final body with it. Without a body, the filtered text is used.
 pub(super) async fn compare(
     service: &Service,
     end: &mut StreamingEnd,
@@ -176,7 +177,7 @@ async fn filtered(
     let settings = active::load(service)?;
     let verdict = match settings.filter.as_ref().filter(|_| !text.is_empty()) {
         Some(filter) => {
-            filter::ask_about_stream(service, filter, (&key.0, message), text, false).await
+            filter::check_stream_text(service, filter, (&key.0, message), text, false).await
         }
         None => Ok(None),
     };

@@ -1,4 +1,5 @@
-//! Streaming messages: `append` and `partial`.
+//! Handlers for streaming messages, whose text arrives in pieces: `append` adds a piece, and `partial` reads the text so
+//! far.
 
 use roost_cluster::TextRequest;
 use roost_protocol::current::{Append, Appended, Partial, PartialText};
@@ -73,12 +74,12 @@ async fn extend(
             sleep_until(service.filter.shares.pace(&by.user, Some(key))?).await;
         }
         let change =
-            filter::ask_about_stream(service, filter, (&key.0, message), text, true).await?;
+            filter::check_stream_text(service, filter, (&key.0, message), text, true).await?;
         if change.is_some_and(|change| change.body != text) {
             return Ok((known, String::new()));
         }
     }
-    // What the filter has passed travels whole, so that no node joins it to another start. A new leader may lack the start, too.
+    // Send filtered text whole, so that no node appends it to a different prefix. A new leader may also lack the prefix.
     for from in filter.is_none().then_some(known).into_iter().chain([0]) {
         let request = TextRequest::Extend { offset: from as u64, piece: text[from..].to_owned() };
         if let Some(accepted) = leader::ask(service, key, request, by.deadline).await? {
@@ -122,7 +123,7 @@ impl Query for Append {
         }
         match Box::pin(extend(&by, &key, &message, (&text, known))).await {
             Ok((from, piece)) => show(from, &piece),
-            // A sender who has to wait is not silent.
+            // A rate-limited sender must not time out as inactive.
             Err(why) if why.code == ErrorCode::RateLimited => show(known, "").and(Err(why)),
             Err(why) => Err(why),
         }

@@ -114,7 +114,7 @@ impl Texts {
         self.texts.get(key).map(|known| known.text.as_str())
     }
 
-    /// When one came last.
+    /// When the last piece arrived.
     pub(super) fn last_piece_at(&self, key: &Key) -> Option<Instant> {
         self.texts.get(key)?.last_piece_at
     }

@@ -27,13 +27,13 @@ pub(crate) struct Validity {
 /// The certificates after the leaf.
 #[derive(Debug, Clone, Copy)]
 enum Chain {
-    /// Nothing is needed.
+    /// The leaf is self-signed, and needs no chain.
     SelfSigned,
-    /// Nothing: clients must know its issuer.
+    /// No chain: clients must already know the leaf's issuer.
     Absent,
-    /// Its issuer, which is valid until then.
+    /// The chain includes the leaf's issuer, which expires at `until_ms`.
     Issuer { until_ms: u64, is_root: bool },
-    /// Only certificates that did not issue it.
+    /// No certificate in the chain issued the leaf.
     Foreign,
 }
 

@@ -137,7 +137,7 @@ async fn read(
                 None => Part::Written(Reading::default()),
             };
             let lines = page.conversations.into_iter().map(|mut one| {
-                // It may be somebody else's.
+                // The last message may be another user's.
                 one.last = None;
                 ExportLine::Conversation { conversation: Box::new(one) }
             });

@@ -1,4 +1,4 @@
-//! Issuing tokens, and whether a token still counts after its user's sign-outs and suspension.
+//! Issues user tokens, and checks whether a sign-out, suspension or deletion has revoked one.
 
 use roost_api::users::{DEFAULT_TOKEN_TTL_S, MAX_TOKEN_TTL_S, NewToken, Token};
 use roost_config::auth::{Grant, Identity, Rights};

@@ -27,6 +27,7 @@ pub(crate) enum Source {
     /// A user's queue without its own messages, so that a bot never replies to itself.
     Queue {
         user: UserId,
+        // The epoch in which the webhook call began.
         life: u64,
         /// Distinguishes this webhook's events from those of others. There is none while older nodes may repeat a call.
         salt: Option<u64>,

@@ -63,20 +63,20 @@ pub(crate) struct Call<'a> {
     pub(crate) id: &'a str,
     pub(crate) body: String,
     /// Whether to read the response body.
-    pub(crate) is_asked: bool,
+    pub(crate) expects_body: bool,
 }
 
-/// Why a call was not taken, or its answer cannot be used.
+/// Why a call failed, or its response is unusable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
     #[error("the endpoint returned 410 Gone")]
     Gone,
     #[error("the endpoint returned 413 Payload Too Large")]
     TooLarge,
-    /// The call was taken.
+    /// The receiver accepted the call, but its response is too long.
     #[error("the response is longer than {MAX_RECEIVER_RESPONSE_BYTES} bytes")]
     LongAnswer,
-    /// It may work later, and not before `retry_after`.
+    /// A temporary failure, with the minimum retry delay.
     #[error("{why}")]
     Other { why: Problem, retry_after: Duration },
 }
@@ -135,7 +135,7 @@ impl Caller {
             .header("webhook-signature", signature)
             .body(call.body);
         // A filter gets no later attempt, and a user waits for a bot's reply.
-        let mut answer = match call.is_asked {
+        let mut answer = match call.expects_body {
             true => http.send_repeatable(request).await?,
             false => http.send(request).await?,
         };
@@ -150,7 +150,7 @@ impl Caller {
                 );
                 Err(Failure::Other { why, retry_after: answer.retry_after().unwrap_or_default() })
             }
-            _ if !call.is_asked => Ok(Vec::new()),
+            _ if !call.expects_body => Ok(Vec::new()),
             _ => Ok(answer.read(MAX_RECEIVER_RESPONSE_BYTES).await?.into()),
         }
     }

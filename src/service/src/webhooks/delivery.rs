@@ -38,7 +38,7 @@ use crate::settings::change::guarded;
 
 pub(crate) use super::call::{Caller, new_secret};
 
-/// Most events of one call.
+/// Maximum events per call.
 const BATCH: usize = 100;
 /// Maximum events per call to a bot: each may get several replies.
 const ANSWERED_BATCH: usize = MAX_ANSWERS / 4;
@@ -50,7 +50,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const REPLY_PAUSE: Duration = Duration::from_millis(100);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
 
-/// How calls of a webhook went at this node, since it leads.
+/// A webhook's call statistics since this node became leader.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CallStatus {
     /// Successful calls.
@@ -63,7 +63,7 @@ pub(crate) struct CallStatus {
     pub next_try_ms: Option<u64>,
 }
 
-/// How calls go at this node.
+/// The call statistics of all webhooks at this node.
 #[derive(Default)]
 pub(crate) struct CallStatuses {
     all: Mutex<BTreeMap<WebhookId, CallStatus>>,
@@ -76,7 +76,7 @@ impl CallStatuses {
         self.all.lock().get(id).cloned()
     }
 
-    pub(crate) fn note(&self, id: &WebhookId, change: impl FnOnce(&mut CallStatus)) {
+    pub(crate) fn update_status(&self, id: &WebhookId, change: impl FnOnce(&mut CallStatus)) {
         change(self.all.lock().entry(id.clone()).or_default());
     }
 }
@@ -110,7 +110,7 @@ async fn run(service: &Arc<Service>, caller: &Caller) {
 
 /// Calls one webhook as long as it is there and this node leads.
 async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
-    let (mut failures, mut memory) = (0, Memory::default());
+    let (mut failures, mut memory) = (0, TaskState::default());
     while let Some((hook, status)) = current(&service, &id) {
         let mut grown = service.hub.queue_grew(&hook.settings.queue());
         let source = Source::of(&id, &hook, status, service.version());
@@ -133,7 +133,7 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
                 let next_try_ms = service.cluster.unix_ms()
                     + u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
                 service.metrics.webhook_called(&id, "failed");
-                service.webhooks.note(&id, |call_status| {
+                service.webhooks.update_status(&id, |call_status| {
                     call_status.failed += 1;
                     call_status.error = Some(why.to_string());
                     call_status.next_try_ms = Some(next_try_ms);
@@ -153,10 +153,10 @@ enum Step {
     Nothing,
 }
 
-/// What the task of a webhook keeps between calls. The next leader does without it.
+/// A webhook task's in-memory state, which a new leader does not need.
 #[derive(Default)]
-struct Memory {
-    /// The most events of a call since one was too large, and the calls taken since that changed.
+struct TaskState {
+    /// The reduced batch size after a call was too large, and the successful calls since it changed.
     shortened: Option<(u64, u32)>,
     badges: Badges,
 }
@@ -182,7 +182,7 @@ struct Turn<'a> {
     to: Receiver<'a>,
     hook: &'a Webhook,
     source: Source,
-    memory: &'a mut Memory,
+    memory: &'a mut TaskState,
 }
 
 impl Turn<'_> {
@@ -388,11 +388,11 @@ async fn reply(
             },
             Err(why) => {
                 let why = Some(format!("its replies are waiting: {why}"));
-                service.webhooks.note(id, |status| status.error = why);
+                service.webhooks.update_status(id, |status| status.error = why);
             }
         }
         sleep(REPLY_PAUSE).await;
-        service.webhooks.note(id, |status| status.error = None);
+        service.webhooks.update_status(id, |status| status.error = None);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reading the event feed.
+//! Service methods with which a backend reads or long-polls the event feed.
 
 use std::time::Duration;
 
@@ -38,8 +38,8 @@ impl Service {
         })
     }
 
-    /// The events after a reader's position, once there are any or `wait` is over; the reader moves past them. Without a
-    /// position, it moves to the end of the feed, which exists from the first such read on.
+    /// Waits up to `wait` for events after the reader's cursor, and advances the cursor. Without a cursor, starts at the
+    /// feed's end. The first such read enables the feed.
     pub async fn read_feed(
         &self,
         reader: &mut FeedReader,

@@ -38,17 +38,18 @@ const RESTORED: &str = "the cluster was restored from a backup that predates thi
 pub struct FeedPosition {
     /// The resume token from when the cursor was issued.
     mark: Mark,
-    /// The last event before it.
+    /// The sequence of the last event before the cursor.
     pub seq: u64,
 }
 
 impl FeedPosition {
     pub(crate) fn to_text(self) -> String {
+        // In a `Mark`, `life` is the epoch and `at` the log position.
         let numbers = [self.mark.life, self.mark.at, self.seq];
         URL_SAFE_NO_PAD.encode(numbers.map(u64::to_be_bytes).concat())
     }
 
-    /// The last event before it, unless it is of a history that a restore has lost. Ask after a read barrier.
+    /// The cursor's sequence, unless a restore has invalidated it. Call after a read barrier.
     pub(crate) fn seq_in(self, service: &Service) -> Result<u64, ErrorBody> {
         if service.cluster.store().lineage().gave(self.mark) {
             return Ok(self.seq);
@@ -68,7 +69,7 @@ impl FeedPosition {
     }
 }
 
-/// Which events are wanted.
+/// Selects events by kind and conversation.
 #[derive(Debug, Clone, Default)]
 pub struct Filter {
     /// Their kinds; empty for all.

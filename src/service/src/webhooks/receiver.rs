@@ -67,13 +67,13 @@ impl Receiver<'_> {
         let Self { service, caller, id, settings } = self;
         let WebhookSettings { user, url, secrets, .. } = settings;
         let body = json!({ "webhook": id, "events": events, "missed": missed }).to_string();
-        let call = Call { url, secrets, id: name, body, is_asked: user.is_some() };
+        let call = Call { url, secrets, id: name, body, expects_body: user.is_some() };
         let answer = caller.attempt(call).await;
         let failure = answer.as_ref().err().filter(|why| matches!(why, Failure::Other { .. }));
         service.health.of(WEBHOOK, id.as_str()).request("", failure.map(Failure::problem));
         if matches!(answer, Ok(_) | Err(Failure::LongAnswer)) {
             service.metrics.webhook_called(id, "taken");
-            service.webhooks.note(id, |status| {
+            service.webhooks.update_status(id, |status| {
                 status.taken += 1;
                 (status.error, status.next_try_ms) = (None, None);
             });
@@ -98,15 +98,16 @@ impl Receiver<'_> {
             why = last,
             "a webhook dropped an event or reply"
         );
-        service.webhooks.note(id, |status| {
+        service.webhooks.update_status(id, |status| {
             (status.error, status.next_try_ms) = (Some(last.clone()), None);
         });
         let Ok(known) = drops(service, id).await else { return };
         let count = count + known.map_or(0, |known| known.count);
         let drops = WebhookDrops { count, last, at_ms: service.cluster.unix_ms() };
-        if let Ok(record) =
-            crate::settings::note(MetadataKey::WebhookDrops((*id).clone()), Some(&drops))
-            && self.is_upgraded()
+        if let Ok(record) = crate::settings::metadata_command(
+            MetadataKey::WebhookDrops((*id).clone()),
+            Some(&drops),
+        ) && self.is_upgraded()
         {
             // Delivery goes on without it; the log has the reason too.
             let _ = service.cluster.submit(record, service.deadline()).await;

@@ -41,7 +41,7 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    /// Validates what is wanted; the name must be valid.
+    /// Validates the requested settings. The name must already be valid.
     pub(crate) fn new(
         options: &EdgeOptions,
         name: &str,
@@ -137,7 +137,11 @@ pub fn pause_all(view: &View<'_>, why: &str) -> Result<Vec<Command>, Fault> {
     let active = Account::all(view)?.into_iter().filter(|account| account.paused.is_none());
     let pause = |account: Account| {
         let key = Account::metadata_key(&account.name).ok()?;
-        crate::settings::note(key, Some(&Account { paused: Some(why.to_owned()), ..account })).ok()
+        crate::settings::metadata_command(
+            key,
+            Some(&Account { paused: Some(why.to_owned()), ..account }),
+        )
+        .ok()
     };
     Ok(active.filter_map(pause).collect())
 }

@@ -12,7 +12,7 @@ use crate::admin::{PAUSED, check_name};
 use crate::errors::{bad_request, error};
 use crate::limits::MAX_WECHAT_ACCOUNTS;
 use crate::settings::change::{change, update};
-use crate::settings::note;
+use crate::settings::metadata_command;
 use crate::{Admin, Service, wechat};
 
 impl Service {
@@ -66,7 +66,7 @@ impl Service {
             }
             Ok((
                 Some((
-                    note(Account::metadata_key(&name)?, Some(&account))?,
+                    metadata_command(Account::metadata_key(&name)?, Some(&account))?,
                     Condition::Settings(version),
                 )),
                 (),

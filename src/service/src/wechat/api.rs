@@ -160,7 +160,7 @@ impl Api {
             Ok(media) => return Ok(media),
             Err(json) => json,
         };
-        // A video is elsewhere.
+        // For a video, the response holds a URL instead of the bytes.
         let url =
             json["video_url"].as_str().ok_or_else(|| "WeChat returned no media".to_owned())?;
         let media = fetch(&self.videos, get(url)).await?;

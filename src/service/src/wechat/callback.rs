@@ -111,7 +111,7 @@ impl Callback {
         }
     }
 
-    /// The link that follows it. WeChat's retries arrive in any order.
+    /// The follower's link record after this callback. WeChat's retries arrive in any order.
     fn applied_to(&self, link: Option<&Link>, now_ms: u64) -> Option<Link> {
         let (mut follower, mut user) =
             (Follower::of(link), link.and_then(|link| link.user.clone()));
@@ -193,7 +193,7 @@ impl Service {
             }
             Err(why) if why.retry => Err(why),
             Err(why) => {
-                // A stranger's names must not become labels.
+                // Unknown account names must not become metric labels.
                 if why.code != ErrorCode::NotFound {
                     counts.add(name, "invalid", 1);
                     if envelope::was_signed(query, body, &why) {

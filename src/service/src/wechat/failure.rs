@@ -14,10 +14,10 @@ pub(crate) enum Failure {
     /// An error code from the access token request, which is not specific to a follower.
     #[error("{}", Self::Code(*.0))]
     NoToken(i64),
-    /// It may work later, and not before this pause.
+    /// A temporary failure, with the minimum retry delay.
     #[error("{0}")]
     Later(Problem, Duration),
-    /// It is not known whether it will ever work.
+    /// A failure that may be permanent.
     #[error("{0}")]
     Other(String),
 }
@@ -125,8 +125,8 @@ impl Failure {
         }
     }
 
-    /// Whether it ends with an outage, or once an administrator acts. Any other is tried only a few times.
-    pub(super) fn will_pass(&self) -> bool {
+    /// Whether the error lasts only until an outage ends or an administrator acts. Others get only a few retries.
+    pub(super) fn is_transient(&self) -> bool {
         matches!(self, Self::Later(..) | Self::NoToken(_)) || meaning(self.code()).0 < Scope::Device
     }
 
@@ -142,7 +142,7 @@ impl Failure {
     }
 
     /// Whether this text or picture will never be accepted.
-    pub(super) fn is_of_content(&self) -> bool {
+    pub(super) fn is_content_error(&self) -> bool {
         matches!(
             self,
             Self::Code(40004..=40009 | 40033 | 40137 | 44001..=44004 | 45001 | 45002 | 87014)

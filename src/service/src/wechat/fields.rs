@@ -5,7 +5,7 @@ use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::Event;
 use serde_json::{Map, Value};
 
-/// Elements are nested so deep at most.
+/// Maximum nesting depth of elements.
 const MAX_DEPTH: usize = 8;
 
 /// Fields by name. From XML each is a text, or fields, or a list of those if it is repeated.

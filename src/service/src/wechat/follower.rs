@@ -1,4 +1,5 @@
-//! A follower's link state, stored as JSON.
+//! The stored state of a WeChat account's follower: recent callbacks for deduplication, and the time windows in which
+//! WeChat allows replies. It is kept as JSON in the link record of the follower's device.
 
 use roost_api::wechat::Held;
 use roost_storage::command::Link;
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::compose::Partial;
 
-/// Callbacks that are known again without the store's window of client IDs, which is each user's own.
+/// Callbacks remembered for deduplication, independently of the store's per-user window of client IDs.
 const RECENT: usize = 16;
 
 /// A follower's action that opens a reply window.
@@ -83,7 +84,7 @@ impl Follower {
         Self { partial: None, is_stuck: false, left_at_ms: None, ..self }
     }
 
-    /// Allowances do not add up.
+    /// Opens a reply window. Quotas do not accumulate.
     pub(super) fn open(&mut self, occasion: ReplyTrigger, now_ms: u64) {
         let (replies, ms) = occasion.allows();
         self.windows[occasion as usize] = Window(replies, now_ms + ms);
@@ -106,7 +107,7 @@ impl Follower {
         }
     }
 
-    /// Takes WeChat's word that no reply is possible.
+    /// Records that WeChat refuses further replies.
     pub(super) fn hold(&mut self, why: Held) {
         (self.windows, self.refused) = (Default::default(), Some(why));
     }

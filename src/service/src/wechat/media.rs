@@ -1,4 +1,5 @@
-//! Followers' pictures, recordings and videos. The store lists the messages that wait for one, and the leader fetches each.
+//! Downloads the pictures, recordings and videos that WeChat followers send. The store lists the messages that await
+//! media, and the leader fetches each.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,14 +24,14 @@ use crate::outbound::WECHAT;
 use crate::requests::caller::Caller;
 use crate::settings::active;
 
-/// Most downloads at a time. Retries get half of them at most, and so does one follower.
+/// Maximum concurrent downloads. Retries may use half of them, as may a single follower.
 pub(super) const DOWNLOADS: usize = 8;
 /// Poll interval for pending media.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Pending messages read per scan.
 const PAGE: usize = 500;
 /// How long WeChat keeps media, in milliseconds.
-const KEPT_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
+const MEDIA_TTL_MS: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Longest media ID. Its source fits in the store even if every byte is escaped.
 const MAX_ID_BYTES: usize = 400;
 
@@ -128,7 +129,7 @@ async fn settle(
     };
     let attached = match message.await.map_err(Failure::of_cluster)? {
         None => attach(None).await,
-        Some(message) if is_hopeless || now_ms.saturating_sub(message.at_ms) > KEPT_MS => {
+        Some(message) if is_hopeless || now_ms.saturating_sub(message.at_ms) > MEDIA_TTL_MS => {
             tracing::warn!(
                 account = source.account,
                 seq,
@@ -156,7 +157,7 @@ async fn settle(
 #[derive(Clone, Copy, Default)]
 struct Failures {
     failures: u32,
-    /// Those that may never end.
+    /// The failures that may be permanent.
     strikes: u32,
     retry_at: Option<Instant>,
 }
@@ -220,7 +221,7 @@ impl Downloads {
         let Failures { failures, strikes, .. } = self.tried.remove(&key).unwrap_or_default();
         if let Err(why) = result {
             let retry_at = Some(Instant::now() + BACKOFF.pause(failures, why.pause()));
-            let strikes = strikes + u32::from(!why.will_pass());
+            let strikes = strikes + u32::from(!why.is_transient());
             self.tried.insert(key, Failures { failures: failures + 1, strikes, retry_at });
         }
     }

@@ -1,7 +1,8 @@
-//! The leader's task that schedules a [turn] of replies whenever a follower's state changes, one at a time
-//! per follower.
+//! The leader's scheduler for replies to WeChat followers. When a follower's state changes, it starts a [turn]: a task
+//! that sends that follower's pending replies. Each follower has at most one at a time.
 //!
-//! It has no durable state. A new leader reads all links, and resumes from each device's cursor.
+//! The scheduler has no durable state. A new leader reads all followers' link records, and resumes from each device's
+//! cursor.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -22,7 +23,7 @@ use crate::outbound::WECHAT;
 
 /// Poll interval for accounts, leadership and timers.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Most turns at a time. Followers whose last turn failed get half of them at most.
+/// Maximum concurrent turns. Retries may use half of them.
 const TURNS: usize = 64;
 /// Links that are read at a time.
 const PAGE: usize = 500;
@@ -39,7 +40,7 @@ struct TrackedFollower {
     failures: u32,
     strikes: u32,
     is_running: bool,
-    /// Whether it is in line, or is to be once its turn has ended.
+    /// Whether the follower is queued, or will be after its current turn.
     is_due: bool,
 }
 

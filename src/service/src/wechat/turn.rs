@@ -1,7 +1,7 @@
-//! Sends one follower's pending replies, within WeChat's quota.
+//! One "turn": sends a WeChat follower's pending replies, within WeChat's quota.
 //!
-//! A reply is read after a barrier, sent, and then recorded together with the cursor. If the leader fails in between,
-//! the next one sends that reply again.
+//! A reply is read after a read barrier, sent, and then recorded together with the cursor. If the leader fails in
+//! between, the next leader sends that reply again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,7 +66,7 @@ struct Turn<'a> {
     device: &'a DeviceId,
     watched: Option<UserId>,
     monitor: Arc<Monitor>,
-    /// The failures of the next reply that may be its own fault.
+    /// Failed attempts that the next reply itself may have caused.
     strikes: u32,
 }
 
@@ -158,13 +158,13 @@ impl Turn<'_> {
                 Ok(()) => "delivered",
                 Err(_) if held.is_some() => "held",
                 Err(why)
-                    if why.will_pass()
-                        || !why.is_of_content() && self.strikes + 1 < MAX_ATTEMPTS =>
+                    if why.is_transient()
+                        || !why.is_content_error() && self.strikes + 1 < MAX_ATTEMPTS =>
                 {
                     outlet.add(name, "failed", 1);
                     return Ok(Next::Failed(
                         why.pause(),
-                        self.strikes + u32::from(!why.will_pass()),
+                        self.strikes + u32::from(!why.is_transient()),
                     ));
                 }
                 // One refused text must not take the others with it.
@@ -172,7 +172,7 @@ impl Turn<'_> {
                     joins = false;
                     continue;
                 }
-                Err(why) if why.is_of_content() || follower.is_stuck => {
+                Err(why) if why.is_content_error() || follower.is_stuck => {
                     joins = true;
                     "dropped"
                 }
@@ -230,8 +230,8 @@ impl Turn<'_> {
                         return api.send(openid, "image", json!({ "media_id": id })).await;
                     }
                     Err(why) if !why.pause().is_zero() => return Err(why),
-                    Err(why) if !why.is_of_content() && self.strikes + 1 < UPLOADS => {
-                        self.strikes += u32::from(why.will_pass());
+                    Err(why) if !why.is_content_error() && self.strikes + 1 < UPLOADS => {
+                        self.strikes += u32::from(why.is_transient());
                         return Err(why);
                     }
                     _ => placeholder(file),

@@ -1,5 +1,5 @@
-//! Tracks the followers that the leader must check. Only those who can receive replies are watched, so the others cost
-//! nothing.
+//! Tracks which WeChat followers may have new replies for the leader to send. Only followers who can receive replies are
+//! watched, so the others cost nothing.
 
 use std::collections::{HashMap, HashSet};
 
@@ -24,7 +24,7 @@ struct State {
     changes: Changes,
 }
 
-/// Told on the apply path; `None` inside while this node sends no replies.
+/// Updated on the apply path. The inner state is `None` while this node sends no replies.
 #[derive(Debug, Default)]
 pub(crate) struct Watches {
     state: Mutex<Option<State>>,

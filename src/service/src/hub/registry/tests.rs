@@ -95,13 +95,13 @@ fn a_seat_taken_without_a_leader_yields_to_a_later_claim_only() {
         let sits = (&device, DeviceKind::App);
         let when = (hub.arrival(), None);
         let registration = hub.register(&user("alice"), sits, when, 0, Arc::clone(&notifier));
-        let undated = registration.undated();
+        let untimestamped = registration.untimestamped();
         hub.device_claimed(&user("alice"), &device, ClaimTime { term: 1, count: claimed });
         assert_eq!(notifier.take().end, None, "nobody knows yet who came later");
-        assert!(undated.date(ClaimTime { term: 1, count: dated }));
+        assert!(untimestamped.set_timestamp(ClaimTime { term: 1, count: dated }));
         assert_eq!(notifier.take().end.is_some(), replaced);
         drop(registration);
-        assert!(!undated.is_taken() && !undated.date(SINCE));
+        assert!(!untimestamped.is_registered() && !untimestamped.set_timestamp(SINCE));
     }
 }
 
@@ -110,8 +110,8 @@ async fn a_silently_disconnected_client_fails_the_liveness_probe() {
     let hub = Hub::new();
     for leaves in [false, true] {
         let (notifier, registration) = register(&hub, "alice", "phone");
-        let undated = registration.undated();
-        let (is_alive, ()) = tokio::join!(undated.is_alive(), async {
+        let untimestamped = registration.untimestamped();
+        let (is_alive, ()) = tokio::join!(untimestamped.is_alive(), async {
             poll_fn(|cx| notifier.poll_marks(cx)).await;
             assert!(notifier.wants_sign());
             if leaves { drop(registration) } else { notifier.heard() }

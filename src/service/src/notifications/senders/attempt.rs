@@ -55,6 +55,7 @@ async fn remove_token(
     }
     let command = match invalid_at_ms.filter(|_| service.version() >= version::TOKEN_TIMES) {
         Some(at_ms) => Command::ExpirePushToken { user, device, at_ms },
+        // A `Note` command sets or removes the metadata record with the key `about`.
         None => Command::Note { about: key.clone(), value: None },
     };
     match service

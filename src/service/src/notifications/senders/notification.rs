@@ -6,14 +6,14 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 
 /// How long a push service keeps a notification for a device that is offline, in seconds.
-const KEPT_S: u64 = 7 * 24 * 60 * 60;
+const MAX_TTL_S: u64 = 7 * 24 * 60 * 60;
 /// The fields that may be long, in the order in which they are shortened.
 const TEXTS: [&str; 4] = ["preview", "content_type", "conversation_name", "sender_name"];
 
 /// A notification, or an update of a badge.
 #[derive(Debug, Clone)]
 pub(crate) struct Notification {
-    /// Those of a push webhook's event, without its token.
+    /// The fields of a push webhook's event, without the token.
     pub(super) fields: Map<String, Value>,
     /// The text to use without a preview.
     text: String,
@@ -26,7 +26,7 @@ impl Notification {
     pub(super) fn new(event: Value, text: &str, left_ms: Option<u64>) -> Self {
         let mut fields = if let Value::Object(fields) = event { fields } else { Map::new() };
         fields.retain(|name, _| !["token", "service", "kind"].contains(&name.as_str()));
-        let ttl_s = left_ms.map_or(KEPT_S, |ms| (ms / 1_000).min(KEPT_S));
+        let ttl_s = left_ms.map_or(MAX_TTL_S, |ms| (ms / 1_000).min(MAX_TTL_S));
         Self { fields, text: text.to_owned(), ttl_s }
     }
 

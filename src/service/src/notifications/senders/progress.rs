@@ -34,16 +34,16 @@ impl ScanPosition {
 /// A sender's progress, stored as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Progress {
-    /// For the events of small conversations.
+    /// The scan position for small conversations.
     pub(super) small: ScanPosition,
-    /// For those of large ones, which are read apart so that they delay no others.
+    /// The scan position for large conversations, which are read separately so that they delay no others.
     pub(super) large: ScanPosition,
     /// The events and users before these positions whose notifications are unfinished.
     pub(super) unfinished: Vec<(u64, UserId)>,
 }
 
 impl Progress {
-    /// All up to this event is done, and nothing after it.
+    /// The progress at which exactly the events up to `position` are complete.
     pub(super) fn after(position: u64) -> Self {
         let next = ScanPosition::at(position + 1);
         Self { small: next.clone(), large: next, unfinished: Vec::new() }
@@ -80,7 +80,7 @@ impl Progress {
         unfinished.fold(self.small.seq.min(self.large.seq), u64::min).saturating_sub(1)
     }
 
-    /// Without what the stored position has passed since.
+    /// Drops the work that the stored `position` has already passed.
     pub(super) fn since(mut self, position: u64) -> Self {
         self.unfinished.retain(|(seq, _)| *seq > position);
         let min = ScanPosition::at(position + 1);

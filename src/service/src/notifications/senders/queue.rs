@@ -15,11 +15,12 @@ use super::progress::ScanPosition;
 use crate::limits::{MAX_PUSH_AGE_MS, MAX_PUSH_RETRIES};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(2 * 60));
-/// Most notifications of one conversation that wait for a device.
+/// Maximum queued notifications per device and conversation.
 const PER_CONVERSATION: usize = 20;
 /// This many notifications count as a burst.
 const BURST: usize = 4;
-/// The least time between two of them, so that a steady stream takes a third of FCM's 240 a minute.
+/// Minimum interval between a conversation's notifications, so that a steady stream uses a third of FCM's 240 per
+/// minute.
 const SPACING: Duration = Duration::from_millis(750);
 
 /// A user's device.
@@ -44,7 +45,7 @@ pub(super) enum Subject {
 
 impl Job {
     /// Whether one replaces the other on the device.
-    fn is_like(&self, other: &Self) -> bool {
+    fn collapses_with(&self, other: &Self) -> bool {
         self.conversation == other.conversation && self.seq().is_some() == other.seq().is_some()
     }
 
@@ -62,7 +63,8 @@ impl Job {
 struct Device {
     in_flight: Option<Job>,
     waiting: VecDeque<Job>,
-    /// Until when these were deferred, or, if they were sent, all that are like them wait.
+    /// Delays, as (job, deadline, whether it was sent). A deferred job waits itself; a sent one delays jobs that would
+    /// replace it.
     holds: Vec<(Job, Instant, bool)>,
     /// When the first of those ends, while nothing else can be sent.
     wake_at: Option<Instant>,
@@ -78,12 +80,12 @@ impl Device {
     /// The index of the oldest notification that may be sent, or of the newest of its burst.
     fn next(&self) -> Option<usize> {
         let is_free = |job: &Job| {
-            self.holds
-                .iter()
-                .all(|(held, _, is_sent)| !held.is_like(job) || !is_sent && job.seq() > held.seq())
+            self.holds.iter().all(|(held, _, is_sent)| {
+                !held.collapses_with(job) || !is_sent && job.seq() > held.seq()
+            })
         };
         let oldest = self.waiting.iter().position(is_free)?;
-        let is_alike = |it: &Job| it.seq().is_some() && it.is_like(&self.waiting[oldest]);
+        let is_alike = |it: &Job| it.seq().is_some() && it.collapses_with(&self.waiting[oldest]);
         match self.waiting.iter().filter(|it| is_alike(it)).count() >= BURST {
             true => self.waiting.iter().rposition(is_alike),
             false => Some(oldest),
@@ -125,7 +127,7 @@ impl Queue {
         }
         let woken = device.wake_at.take().and_then(|at| self.held.take(&(at, to)));
         self.ready.extend(woken.map(|(_, to)| to));
-        let is_alike = |it: &Job| it.is_like(&job);
+        let is_alike = |it: &Job| it.collapses_with(&job);
         let is_full = device.waiting.iter().filter(|it| is_alike(it)).count() >= PER_CONVERSATION;
         match device.waiting.iter().position(is_alike).filter(|_| is_full) {
             Some(oldest) => drop(device.waiting.remove(oldest)),
@@ -160,7 +162,7 @@ impl Queue {
         }
     }
 
-    /// Ends a notification that is no longer wanted.
+    /// Drops a notification that has become obsolete.
     pub(super) fn finish(&mut self, to: To) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         self.len -= usize::from(device.in_flight.take().is_some());
@@ -168,12 +170,12 @@ impl Queue {
         self.ready.push_back(to);
     }
 
-    /// Ends one that has its final response; returns how many older ones it stood for.
+    /// Completes a notification after its final response. Returns how many older ones it superseded.
     pub(super) fn sent(&mut self, to: To, now: Instant) -> usize {
         let Some(device) = self.devices.get_mut(&to) else { return 0 };
         let before = device.waiting.len();
         if let Some(job) = device.in_flight.clone().filter(|job| job.seq().is_some()) {
-            device.waiting.retain(|it| !(it.is_like(&job) && it.seq() < job.seq()));
+            device.waiting.retain(|it| !(it.collapses_with(&job) && it.seq() < job.seq()));
             device.holds.push((job, now + SPACING, true));
         }
         let merged = before - device.waiting.len();
@@ -182,7 +184,7 @@ impl Queue {
         merged
     }
 
-    /// Has a notification wait for at least so long, while its device gets others. A newer one like it replaces it.
+    /// Defers a notification by at least `min`, without blocking the device's others. A newer one may replace it.
     pub(super) fn defer(&mut self, to: To, min: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         if let Some(job) = device.in_flight.clone() {
@@ -191,12 +193,14 @@ impl Queue {
         self.retry(to, Duration::ZERO, now);
     }
 
-    /// Has a device pause, for at least so long.
+    /// Backs off a device for at least `min`.
     pub(super) fn retry(&mut self, to: To, min: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         if let Some(job) = device.in_flight.take() {
-            let older =
-                device.waiting.iter().rposition(|it| it.is_like(&job) && it.seq() < job.seq());
+            let older = device
+                .waiting
+                .iter()
+                .rposition(|it| it.collapses_with(&job) && it.seq() < job.seq());
             device.waiting.insert(older.map_or(0, |position| position + 1), job);
         }
         let at = now + BACKOFF.pause(device.failures, min);

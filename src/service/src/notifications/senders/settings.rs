@@ -38,7 +38,7 @@ pub(crate) enum Credentials {
 pub(crate) struct WebPush {
     pub(crate) key: EcKey,
     pub(crate) subject: String,
-    /// `None` for the browsers' own, which a later release may add to.
+    /// The allowed push hosts; `None` for the major browsers' services, which a later release may extend.
     hosts: Option<Vec<String>>,
     pub(crate) allow_private: bool,
 }

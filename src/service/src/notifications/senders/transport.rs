@@ -22,7 +22,7 @@ pub(crate) enum Failure {
     /// Nothing will be accepted with these credentials.
     #[error("the credentials were rejected: {0}")]
     Credentials(Problem),
-    /// It may work later, and not before this pause.
+    /// A temporary failure, with the minimum retry delay.
     #[error("{0}")]
     Later(Problem, Duration),
     /// Like `Later`, but the device may be sent other notifications meanwhile.

@@ -1,4 +1,5 @@
-//! Checks a write against policies and the filter: optimistically by this node's copy of the settings, or after a read barrier.
+//! Checks a write against the policies and the moderation filter: optimistically with this node's cached settings, or
+//! after a read barrier.
 
 use std::sync::Arc;
 
@@ -30,8 +31,8 @@ pub(super) struct Check<'a> {
 }
 
 impl Check<'_> {
-    /// Submits a write that this node's copy allows, on the condition that the copy is current. `None` means that nothing was
-    /// done, and fresh settings must decide: the copy alone refuses nothing.
+    /// Submits a write that the cached settings allow, conditional on their being current. `None` means that nothing was
+    /// done and fresh settings must decide: cached ones never reject a write.
     pub(super) async fn try_optimistic(
         &self,
         turn: &mut Turn,
@@ -45,7 +46,7 @@ impl Check<'_> {
         if !grounds.is_empty() && service.version() < version::SECOND_CONDITIONS {
             return None;
         }
-        let rewrite = match filter::concerned(&known, origin.caller.checks().filter, row.content)
+        let rewrite = match filter::applicable(&known, origin.caller.checks().filter, row.content)
             .zip(row.content)
         {
             Some((filter, content)) if !service.is_retry(&origin.user, row).await.ok()? => {
@@ -86,7 +87,7 @@ impl Check<'_> {
         })
     }
 
-    /// Its command, and the facts that allow it. `paced` is the result of counting it against `counted`.
+    /// Returns the write's command and preconditions. `paced` is the result of charging the rate limits in `counted`.
     pub(super) async fn pass(
         &self,
         turn: &mut Turn,
@@ -104,9 +105,9 @@ impl Check<'_> {
             }
         }
         let grounds = match (self.authorize(&fresh).await, checks.device) {
-            // An earlier write of this connection that is still under way may allow it.
+            // An earlier write in flight on this connection may permit this one.
             (Err(_), Some(device)) => {
-                turn.came().await;
+                turn.wait_for_earlier().await;
                 drop(device.submitted.write().await);
                 self.authorize_again().await?
             }
@@ -120,13 +121,13 @@ impl Check<'_> {
     }
 
     async fn fresh_settings(&self) -> Result<Arc<Active>, ErrorBody> {
-        // The budget counts it by its encoded size while it waits.
+        // While the write waits, its encoded size counts against the budget.
         let command =
             self.service.encode(self.origin, self.row, &self.service.settings.get(), None)?;
         active::fresh_for(self.service, &command, self.deadline).await
     }
 
-    /// The facts for which its policy allows it.
+    /// Checks the write's policy. Returns the preconditions ("grounds") that must still hold at apply time.
     async fn authorize(&self, settings: &Active) -> Result<Vec<Ground>, ErrorBody> {
         let Self { service, origin, row, .. } = *self;
         let Some(policy) = restricting(origin.caller.checks(), row, settings) else {
@@ -139,7 +140,7 @@ impl Check<'_> {
         }
     }
 
-    /// Authorizes it again after a read barrier.
+    /// Authorizes the write again after a read barrier.
     async fn authorize_again(&self) -> Result<Vec<Ground>, ErrorBody> {
         self.authorize(&*self.fresh_settings().await?).await
     }
@@ -155,8 +156,8 @@ impl Check<'_> {
         Ok(service.submit(service.encode(origin, row, &settings, None)?, deadline).await?)
     }
 
-    /// The response if its grounds no longer held when it was applied. Later writes may have their positions already, so it
-    /// is not submitted again.
+    /// The error for a write whose preconditions failed at apply time. It is not resubmitted, since later writes may
+    /// already be in the log.
     pub(super) async fn why_stale(&self) -> ErrorBody {
         self.authorize_again().await.err().unwrap_or_else(grounds_changed)
     }

@@ -40,7 +40,7 @@ pub(crate) struct OutboundMetrics {
     pub(crate) wechat: Outcomes,
     pub(crate) callbacks: Outcomes,
     waiting: Family<Named, Gauge64>,
-    /// Of senders, and of bridges.
+    /// Whether credentials are rejected: for push senders, and for WeChat bridges.
     rejected: [Family<Named, Gauge64>; 2],
     failing: Family<[(&'static str, String); 2], Gauge64>,
 }
