@@ -31,7 +31,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Probes `/healthz` or `/readyz`; the error says why the probe failed.
-pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Result<(), String> {
+pub(crate) async fn probe_health(address: &str, path: &str, access: &Access) -> Result<(), String> {
     let api = Api::new(&[address.to_owned()], access).map_err(|error| error.to_string())?;
     match api.attempt(0, Method::GET, path, None, Instant::now() + PROBE_TIMEOUT).await {
         Attempt::Answered(..) => Ok(()),
@@ -43,7 +43,7 @@ pub(crate) async fn is_good(address: &str, path: &str, access: &Access) -> Resul
 /// A failed API call.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// A node refused it, and would again.
+    /// A node rejected the request permanently.
     #[error("{message} ({code})")]
     Refused {
         /// The protocol's code.
@@ -234,7 +234,7 @@ impl Api {
         self.decode(&response)
     }
 
-    /// Calls without a body, for as long as a command waits.
+    /// Makes a request without a body, with the default deadline.
     pub async fn fetch<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -243,7 +243,7 @@ impl Api {
         self.ask(0, method, path, None, Instant::now() + CALL_TIMEOUT).await
     }
 
-    /// Calls with a JSON body, for as long as a command waits.
+    /// Makes a request with a JSON body, with the default deadline.
     pub(crate) async fn submit<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -302,7 +302,7 @@ impl Api {
         path: &str,
     ) -> anyhow::Result<(&'a String, Response)> {
         check_path(path)?;
-        // Who can't answer that knows why, and so does whoever asks the same in short.
+        // The error to return if no node starts a response.
         let mut reason = ApiError::NoAnswer("there is none".to_owned());
         for address in addresses {
             let request = self.send(address, |url| self.http.get(format!("{url}{path}")));
@@ -345,7 +345,7 @@ impl Api {
         }
         if self.secured && !is_loopback(address) {
             match send(&format!("https://{address}")).await {
-                Err(error) if knows_no_tls(&error) => {}
+                Err(error) if is_plaintext_server(&error) => {}
                 answer => return answer,
             }
         }
@@ -406,7 +406,7 @@ pub(crate) fn is_loopback(address: &str) -> bool {
 }
 
 /// Whether the server answered the TLS handshake in another protocol.
-fn knows_no_tls(error: &reqwest::Error) -> bool {
+fn is_plaintext_server(error: &reqwest::Error) -> bool {
     let cause = root_cause(error);
     cause.contains("corrupt message") || cause.contains("handshake eof")
 }

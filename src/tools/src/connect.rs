@@ -27,7 +27,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(1);
 /// Interval of the TCP probes.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// A WebSocket is in TLS if there is [somebody to trust](crate::target::Target::trust_for).
+/// A WebSocket uses TLS if a [CA is trusted](crate::target::Target::trust_for).
 pub(crate) fn wss(transport: Transport, trust: &Trust) -> Option<Wss> {
     (transport != Transport::Quic && !matches!(trust, Trust::Insecure)).then(Wss::default)
 }
@@ -119,13 +119,13 @@ struct Reachability {
     endpoints: Vec<Endpoint>,
     /// Addresses without a listener: since when, and the OS error.
     down: HashMap<String, (Instant, String)>,
-    /// Which have a certificate that is not trusted, and why.
-    strangers: HashMap<String, String>,
+    /// Addresses with an untrusted certificate, and the reason.
+    untrusted: HashMap<String, String>,
 }
 
 impl Reachability {
     fn new(endpoints: &[Endpoint]) -> Self {
-        Self { endpoints: endpoints.into(), down: HashMap::new(), strangers: HashMap::new() }
+        Self { endpoints: endpoints.into(), down: HashMap::new(), untrusted: HashMap::new() }
     }
 
     /// Records why an attempt failed.
@@ -133,7 +133,7 @@ impl Reachability {
         if let ClientError::Connect { endpoint, reason } = error
             && reason.contains("invalid peer certificate")
         {
-            self.strangers.insert(endpoint.clone(), reason.clone());
+            self.untrusted.insert(endpoint.clone(), reason.clone());
         }
     }
 
@@ -162,17 +162,17 @@ impl Reachability {
         (!down.is_empty()).then(|| down.join(", "))
     }
 
-    /// Why there is no use in waiting, once that is so for every node.
+    /// The error to give up with, once every node has failed permanently.
     fn permanent_failure(&self) -> Option<Failure> {
         let lost = |endpoint: &Endpoint| {
             let endpoint = endpoint.to_string();
-            self.strangers.contains_key(&endpoint)
+            self.untrusted.contains_key(&endpoint)
                 || self.down.get(&endpoint).is_some_and(|(since, _)| since.elapsed() >= DOWN_FOR)
         };
         if !self.endpoints.iter().all(lost) {
             return None;
         }
-        if let Some((endpoint, reason)) = self.strangers.iter().next() {
+        if let Some((endpoint, reason)) = self.untrusted.iter().next() {
             let message = format!(
                 "{endpoint} is not a node of the cluster whose keys are in use ({reason}); \
                  specify its keys with --data, --keys or --ca"

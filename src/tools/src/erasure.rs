@@ -16,7 +16,7 @@ use super::target::Target;
 /// The poll interval of `--wait`.
 const POLL: Duration = Duration::from_millis(500);
 /// Polls between progress messages of `--wait`.
-const POLLS_PER_NOTE: u32 = 60;
+const POLLS_PER_MESSAGE: u32 = 60;
 const DAY_MS: u64 = 86_400_000;
 
 /// Erase deleted text from the nodes' files, or show how far that is
@@ -118,7 +118,7 @@ impl Nodes {
             let (all, failures) = self.ask_each(requested_ms).await?;
             let Some(awaited) = all.iter().find(is_awaited) else { break (all, failures) };
             polls += 1;
-            if polls % POLLS_PER_NOTE == 0 {
+            if polls % POLLS_PER_MESSAGE == 0 {
                 note!("node {}: {}", awaited.node, state(awaited));
             }
             sleep(POLL).await;

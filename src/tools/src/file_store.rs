@@ -1,4 +1,4 @@
-//! `roost files store`, `status`, `check` and `repair`: files in a bucket.
+//! `roost files store`, `status`, `check` and `repair`: manage the storage of uploaded files in an S3 bucket.
 
 use std::time::Duration;
 

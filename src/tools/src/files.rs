@@ -1,4 +1,4 @@
-//! Files on the command line: uploading one with a progress bar, and saving those of an export.
+//! File transfers for the command line: resumable uploads with a progress bar, and downloads for a user's export.
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Write as _};
@@ -23,7 +23,7 @@ use crate::api::{Api, ApiError};
 use crate::connect::CALL_TIMEOUT;
 
 const OFFSET: &str = "upload-offset";
-/// A request has this many bytes at first. It has twice as many after a quick one, and half as many after a slow one.
+/// The initial chunk size, which doubles after a fast request and halves after a slow one.
 const MIN_CHUNK_BYTES: u64 = 256 * 1024;
 const MAX_CHUNK_BYTES: u64 = 8 * 1024 * 1024;
 const QUICK: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use roost_config::path_parser;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::api::is_good;
+use super::api::probe_health;
 use super::exit::{Cause, Failure};
 use super::output::say;
 use super::target::{Folders, Target, without_scheme};
@@ -54,7 +54,7 @@ impl Health {
         let path = if self.ready { READINESS_PATH } else { LIVENESS_PATH };
         let (guest, live) = (&guest, self.live);
         let answers = join_all(addresses.iter().map(|address| async move {
-            let response = is_good(address, path, guest).await;
+            let response = probe_health(address, path, guest).await;
             if response.is_err() && live && is_closed(address).await { Ok(()) } else { response }
         }))
         .await;

@@ -1,4 +1,4 @@
-//! The text that `roost node invite` prints and `roost join` reads.
+//! Formats and parses the invitation that `roost node invite` prints and `roost join` reads.
 
 use std::fmt;
 use std::str::FromStr;

@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail};
 use flate2::bufread::MultiGzDecoder;
 
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
-/// The most bytes that tell a file's kind.
+/// Bytes needed to detect a file's format.
 const HEAD_BYTES: u64 = 4;
 /// How much of a text in UTF-16 is decoded at a time.
 const UTF16_PIECE_BYTES: u64 = 256 * 1024;
@@ -95,7 +95,7 @@ impl<'a> Lines<'a> {
     }
 }
 
-/// A text in UTF-16 as one in UTF-8, without the mark.
+/// Converts UTF-16 to UTF-8, without the byte-order mark.
 fn utf16<'a>(
     mut input: Box<dyn BufRead + 'a>,
     unit: fn([u8; 2]) -> u16,

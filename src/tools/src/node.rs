@@ -263,6 +263,7 @@ async fn add(request: NewNode, target: &Target) -> anyhow::Result<()> {
     if request.replica {
         // An older node would ignore that, and add a voter.
         let cluster: NodeStatus = target.api()?.fetch(Method::GET, CLUSTER_PATH).await?;
+        // `rules` is the active state machine version.
         if cluster.rules < Some(REPLICAS) {
             bail!("replicas require state machine version {REPLICAS}: upgrade all nodes first");
         }

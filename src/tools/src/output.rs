@@ -41,7 +41,7 @@ static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
 
 /// Writes one line to stdout, at once.
 pub fn line(text: std::fmt::Arguments<'_>) {
-    write(&harmless(&text.to_string()));
+    write(&escape_controls(&text.to_string()));
 }
 
 /// Writes one line to stdout as it is, with its colours. The caller has escaped whatever users chose.
@@ -74,10 +74,10 @@ fn write(text: &str) {
     }
 }
 
-/// Whether all answers could be written, to whoever read them.
+/// Checks that all output was written to stdout.
 ///
 /// # Errors
-/// Why one could not.
+/// The first write error.
 pub fn written() -> anyhow::Result<()> {
     match UNWRITTEN.get() {
         None => Ok(()),
@@ -90,17 +90,18 @@ pub fn written() -> anyhow::Result<()> {
 /// Writes one line to stdout, at once; without a reader it is lost.
 pub fn announce_line(text: std::fmt::Arguments<'_>) {
     let mut stdout = io::stdout().lock();
-    let _ = writeln!(stdout, "{}", harmless(&text.to_string())).and_then(|()| stdout.flush());
+    let _ =
+        writeln!(stdout, "{}", escape_controls(&text.to_string())).and_then(|()| stdout.flush());
 }
 
-/// How this program was called, for commands to copy: `roost` where that finds it.
+/// The program name for suggested commands: `roost`, if that resolves to this program.
 pub fn invocation() -> String {
     std::env::args().next().unwrap_or_else(|| "roost".to_owned())
 }
 
 /// Writes one line to stderr; without a reader it is lost.
 pub fn note_line(text: std::fmt::Arguments<'_>) {
-    let _ = writeln!(io::stderr().lock(), "{}", harmless(&text.to_string()));
+    let _ = writeln!(io::stderr().lock(), "{}", escape_controls(&text.to_string()));
 }
 
 /// Says why a command failed, in one line of bounded length.
@@ -127,7 +128,7 @@ pub(crate) fn one_line(text: &str) -> String {
 }
 
 /// Escapes terminal control characters.
-fn harmless(text: &str) -> Cow<'_, str> {
+fn escape_controls(text: &str) -> Cow<'_, str> {
     escape_except(text, &['\n', '\t'])
 }
 

@@ -37,7 +37,7 @@ pub struct Prove {
 }
 
 impl Prove {
-    /// Runs it to its verdict.
+    /// Runs the fault test.
     pub fn run(self) -> anyhow::Result<()> {
         let Self { time, nodes, seed, out } = self;
         // Chosen here, so that the report's path is known.

@@ -16,9 +16,9 @@ use super::connect::CALL_TIMEOUT;
 /// The longest pause after a conflict, in milliseconds.
 const LONGEST_PAUSE_MS: u64 = 50;
 
-/// Reads a setting at `shown`, and writes what `change` makes of it to `set` if it has not changed meanwhile;
-/// otherwise again. Returns the response to the write. Fields that `T` lacks, such as a later release's, are written back
-/// as they were read; a node ignores those that cannot be set.
+/// Reads a setting from the path `shown`, applies `change`, and writes it conditionally to the path `set`, retrying on
+/// conflict. Returns the write's response. Fields that `T` lacks, such as a later release's, are written back unchanged;
+/// a node ignores read-only ones.
 pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>(
     api: &Api,
     (shown, set): (&str, &str),

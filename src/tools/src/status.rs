@@ -20,10 +20,10 @@ use super::target::Target;
 use super::watch;
 
 /// The columns of the replication table.
-const POSITIONS: [&str; 8] =
+const REPLICATION_COLUMNS: [&str; 8] =
     ["node", "address", "role", "leader", "term", "log", "committed", "applied"];
 /// The columns of the storage table.
-const HOLDINGS: [&str; 6] =
+const STORAGE_COLUMNS: [&str; 6] =
     ["node", "checkpoint", "users", "conversations", "messages", "references"];
 
 /// A node that has just come back is found by its peers within this time.
@@ -101,10 +101,10 @@ pub(crate) fn verdict(answers: &[Answer], problems: usize) -> Option<Failure> {
 
 fn print_tables(answers: &[Answer]) {
     let shown = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
-    let mut positions = vec![POSITIONS.map(str::to_owned)];
-    let mut holdings = vec![HOLDINGS.map(str::to_owned)];
+    let mut positions = vec![REPLICATION_COLUMNS.map(str::to_owned)];
+    let mut holdings = vec![STORAGE_COLUMNS.map(str::to_owned)];
     for answer in answers {
-        let mut row = POSITIONS.map(|_| "-".to_owned());
+        let mut row = REPLICATION_COLUMNS.map(|_| "-".to_owned());
         row[0] = shown(answer.node());
         row[1] = name(&answer.address).into_owned();
         let Some(status) = &answer.status else {
@@ -160,13 +160,13 @@ fn print_tables(answers: &[Answer]) {
     }
 }
 
-/// How scheduled backups are doing, by the node that has applied most.
+/// The health of scheduled backups, according to the most up-to-date node.
 fn backups(answers: &[Answer]) -> Option<&BackupHealth> {
     let nodes = statuses(answers).filter(|status| status.backups.is_some());
     nodes.max_by_key(|status| status.applied)?.backups.as_ref()
 }
 
-/// The replicas, by the node that has applied most.
+/// The replicas, according to the most up-to-date node.
 pub(crate) fn replicas(answers: &[Answer]) -> BTreeSet<u64> {
     let newest = statuses(answers).max_by_key(|status| status.applied);
     let members = newest.into_iter().flat_map(|status| &status.nodes);
@@ -243,7 +243,7 @@ pub(crate) fn notices(answers: &[Answer]) -> Vec<Problem> {
     notices_where(answers, |_| true)
 }
 
-/// Those about a push sender or a WeChat bridge. `caller` begins their codes.
+/// The warnings about a push sender or WeChat bridge, whose codes start with `caller`.
 pub(crate) fn failures(answers: &[Answer], caller: &str, name: &str) -> Vec<Problem> {
     notices_where(answers, |it| it.code.starts_with(caller) && it.name.as_deref() == Some(name))
 }
@@ -297,6 +297,7 @@ fn silence(answer: &Answer, all: &[Answer]) -> Option<Problem> {
 
 /// How full a node's disk is.
 pub(crate) fn disk_usage(status: &NodeStatus) -> Option<DiskSpace> {
+    // `room` is the disk space: `used` bytes of a limit of `most`.
     status.room.map(|space| DiskSpace { used: space.used, most: space.most })
 }
 

@@ -1,4 +1,7 @@
-//! A node's entry in `roost status --json`: a part of its response, without what older nodes do not report.
+//! Serializes a node's entry in `roost status --json`: a subset of its status, omitting fields that older nodes lack.
+//!
+//! Some released field names are nonstandard: `rules` and `knows_rules` are the active and the newest supported state
+//! machine version, and `room` is disk usage.
 
 use std::collections::BTreeMap;
 

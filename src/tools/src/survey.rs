@@ -26,12 +26,12 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// A member's candidate addresses: its advertised one, and that port on its peer host. A wildcard or loopback address
 /// does not locate it.
 fn addresses(member: &ClusterNode) -> impl Iterator<Item = String> + use<> {
-    let is_a_place = host_of(&member.client_addr)
+    let is_routable = host_of(&member.client_addr)
         .is_some_and(|host| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
     let port = member.client_addr.rsplit_once(':').map(|(_, port)| port);
     let machine = member.peer_addr.rsplit_once(':').map(|(host, _)| host);
     let there = machine.zip(port).map(|(host, port)| format!("{host}:{port}"));
-    is_a_place.then(|| member.client_addr.clone()).into_iter().chain(there)
+    is_routable.then(|| member.client_addr.clone()).into_iter().chain(there)
 }
 
 /// One node's status or error.
@@ -48,7 +48,7 @@ pub(crate) struct Answer {
     /// The error, if it did not.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<String>,
-    /// Whether it is there, and refuses the token.
+    /// Whether the node responded, but rejected the token.
     #[serde(skip)]
     pub(crate) refuses: bool,
 }

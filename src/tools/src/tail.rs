@@ -104,7 +104,7 @@ enum End {
     Signal(u8),
 }
 
-/// Waits for those ends.
+/// Listens for the reasons to stop.
 struct StopSignals {
     reader: Reader,
     interrupt: Signal,
@@ -118,7 +118,7 @@ impl StopSignals {
         Ok(Self { reader, interrupt: signal(interrupt)?, terminate: signal(terminate)? })
     }
 
-    /// Does this, unless an end comes first.
+    /// Runs `work`, unless a reason to stop occurs first.
     async fn or<T>(&mut self, work: impl AsyncFnOnce(&Reader) -> T) -> Result<T, End> {
         tokio::select! {
             done = work(&self.reader) => Ok(done),
@@ -134,7 +134,7 @@ impl StopSignals {
 struct Progress {
     after: Option<u64>,
     mark: Option<CompactString>,
-    /// The last sequence that is wanted, once it is known.
+    /// The last sequence to print, once known.
     end: Option<u64>,
     /// Whether what was read is acknowledged.
     acknowledges: bool,
@@ -144,7 +144,7 @@ struct Progress {
 
 /// How reading over one connection went.
 enum Step {
-    /// The node gives no more before an acknowledgement, and there will be none: connect again.
+    /// The push window is full and nothing will be acknowledged, so reconnect.
     WindowUsed,
     Done,
 }

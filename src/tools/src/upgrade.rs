@@ -1,4 +1,4 @@
-//! `roost upgrade`: whether the next node may be stopped, to start it with another build.
+//! `roost upgrade`: checks whether the next node of a rolling upgrade can be stopped safely.
 
 use clap::{Args, Subcommand};
 use roost_storage::version;
@@ -66,6 +66,7 @@ fn table(answers: &[Answer]) -> Vec<String> {
     for answer in answers {
         let status = answer.status.as_ref();
         let of = |text: Option<&String>| text.map_or_else(unknown, |text| name(text).into_owned());
+        // `knows_rules` is the newest supported state machine version, and `rules` the active one.
         let known = status.map(|status| status.knows_rules.unwrap_or(version::INITIAL).to_string());
         rows.push([
             answer.node().map_or_else(unknown, |node| node.to_string()),
@@ -78,7 +79,7 @@ fn table(answers: &[Answer]) -> Vec<String> {
     aligned(&rows)
 }
 
-/// Nodes that lack more of the log than a restart makes up for at once.
+/// Nodes that lag too far to catch up quickly.
 fn behind(answers: &[Answer]) -> Vec<String> {
     let applied = |status: &NodeStatus| status.applied.unwrap_or(0);
     let newest = statuses(answers).map(applied).max().unwrap_or(0);

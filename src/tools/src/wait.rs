@@ -9,7 +9,7 @@ use roost_api::health::READINESS_PATH;
 use roost_config::path_parser;
 use tokio::time::{Instant, sleep};
 
-use super::api::is_good;
+use super::api::probe_health;
 use super::exit::{Cause, Failure};
 use super::folder::Description;
 use super::target::{Folders, Target};
@@ -68,7 +68,7 @@ impl Wait {
         let target = Target { folders, addr: self.addr.clone(), token: None };
         let addresses = target.addresses()?;
         let guest = target.guest();
-        let probes = addresses.iter().map(|address| is_good(address, READINESS_PATH, &guest));
+        let probes = addresses.iter().map(|address| probe_health(address, READINESS_PATH, &guest));
         Ok(join_all(probes).await.into_iter().filter_map(Result::err).collect())
     }
 }

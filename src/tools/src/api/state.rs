@@ -63,7 +63,7 @@ impl Download<'_> {
                     return Ok(Some(bytes));
                 }
                 Ok(Ok(None)) => {
-                    // This releases it, which otherwise happens a little later.
+                    // A request at the end releases the transfer before it would time out.
                     if let Ok((_, end)) = resume().await {
                         drop(timeout(STALL, end.bytes()).await);
                     }

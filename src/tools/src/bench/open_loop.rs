@@ -128,8 +128,7 @@ impl Senders {
         let session = &self.sessions[due.session_index];
         let answer: Result<OkBody, ClientError> = match submitted {
             Ok(Some(pending)) => pending.wait().await,
-            // Not over the connection, or too many are in flight on it: the send waits its turn, and its
-            // clock runs.
+            // The send uses HTTP, or the connection is full. Its wait counts towards its latency.
             Ok(None) => session.ask(&operation).await,
             Err(error) => Err(error),
         };

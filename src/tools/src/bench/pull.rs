@@ -1,7 +1,7 @@
-//! The phase `pull`: the newest items of random users, each with its message.
+//! The benchmark's `pull` phase: measures reading the newest queue items of random users.
 //!
-//! First some users get messages through groups of ten among themselves, so that each has the same
-//! number of newest items. Then readers pull them, one pull in flight each.
+//! Setup sends messages in groups of ten, so that each user has the same number of new items. Then each reader keeps one
+//! pull in flight.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -131,14 +131,14 @@ async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> 
 
 /// Finds each queue's tail with a linearizable read.
 async fn find_tails(sessions: Vec<Arc<Session>>) -> anyhow::Result<Vec<Queue>> {
-    let looking = sessions.into_iter().map(|session| async move {
+    let tail_reads = sessions.into_iter().map(|session| async move {
         let pull = Pull { limit: Some(1), linearizable: true, ..Pull::default() };
         match session.retry(&Operation::Pull(pull), CREATE_TIMEOUT).await? {
             OkBody::Page(page) => Ok(Queue { session, tail: page.tail }),
             _ => Err(ClientError::Protocol("unexpected response type".into()).into()),
         }
     });
-    stream::iter(looking).buffered(FILL_CONCURRENCY).try_collect().await
+    stream::iter(tail_reads).buffered(FILL_CONCURRENCY).try_collect().await
 }
 
 async fn keep_pulling(

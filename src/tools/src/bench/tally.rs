@@ -31,7 +31,7 @@ impl Latencies {
         self.0.add(&other.0).expect("all have the same bounds");
     }
 
-    /// The latency that this share of all did not exceed, in microseconds.
+    /// The latency at this quantile, in microseconds.
     pub(crate) fn quantile_us(&self, share: f64) -> u64 {
         self.0.value_at_quantile(share)
     }
@@ -48,7 +48,7 @@ impl Latencies {
     }
 }
 
-/// A distribution in short, in microseconds.
+/// A summary of a latency distribution, in microseconds.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(crate) struct LatencySummary {
     pub(crate) mean_us: f64,
@@ -115,7 +115,7 @@ pub(crate) struct Tally {
     pub(crate) latencies: Latencies,
     /// Answered within the measured time.
     pub(crate) answered: u64,
-    /// References that these made, or items that they brought.
+    /// Queue entries that these requests created or returned.
     pub(crate) references: u64,
     /// Answered in all, warm-up too.
     pub(crate) all: u64,

@@ -155,7 +155,7 @@ impl Workload {
         members.push(index % self.sessions);
         while members.len() < size {
             let user = self.pick(self.users, &mut rng);
-            // Looking through them is quick enough for the sizes that there are.
+            // A linear search is fast enough at these sizes.
             if !members.contains(&user) {
                 members.push(user);
             }

@@ -29,7 +29,7 @@ pub(super) enum Event {
     Ready(u64),
     /// The chat page requested that this node be killed.
     Kill(u64),
-    /// The node gave up before it was ever ready, and why.
+    /// The node exited before it was ever ready, with the reason.
     Failed(u64, String),
     /// The node has ended for good.
     Ended,

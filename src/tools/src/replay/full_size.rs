@@ -20,7 +20,7 @@ use super::trace::{Day, Trace, TraceMessage};
 const FULL_SIZE_EVERY: usize = 100;
 /// The name of the one entry of `data`.
 const DATA_NAME: &str = "filler";
-/// Places in the filler at which a message's `data` may begin; a prime.
+/// The number of filler offsets at which a message's `data` may begin; a prime.
 const FILLER_STARTS: u64 = 1_048_573;
 
 /// Text without repetitions, of which each message's `data` is a slice.
@@ -135,8 +135,8 @@ mod tests {
             let (name, value) = added.data().unwrap();
             assert_eq!(name.len() + value.len(), MAX_DATA_BYTES);
             assert_ne!(added.data(), Added::to(&trace, 0, (say + 1) % 200).data());
-            let due = if say % 100 == 99 { (MAX_MENTIONS, MAX_REACTIONS) } else { (0, 0) };
-            assert_eq!((added.mentions().count(), added.reactions().len()), due);
+            let expected = if say % 100 == 99 { (MAX_MENTIONS, MAX_REACTIONS) } else { (0, 0) };
+            assert_eq!((added.mentions().count(), added.reactions().len()), expected);
             assert!(added.mentions().skip(3).all(|user| user.len() == MAX_ID_BYTES));
             assert!(added.reactions().all(|(_, text)| text.len() == MAX_REACTION_BYTES));
         }

@@ -1,5 +1,5 @@
-//! After playing: waits until all nodes are equally far, compares their states, and reads every
-//! queue against the ledger.
+//! Verifies a replay: waits for the nodes to converge, compares their state digests, and checks every queue against the
+//! ledger of acknowledged sends.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
