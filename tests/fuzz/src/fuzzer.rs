@@ -107,7 +107,7 @@ pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
         let mut input = pick(&mut rng, &corpus).clone();
         let other = pick(&mut rng, &corpus);
         mutate(&mut rng, &mut input, other);
-        // Mostly sealed: an unsealed input seldom gets further than a checksum.
+        // Usually repair the checksums, or few inputs would get past them.
         if rng.random_bool(0.9) {
             target.seal(&mut input);
         }
@@ -128,18 +128,18 @@ pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
     summary
 }
 
-/// Newer inputs are likelier: they led somewhere.
+/// Picks an input, favouring newer ones.
 fn pick<'a>(rng: &mut StdRng, corpus: &'a [Vec<u8>]) -> &'a Vec<u8> {
     let (one, other) = (rng.random_range(0..corpus.len()), rng.random_range(0..corpus.len()));
     &corpus[if rng.random_bool(0.5) { one.max(other) } else { one }]
 }
 
-/// Numbers differ from input to input without meaning another way.
+/// Strips digits, which vary between inputs that take the same code path.
 fn without_digits(text: &str) -> String {
     text.chars().filter(|c| !c.is_ascii_digit()).collect()
 }
 
-/// Cuts pieces out for as long as it still panics.
+/// Removes chunks of the input while it still panics.
 fn shrink(target: &dyn Target, mut input: Vec<u8>, mut panic: String) -> Finding {
     let started = Instant::now();
     let mut runs = 0;

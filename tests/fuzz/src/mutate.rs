@@ -1,10 +1,10 @@
-//! Small changes to an input.
+//! Random mutations of fuzz inputs.
 
 use rand::Rng as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 
-/// Numbers at which decoders change their minds.
+/// Boundary values that often change a decoder's code path.
 const INTERESTING: [u64; 14] = [
     0,
     1,
@@ -69,18 +69,18 @@ fn step(rng: &mut StdRng, input: &mut Vec<u8>, other: &[u8]) {
     }
 }
 
-/// Mostly short.
+/// A random length, biased towards short ones.
 fn length(rng: &mut StdRng) -> usize {
     let max = *[1, 2, 4, 8, 32, 256].choose(rng).unwrap_or(&1);
     rng.random_range(1..=max)
 }
 
-/// An interesting number, in some width and order.
+/// Writes a boundary value with a random width and byte order.
 fn number(rng: &mut StdRng, input: &mut [u8], at: usize) {
     let value = *INTERESTING.choose(rng).unwrap_or(&0);
     let width = *[1, 2, 4, 8].choose(rng).unwrap_or(&1);
     let bytes = if rng.random() { value.to_le_bytes() } else { value.to_be_bytes() };
-    // Of the big-endian form the end is the number.
+    // In big-endian order, the low bytes come last.
     let bytes = if bytes == value.to_le_bytes() { &bytes[..width] } else { &bytes[8 - width..] };
     for (index, byte) in input[at..].iter_mut().zip(bytes) {
         *index = *byte;

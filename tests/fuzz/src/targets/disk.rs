@@ -14,7 +14,7 @@ use roost_storage::store::{Payload, Store, StoreOptions};
 /// The store's folder.
 pub(super) const STORE: &str = "store";
 
-/// Some of every command.
+/// Sample command batches.
 pub(super) fn batches() -> Vec<Vec<u8>> {
     let user = |name: &str| name.parse().expect("a short name is a user");
     let device = || "phone".parse().expect("a short name is a device");

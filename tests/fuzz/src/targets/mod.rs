@@ -1,4 +1,4 @@
-//! The decoders, one file each.
+//! The fuzz targets, one module per decoder.
 
 mod disk;
 mod envelopes;
