@@ -1,4 +1,4 @@
-//! A link between two sites: TCP relays on loopback that delay, and share one limited rate in each direction.
+//! Simulates a slow WAN link with loopback TCP relays, which add latency and share one bandwidth limit per direction.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};

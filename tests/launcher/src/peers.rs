@@ -1,4 +1,4 @@
-//! The timers of test clusters, and the mode in which their followers lag.
+//! Raft timeouts for test clusters, and an optional mode that makes followers lag.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
