@@ -1,5 +1,5 @@
-//! A program written for the first release: it takes in a user's queue, whatever is in it by now, and reads all lists.
-//! With a fifth argument, the messages' bodies must be the numbers from 1 to that one.
+//! A compatibility test client, written against the first release. It reads a user's whole queue and all lists. With a
+//! fifth argument N, the message bodies must be the numbers 1 to N.
 
 use std::env;
 use std::error::Error;
@@ -15,7 +15,8 @@ const PATIENCE: Duration = Duration::from_secs(20);
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let mut arguments = env::args().skip(1);
-    let mut next = || arguments.next().ok_or("address, token, conversation and last sequence are wanted");
+    let mut next =
+        || arguments.next().ok_or("address, token, conversation and last sequence are wanted");
     let (address, token, conversation, last) = (next()?, next()?, next()?, next()?.parse::<u64>()?);
     let numbered = arguments.next().map(|count| count.parse::<u64>()).transpose()?;
     let transports = [Transport::Quic, Transport::WebSocketJson, Transport::WebSocketMessagePack];
@@ -35,7 +36,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
             };
             if let ItemContent::Message { message, .. } = &item.content {
                 messages += 1;
-                if numbered.is_some() && message.body.as_bytes() != messages.to_string().as_bytes() {
+                if numbered.is_some() && message.body.as_bytes() != messages.to_string().as_bytes()
+                {
                     return Err(format!("{transport:?}: {item:?}, not message {messages}").into());
                 }
             }
@@ -56,7 +58,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
         if link.has_changed()? {
             return Err(format!("{transport:?}: the connection was lost").into());
         }
-        println!("{transport:?}: {last} items, {pulled} pulled, {listed} conversations, {shown} messages");
+        println!(
+            "{transport:?}: {last} items, {pulled} pulled, {listed} conversations, {shown} messages"
+        );
     }
     Ok(())
 }
