@@ -64,7 +64,7 @@ impl<'writer> FormatFields<'writer> for Escaped {
     }
 }
 
-/// For systemd's journal: a level that it knows before each line, and no time.
+/// The journald format: a priority prefix on each line, and no timestamp.
 #[derive(Debug)]
 pub(crate) struct Journal(Format<Full, ()>);
 
@@ -96,21 +96,21 @@ where
     }
 }
 
-/// One object a line, which names the node.
+/// The JSON format: one object per line, with the node ID.
 #[derive(Debug)]
-pub(crate) struct Objects {
+pub(crate) struct JsonLines {
     format: Format<Json>,
     node: Arc<AtomicU64>,
 }
 
-impl Objects {
-    /// For lines of a node, which gets another number if it loses its log.
+impl JsonLines {
+    /// The node ID is shared, because it changes if the node loses its log.
     pub(crate) fn of(node: Arc<AtomicU64>) -> Self {
         Self { format: Format::default().json().flatten_event(true), node }
     }
 }
 
-impl<S, N> FormatEvent<S, N> for Objects
+impl<S, N> FormatEvent<S, N> for JsonLines
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -130,32 +130,32 @@ where
 }
 
 /// Reports the number of suppressed lines, in the log's format.
-pub(crate) trait LeftOut {
-    /// `lines` more of this module.
-    fn left_out(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result;
+pub(crate) trait ReportSuppressed {
+    /// Writes that `lines` lines of `target` were suppressed.
+    fn report_suppressed(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result;
 }
 
-impl LeftOut for Format {
-    fn left_out(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
+impl ReportSuppressed for Format {
+    fn report_suppressed(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
         writeln!(writer, "… and {lines} more lines like the last of {target}")
     }
 }
 
-impl LeftOut for Journal {
-    fn left_out(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
+impl ReportSuppressed for Journal {
+    fn report_suppressed(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
         writeln!(writer, "<4>… and {lines} more lines like the last of {target}")
     }
 }
 
-impl LeftOut for Objects {
-    fn left_out(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
+impl ReportSuppressed for JsonLines {
+    fn report_suppressed(&self, writer: &mut Writer<'_>, target: &str, lines: u64) -> fmt::Result {
         let node = self.node.load(Ordering::Relaxed);
         writeln!(writer, r#"{{"node":{node},"target":"{target}","more_like_the_last":{lines}}}"#)
     }
 }
 
-impl<F: LeftOut> RateLimited<F> {
-    /// This format, with complaints counted.
+impl<F: ReportSuppressed> RateLimited<F> {
+    /// Wraps a format with rate limits for warnings and errors.
     pub(crate) fn around(format: F) -> Self {
         Self { format, period: PERIOD, call_sites: Mutex::default() }
     }
@@ -163,7 +163,7 @@ impl<F: LeftOut> RateLimited<F> {
     /// Counts a line; whether it is to be written.
     fn admits(&self, event: &Event<'_>) -> bool {
         let metadata = event.metadata();
-        // Errors are less than warnings here.
+        // In `tracing`, more severe levels compare as less.
         if *metadata.level() > Level::WARN {
             return true;
         }
@@ -180,8 +180,9 @@ impl<F: LeftOut> RateLimited<F> {
         self.call_sites.lock().retain(|_, call_site| {
             let has_elapsed = call_site.since.elapsed() >= self.period;
             if has_elapsed && call_site.lines > MAX_LINES {
-                let (target, left_out) = (call_site.target, call_site.lines - MAX_LINES);
-                result = result.and(self.format.left_out(writer, target, left_out));
+                let (target, report_suppressed) = (call_site.target, call_site.lines - MAX_LINES);
+                result =
+                    result.and(self.format.report_suppressed(writer, target, report_suppressed));
             }
             !has_elapsed
         });
@@ -191,7 +192,7 @@ impl<F: LeftOut> RateLimited<F> {
 
 impl<S, N, F> FormatEvent<S, N> for RateLimited<F>
 where
-    F: FormatEvent<S, N> + LeftOut,
+    F: FormatEvent<S, N> + ReportSuppressed,
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
 {
@@ -235,7 +236,7 @@ mod tests {
             .fmt_fields(JsonFields::new())
             .event_format(RateLimited {
                 period,
-                ..RateLimited::around(Objects::of(Arc::new(7.into())))
+                ..RateLimited::around(JsonLines::of(Arc::new(7.into())))
             })
             .with_writer(move || writer.clone())
             .finish();
@@ -291,7 +292,7 @@ mod tests {
         let log = tracing_subscriber::fmt().with_ansi(false).fmt_fields(Escaped);
         tracing::subscriber::with_default(log.with_writer(move || to_text.clone()).finish(), write);
         let log = tracing_subscriber::fmt().fmt_fields(JsonFields::new());
-        let log = log.event_format(Objects::of(Arc::default()));
+        let log = log.event_format(JsonLines::of(Arc::default()));
         tracing::subscriber::with_default(log.with_writer(move || to_json.clone()).finish(), write);
         assert!(text.0.lock().len() < MAX_LOG_TEXT_BYTES + 1_000);
         for lines in [text, json] {

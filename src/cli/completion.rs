@@ -19,7 +19,7 @@ pub(crate) struct Completion {
 }
 
 impl Completion {
-    /// Prints it.
+    /// Prints the completion script.
     pub(crate) fn run(self) -> anyhow::Result<()> {
         let mut script = Vec::new();
         generate(self.shell, &mut Cli::command(), "roost", &mut script);

@@ -198,13 +198,13 @@ fn api(invitation: &Invitation, authorities: Vec<CertificateDer<'static>>) -> an
     Api::new(&[format!("https://{}", invitation.address)], &access)
 }
 
-/// Requests membership until it is granted, if the join is pending. `is_placed` checks the node's local view.
+/// Requests membership until it is granted, if the join is pending. `has_joined` checks the node's local view.
 pub(super) async fn finish(
     data: &Path,
     peer_addr: &str,
     authorities: Vec<CertificateDer<'static>>,
     timing: Timing,
-    is_placed: impl Fn() -> bool,
+    has_joined: impl Fn() -> bool,
 ) {
     let Ok(Some(joined)) = Joined::read(data) else { return };
     let Some(Pending { invitation, public_key, replica }) = &joined.pending else { return };
@@ -227,7 +227,7 @@ pub(super) async fn finish(
             Ok(added) if NodeAdded::is_done(added) => break,
             Ok(_) => {}
             // The join succeeded, but this node crashed before the response.
-            Err(ApiError::Refused { .. }) if is_placed() => break,
+            Err(ApiError::Refused { .. }) if has_joined() => break,
             Err(why) => {
                 let why = why.to_string();
                 if reported.as_ref() != Some(&why) {

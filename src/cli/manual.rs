@@ -1,4 +1,4 @@
-//! `roost manual`: the pages that `man` shows, as a package installs them.
+//! `roost manual`: generates the man pages for packaging.
 
 use std::path::PathBuf;
 
@@ -21,7 +21,7 @@ pub(crate) struct Manual {
 }
 
 impl Manual {
-    /// Writes them.
+    /// Writes the man pages.
     pub(crate) fn run(self) -> anyhow::Result<()> {
         let failed = || format!("cannot write to {}", self.folder.display());
         std::fs::create_dir_all(&self.folder).with_context(failed)?;

@@ -1,7 +1,7 @@
-//! Commands that root runs on another user's folders: the files that they make belong to that user.
+//! Makes files that root creates in another user's data or key folder belong to that user.
 //!
-//! The process takes the owner's user and group ids before it starts a thread, and keeps root's capabilities. So it still
-//! reads what root reads, and even a command that is killed leaves nothing that the service cannot open.
+//! The process takes the owner's user and group IDs before it starts a thread, and keeps root's capabilities. So it can
+//! still read everything, and even a killed command leaves no file that the service cannot open.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -36,7 +36,7 @@ pub(super) fn adopt(matches: &ArgMatches) -> anyhow::Result<()> {
     })
 }
 
-/// The folder that decides. Settings that can't be read are left for the command to report.
+/// The folder whose owner to adopt. The command itself reports unreadable settings.
 fn owned_folder(command: &str, matches: &ArgMatches) -> Option<(PathBuf, fs::Metadata)> {
     let path = |id: &str| {
         let path = matches.try_get_one::<PathBuf>(id).ok()??;

@@ -69,7 +69,7 @@ pub(crate) struct Restore {
 }
 
 impl Restore {
-    /// Makes the data folder.
+    /// Restores the backup into the data folder.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let config = self.node.load()?;
         let keys = config.keys_folder();
@@ -208,7 +208,7 @@ fn check_missing(files: &BTreeSet<FileId>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Reads a moment, in milliseconds since the Unix epoch.
+/// Parses a timestamp into milliseconds since the Unix epoch.
 fn moment(text: &str) -> Result<u64, String> {
     let wrong = || "expected a time such as 2026-12-20T19:15:00Z".to_owned();
     let moment = humantime::parse_rfc3339_weak(text.trim()).map_err(|_| wrong())?;

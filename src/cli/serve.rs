@@ -30,7 +30,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::JsonFields;
 
 use super::join;
-use crate::log_lines::{Escaped, Journal, Objects, RateLimited};
+use crate::log_lines::{Escaped, Journal, JsonLines, RateLimited};
 
 mod check;
 
@@ -73,7 +73,7 @@ pub(crate) struct Serve {
 }
 
 impl Serve {
-    /// The settings, with the file's.
+    /// The settings, merged with the configuration file.
     pub(super) fn settings(&self) -> anyhow::Result<Settings> {
         Ok(self.settings.clone().merged(self.config.as_deref())?)
     }
@@ -83,7 +83,7 @@ impl Serve {
         self.check
     }
 
-    /// The configuration that they make.
+    /// Loads the node's configuration.
     pub(super) fn load(&self) -> anyhow::Result<NodeConfig> {
         Ok(self.settings.clone().load(self.config.as_deref())?)
     }
@@ -149,7 +149,8 @@ impl Serve {
                 let config = config.clone();
                 drop(host::run_blocking(move || node::remove_leftovers(&config)).await);
                 sleep(full_pause).await;
-                // Also past its limits: only a running node can delete anything.
+                // Start even above the disk limits, since only a running node can delete data.
+                // `room` is the disk space: `used` bytes of a limit of `most`.
                 while limits.room().is_full() && !limits.can_start() {
                     sleep(FULL_PAUSE).await;
                 }
@@ -194,7 +195,7 @@ async fn run_node(
         std::future::pending::<()>().await;
     };
     let join = async {
-        let is_placed = || {
+        let has_joined = || {
             let nodes = node.cluster().status().nodes;
             nodes.get(&config.node_id).is_some_and(|own| own.voter || own.replica)
         };
@@ -203,7 +204,7 @@ async fn run_node(
             &config.peer_address(),
             authority,
             config.peer_latency,
-            is_placed,
+            has_joined,
         )
         .await;
         std::future::pending::<()>().await;
@@ -269,7 +270,7 @@ fn start_logging(config: &NodeConfig, node: Arc<AtomicU64>) {
             log.with_ansi(ansi).fmt_fields(Escaped).event_format(RateLimited::default()).init();
         }
         LogFormat::Json => {
-            let objects = RateLimited::around(Objects::of(node));
+            let objects = RateLimited::around(JsonLines::of(node));
             log.fmt_fields(JsonFields::new()).event_format(objects).init();
         }
     }

@@ -1,4 +1,4 @@
-//! The server uses only the protocol's current types. Those of releases stay at the boundary.
+//! Checks that server code uses only the current protocol types, not the compatibility types of earlier releases.
 
 use crate::cycles::{leaves, tokens};
 use crate::sources::{code_only, rust_files};

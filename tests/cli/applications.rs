@@ -1,4 +1,4 @@
-//! Keys, lists, threads, streamed text and reports, by hand.
+//! Command-line tests of conversation keys, listings, threads, streamed text and abuse reports.
 
 use std::io::Write as _;
 use std::process::Stdio;

@@ -177,7 +177,7 @@ fn files_of_two_histories_are_never_spliced() {
     assert!(save(&current, &shared).contains(".log ("));
     assert_eq!(read(&restore(shared.path())).len(), 6);
 
-    // Under names that tell no cluster, the contents do.
+    // Without a cluster ID in the file names, the contents identify the cluster.
     let files = names(shared.path());
     for (file, name) in
         [(1, "roost-2026-01-01T000000Z.backup"), (3, "roost-2026-01-02T000000Z.log")]

@@ -1,4 +1,4 @@
-//! Scheduled backups: whose files are pruned, when a new chain begins, and how a failure shows.
+//! Tests of scheduled backups: pruning, the start of a new backup chain, and failure reporting.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -117,7 +117,7 @@ fn a_destination_without_the_previous_file_gets_a_full_backup() {
     let all = node.failure(&["backup", "verify", "--all", location.path().to_str().unwrap()]);
     assert!(all.contains("1 of 2 chains"), "{all}");
 
-    // As a new leader finds a folder of its own.
+    // Simulates a new leader with an empty local directory.
     fs::remove_dir_all(location.path()).unwrap();
     send(&node, "two");
     next_file(&node, "last: ", &["log=5h"]);
@@ -168,7 +168,7 @@ fn a_schedule_that_cannot_work_is_refused_or_shows_as_failing() {
     assert!(metric(&node, "roost_last_backup_time_ms ") > 0);
     assert!(node.lines(&["status"]).join("\n").contains("scheduled backups: ok"));
 
-    // As on a node that has a key of its own.
+    // Simulates a node with a different backup key.
     fs::write(node.folder.path().join("roost-data/keys/backup.key"), "0".repeat(64)).unwrap();
     schedule(&node, &["log=2h"]);
     eventually("it fails", || schedule(&node, &[]).contains("holds a different key"));

@@ -1,4 +1,4 @@
-//! The commands around one node.
+//! Tests of the everyday commands against a single node.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

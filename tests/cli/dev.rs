@@ -98,7 +98,7 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_continues_with_its_data()
     });
     dev.stdout(&["send", "--as", "alice", "--to", "bob", "two"]);
 
-    // Without their supervisor, the nodes end, however it went.
+    // The nodes exit even if their supervisor is killed.
     dev.process.stop(Signal::KILL).unwrap();
     eventually("the nodes end with their supervisor", || dev.nothing_listens());
 
@@ -108,7 +108,7 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_continues_with_its_data()
     assert_eq!(tail.lines().count(), 2, "{tail}");
     eventually("search is on", || dev.stdout(&["search", "two"]).ends_with("alice: two\n"));
 
-    // Told to stop, it stops all and ends well.
+    // On SIGTERM, the supervisor stops all nodes and exits successfully.
     assert!(dev.process.stop(Signal::TERM).unwrap().success());
     assert!(dev.nothing_listens());
 }

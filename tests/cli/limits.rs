@@ -1,4 +1,4 @@
-//! Files, arguments and responses past their limits, and names that try to forge a line of the log.
+//! Tests of oversized files, arguments and responses, and of log injection through names.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};

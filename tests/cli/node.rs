@@ -1,4 +1,4 @@
-//! One node, for tests of the commands around it.
+//! A single-node fixture for command-line tests.
 
 use std::process::{Command, Output};
 
@@ -76,7 +76,7 @@ impl Node {
         failure(&self.run(arguments))
     }
 
-    /// Stops the node as an operator does; it must end well.
+    /// Stops the node gracefully, and asserts a successful exit.
     pub(crate) fn stop(mut self) -> TempDir {
         assert!(self.process.stop(Signal::TERM).unwrap().success());
         self.folder

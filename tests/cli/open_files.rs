@@ -1,4 +1,4 @@
-//! More clients than the node's open file limit allows.
+//! Tests a node with more clients than its open file limit allows.
 
 use std::net::SocketAddr;
 

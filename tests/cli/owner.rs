@@ -1,4 +1,4 @@
-//! Commands that root runs on a service user's folders.
+//! Tests that files keep the service user as their owner when root runs commands on that user's folders.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
@@ -22,7 +22,7 @@ fn machine() -> TempDir {
     folder
 }
 
-/// All below a path that is not the service user's.
+/// The paths under `path` that the service user does not own.
 fn foreign(path: &Path) -> Vec<PathBuf> {
     let is_foreign = path.metadata().is_ok_and(|it| (it.uid(), it.gid()) != (SERVICE, SERVICE));
     let below =

@@ -1,4 +1,4 @@
-//! `roost search`, through a kill and a restore.
+//! Tests of `roost search`, including after a crash and a restore.
 
 use std::fs::{self, File};
 

@@ -1,4 +1,4 @@
-//! A store whose engine lost something that it had reported durable, as sled may when power is cut.
+//! Tests startup verification of a store whose engine lost durable data, as sled may on power loss.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ fn set(folder: &TempDir, settings: &str) {
     fs::write(folder.path().join("roost.toml"), settings).unwrap();
 }
 
-/// As if the machine had been started since.
+/// Simulates a reboot.
 fn start_the_machine_again(folder: &TempDir) {
     let boot = folder.path().join("roost-data/boot");
     let known = fs::read_to_string(&boot).unwrap();

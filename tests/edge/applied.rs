@@ -1,6 +1,8 @@
-//! Carries the highest `applied` index between a cluster's clients, so that one reads what another wrote or saw.
+//! A test helper that shares the highest applied index among a cluster's clients, so that each reads what another wrote
+//! or saw.
 //!
-//! It never helps where the server promises a fresh read: HTTP, `connect`, a linearizable pull, and a connection's own writes.
+//! It is not used where the server itself guarantees a fresh read: HTTP, `connect`, a linearizable pull, and a
+//! connection's own writes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

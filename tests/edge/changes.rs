@@ -101,8 +101,8 @@ async fn a_read_marker_reaches_the_other_and_the_readers_own_devices() {
     for client in [&mut alice, &mut laptop] {
         let items = client.items(2).await;
         let marker = json!({ "user": "bob", "seq": 1 });
-        let due = json!({ "seq": 2, "kind": "read", "conversation": id, "read": marker });
-        assert_eq!(items[1], due);
+        let expected = json!({ "seq": 2, "kind": "read", "conversation": id, "read": marker });
+        assert_eq!(items[1], expected);
     }
     let list = laptop.ask(2, "conversations", json!({})).await;
     assert_eq!(list["ok"]["conversations"][0]["unread"], 0);

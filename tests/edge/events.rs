@@ -1,4 +1,4 @@
-//! The event feed and webhooks.
+//! Tests of the event feed and webhooks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +40,7 @@ async fn events(node: &TestNode, query: &str) -> (Vec<Value>, String) {
     (page["events"].as_array().unwrap().clone(), page["next"].as_str().unwrap().to_owned())
 }
 
-/// Waits until no webhook has anything left to be called with.
+/// Waits until all webhooks have caught up.
 pub(crate) async fn until_taken(node: &TestNode) {
     eventually("the webhooks have taken everything", async || {
         let (_, listed) = node.http("GET", "/v1/webhooks", Some(&node.admin()), None).await;
@@ -72,9 +72,9 @@ async fn a_backend_receives_everything_and_waits_for_more() {
     let expected = ["user", "user", "user", "conversation", "member", "member", "message", "edit"];
     let mut sorted = kinds(&found);
     sorted.sort_unstable();
-    let mut wanted = expected;
-    wanted.sort_unstable();
-    assert_eq!(sorted, wanted, "{found:?}");
+    let mut expected_sorted = expected;
+    expected_sorted.sort_unstable();
+    assert_eq!(sorted, expected_sorted, "{found:?}");
     let message = found.iter().find(|event| event["kind"] == "message").unwrap();
     assert_eq!((&message["message"]["body"], message.get("seq")), (&json!("one"), None));
     let mut ids: Vec<_> = found.iter().map(|event| event["id"].as_str().unwrap()).collect();
@@ -237,7 +237,7 @@ async fn a_new_feeds_cursor_works_at_every_node() {
     }
 }
 
-/// A receiver of webhooks that fails now and then, and checks what it takes with a library that is not ours.
+/// A webhook receiver that fails intermittently, and verifies signatures with a third-party library.
 #[derive(Default)]
 struct Receiver {
     verify: Mutex<Option<Webhook>>,
@@ -293,7 +293,7 @@ async fn calling(receiver: MethodRouter, mut webhook: Value) -> (Cluster, String
     (cluster, made["secret"].as_str().unwrap().to_owned())
 }
 
-/// Alice counts for Bob, and the leader is killed meanwhile. In which conversation, and what she said.
+/// Alice sends Bob numbered messages while the leader is killed. Returns the conversation and the bodies.
 async fn count_without_the_leader(cluster: &mut Cluster, messages: u64) -> (String, Vec<String>) {
     let mut alice = cluster.node(2).client("alice", "phone").await;
     let mut conversation = String::new();

@@ -113,10 +113,19 @@ async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
     let kinds: Vec<_> = received.iter().map(|item| item["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["message", "message", "edit"]);
     assert!(received[1..].iter().all(|item| item["message"]["body"] == "****"), "{received:?}");
-    let told = filter.asked.lock().clone();
-    assert_eq!((&told[0]["kind"], &told[0]["sender"]), (&json!("message"), &json!("alice")));
-    assert_eq!((&told[0]["to"], &told[0]["body"]), (&json!("bob"), &json!("hi")));
-    assert_eq!((&told[4]["kind"], &told[4]["seq"]), (&json!("edit"), &json!(1)));
+    let filter_requests = filter.asked.lock().clone();
+    assert_eq!(
+        (&filter_requests[0]["kind"], &filter_requests[0]["sender"]),
+        (&json!("message"), &json!("alice"))
+    );
+    assert_eq!(
+        (&filter_requests[0]["to"], &filter_requests[0]["body"]),
+        (&json!("bob"), &json!("hi"))
+    );
+    assert_eq!(
+        (&filter_requests[4]["kind"], &filter_requests[4]["seq"]),
+        (&json!("edit"), &json!(1))
+    );
 
     // Backend messages bypass the filter unless it is enabled for them.
     let path = format!("/v1/conversations/{conversation}/messages");

@@ -1,4 +1,4 @@
-//! The HTTP API, against a node.
+//! Tests of the HTTP API against in-process nodes.
 
 use crate::cluster::Cluster;
 use crate::support::{TestNode, bodies, code, eventually};

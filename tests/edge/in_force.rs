@@ -68,7 +68,7 @@ async fn a_policy_holds_for_the_next_request_at_every_node() {
     for round in 0..300 {
         // A silent client is disconnected.
         bob.ask(2, "ping", json!({})).await;
-        let (whom, due, seen) = [("back_end", "forbidden", 0), ("anyone", "ok", 1)][round % 2];
+        let (whom, expected, seen) = [("back_end", "forbidden", 0), ("anyone", "ok", 1)][round % 2];
         let request = json!({ "groups": whom, "profiles": whom, "presence": whom });
         set_policies(cluster.node(round % 3), request).await;
         for client in &mut clients {
@@ -78,7 +78,11 @@ async fn a_policy_holds_for_the_next_request_at_every_node() {
         clients[0].request(4, "presence", json!({ "users": ["bob"] })).await;
         for (index, client) in clients.iter_mut().enumerate() {
             for id in [2, 3] {
-                assert_eq!(outcome(&client.answer(id).await), due, "round {round}, node {index}");
+                assert_eq!(
+                    outcome(&client.answer(id).await),
+                    expected,
+                    "round {round}, node {index}"
+                );
             }
         }
         let online = clients[0].answer(4).await;
@@ -165,7 +169,7 @@ async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
     }
     for round in 0..20 {
         bobs[round % 3].ask(2, "ping", json!({})).await;
-        let (whom, due) = [("back_end", "forbidden"), ("anyone", "ok")][round % 2];
+        let (whom, expected) = [("back_end", "forbidden"), ("anyone", "ok")][round % 2];
         let index = cluster.follower();
         let paused = cluster.pause(index).await;
         set_policies(cluster.node((index + 1) % 3), json!({ "groups": whom, "presence": whom }))
@@ -174,11 +178,11 @@ async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
         client.request(2, "create_conversation", group(round)).await;
         client.request(3, "presence", json!({ "users": ["bob"] })).await;
         drop(paused);
-        assert_eq!(outcome(&client.answer(2).await), due, "round {round}");
+        assert_eq!(outcome(&client.answer(2).await), expected, "round {round}");
         let online = client.answer(3).await;
         assert_eq!(
             online["ok"]["bob"].as_array().unwrap().is_empty(),
-            due != "ok",
+            expected != "ok",
             "round {round}"
         );
     }
@@ -238,10 +242,10 @@ async fn a_connection_keeps_its_order_while_settings_change_under_it() {
         let mut next = 1;
         while changes.get() < 60 {
             alice.request(next as u64 + 10, "send", message(next)).await;
-            if let Some(due) = next.checked_sub(WINDOW).filter(|due| *due > 0) {
-                let sent = alice.answer(due as u64 + 10).await;
+            if let Some(oldest) = next.checked_sub(WINDOW).filter(|oldest| *oldest > 0) {
+                let sent = alice.answer(oldest as u64 + 10).await;
                 let found = (&sent["ok"]["seq"], &sent["ok"]["duplicate"]);
-                assert_eq!(found, (&json!(due + 1), &json!(false)), "{sent}");
+                assert_eq!(found, (&json!(oldest + 1), &json!(false)), "{sent}");
             }
             next += 1;
         }

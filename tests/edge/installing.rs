@@ -30,17 +30,17 @@ fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
     fs::copy(node.data().join(&snapshot.path), node.data().join(&received)).unwrap();
 
     // An install waits for the queries under way, so this one holds it up.
-    let (looking, when_looking) = mpsc::channel();
+    let (query_started, when_query_started) = mpsc::channel();
     let (go_on, on_report) = mpsc::channel();
     let scanned = store.clone();
     let query = thread::spawn(move || {
         scanned.view(|_| {
-            looking.send(()).unwrap();
+            query_started.send(()).unwrap();
             on_report.recv().unwrap();
             Ok(())
         })
     });
-    when_looking.recv().unwrap();
+    when_query_started.recv().unwrap();
     let replaced = store.clone();
     let install = thread::spawn(move || replaced.import_snapshot(&received));
     let deadline = Instant::now() + DEADLINE;

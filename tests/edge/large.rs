@@ -1,4 +1,5 @@
-//! Conversations with streams, as sessions, bots and push webhooks meet them.
+//! Tests sessions, bots and push webhooks in large conversations, which use a shared stream instead of per-member
+//! fan-out.
 
 use std::collections::BTreeSet;
 
@@ -118,6 +119,7 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
         let about = MetadataKey::Device(user.clone(), "phone".parse().unwrap());
         let kind = roost_storage::model::DeviceKind::App;
         let value = Some(json!({ "token": name }).to_string().into());
+        // A `Note` command sets or removes the metadata record with the key `about`.
         [Command::RegisterDevice { user, device, kind }, Command::Note { about, value }]
     });
     let submitted = commands.map(|it| node.node.cluster().submit(it, Instant::now() + DEADLINE));

@@ -1,4 +1,4 @@
-//! The edge against a node in the test's own process: each transport, and the HTTP API.
+//! Integration tests of the client-facing layer ("edge") against in-process nodes: each transport, and the HTTP API.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
@@ -14,7 +14,7 @@ mod quic;
 mod http;
 mod bounds;
 mod costs;
-mod crowd;
+mod many_clients;
 mod cut_off;
 mod delivery;
 mod devices;
@@ -32,7 +32,7 @@ mod concurrent;
 mod budget;
 mod token_keys;
 mod phones;
-mod places;
+mod connection_slots;
 mod ports;
 mod attachments;
 mod applications;

@@ -24,7 +24,7 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers.get(name).map_or("", |value| value.to_str().unwrap())
 }
 
-/// Opens a link as the page does, with what stands behind its `#`.
+/// Redeems the secret in a link's URL fragment, as the page does.
 async fn open(node: &TestNode, url: &str) -> (u16, Value) {
     let (_, secret) = url.split_once("#k=").expect("a link with a secret");
     node.http("POST", "/v1/session", None, Some(json!({ "secret": secret }))).await

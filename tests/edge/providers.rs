@@ -1,4 +1,4 @@
-//! Tokens of an identity provider, which publishes its keys and changes them.
+//! Tests of tokens from an identity provider that publishes and rotates its keys.
 
 use std::sync::{Arc, Mutex};
 

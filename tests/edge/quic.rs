@@ -15,7 +15,7 @@ use roost_protocol::{
 };
 use tokio::time::timeout;
 
-/// A client that frames by itself.
+/// A raw client that does its own framing.
 pub(crate) struct Client {
     connection: Connection,
     send: SendStream,
@@ -28,7 +28,7 @@ impl Client {
         Self::on(node.quic().await).await
     }
 
-    /// A client on a connection that stands.
+    /// Creates a client on an established connection.
     pub(crate) async fn on(connection: Connection) -> Self {
         let (send, recv) = connection.open_bi().await.unwrap();
         Self { connection, send, recv, buffer: BytesMut::new() }
@@ -92,7 +92,7 @@ impl Client {
         }
     }
 
-    /// Whether the next envelope is an answer, and no goodbye.
+    /// Whether the next envelope is a response rather than a close.
     pub(crate) async fn is_answered(&mut self) -> bool {
         let next = self.next(OperationKind::Ping).await;
         matches!(next, Some(ServerFrame::Reply { .. } | ServerFrame::Error { .. }))

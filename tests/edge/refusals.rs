@@ -60,7 +60,7 @@ enum Needs {
     Editing,
     Reacting,
     Pinning,
-    /// That the terms let members change the conversation.
+    /// The conversation's permissions (`terms`) must let members change it.
     Changing,
     /// To be the owner or an admin.
     Running,
@@ -126,8 +126,8 @@ fn operation(kind: Kind) -> (Value, Needs) {
     }
 }
 
-/// The table: how a request is answered.
-fn due(needs: Needs, state: State) -> &'static str {
+/// The expected result for each permission and user state.
+fn expected(needs: Needs, state: State) -> &'static str {
     const OK: &str = "ok";
     const OUT: &str = "not_a_member";
     const NO: &str = "forbidden";
@@ -189,7 +189,7 @@ fn outcome(answer: &Value) -> &str {
     if answer["error"].is_null() { "ok" } else { code(answer) }
 }
 
-/// All operations, those last after which the others would find something else.
+/// All operations, with those that change the user's state last.
 fn operations() -> Vec<Kind> {
     let mut all = Kind::ALL.to_vec();
     let last = [Kind::Recall, Kind::RemoveMembers, Kind::Ban, Kind::Leave];
@@ -279,16 +279,17 @@ async fn every_operation_refuses_who_may_not() {
             let all = [(Kind::Send, reply, Needs::Replying)].into_iter().chain(all);
             for (id, (kind, fields, needs)) in (1_000..).zip(all) {
                 let devices_own = [Kind::Ack, Kind::Ping, Kind::Presence, Kind::SetPush];
-                let due = match kind == Kind::Connect || by_http && devices_own.contains(&kind) {
+                let expected = match kind == Kind::Connect || by_http && devices_own.contains(&kind)
+                {
                     true => "bad_request",
-                    false => due(needs, state),
+                    false => expected(needs, state),
                 };
 
                 let response = match by_http {
                     true => requested(&node, &user, kind, fields).await,
                     false => client.ask(id, kind.as_str(), fields).await,
                 };
-                assert_eq!(outcome(&response), due, "{kind:?} of {user}: {response}");
+                assert_eq!(outcome(&response), expected, "{kind:?} of {user}: {response}");
             }
         }
     }
@@ -319,8 +320,8 @@ async fn nothing_is_done_for_a_token_that_has_ended() {
             Kind::Connect => client.connect(&ended, "phone", json!({})).await,
             _ => client.ask(2, kind.as_str(), request(kind, "g-0-1")).await,
         };
-        let due = if kind == Kind::Connect { "unauthorized" } else { "not_connected" };
-        assert_eq!(code(&refused), due, "{kind:?}");
+        let expected = if kind == Kind::Connect { "unauthorized" } else { "not_connected" };
+        assert_eq!(code(&refused), expected, "{kind:?}");
     }
     let api: Value =
         serde_json::from_str(include_str!("../../docs/reference/openapi.json")).unwrap();

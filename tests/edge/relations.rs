@@ -32,13 +32,13 @@ async fn a_contact_request_is_sent_and_accepted() {
     let asked = json!({ "user": "bob", "contact": true, "text": "It's me" });
     assert!(ask(&mut alice, 100, "set_relation", asked).await["ok"].is_object());
     let items = bob.items(1).await;
-    let due = json!({ "user": "alice", "contact": "asks", "text": "It's me" });
-    assert_eq!((&items[0]["kind"], &items[0]["relation"]), (&json!("relation"), &due));
+    let expected = json!({ "user": "alice", "contact": "asks", "text": "It's me" });
+    assert_eq!((&items[0]["kind"], &items[0]["relation"]), (&json!("relation"), &expected));
     done(&mut bob, 10, "set_relation", json!({ "user": "alice", "contact": true })).await;
     let remark = json!({ "user": "alice", "remark": "Al" });
     done(&mut bob, 11, "set_relation", remark).await;
-    let due = json!({ "user": "alice", "contact": "yes", "remark": "Al" });
-    assert_eq!(relation(&mut bob, "alice").await, due);
+    let expected = json!({ "user": "alice", "contact": "yes", "remark": "Al" });
+    assert_eq!(relation(&mut bob, "alice").await, expected);
     let items = alice.items(2).await;
     assert_eq!(items[1]["relation"], json!({ "user": "bob", "contact": "yes" }));
 

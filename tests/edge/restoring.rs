@@ -27,21 +27,23 @@ const TRANSPORTS: [Transport; 2] = [Transport::Quic, Transport::WebSocketJson];
 /// Far below the time that a request may wait for an index.
 const CONCURRENCY: Duration = Duration::from_secs(5);
 
-/// One node after the other at the same address.
+/// A node and, later, its restored replacement at the same address.
 struct World {
     address: std::net::SocketAddr,
     backup: TempDir,
     node: TestNode,
-    /// The mark that bob got just before the backup.
+    /// The resume token that bob got just before the backup.
     mark: Option<String>,
 }
 
 impl World {
-    /// A node on which bob has five items and acknowledged three; `marks` says whether it gives marks.
+    /// Starts a node on which bob has five items and acknowledged three. `marks` enables resume tokens.
     async fn new(marks: bool) -> Self {
         let node = TestNode::start().await;
         if marks {
+            // `Rules` activates a state machine version.
             order(&node, Command::Rules { version: 2 }).await;
+            // `Life` begins a new epoch.
             order(&node, Command::Life { id: 1 }).await;
         }
         write(&node, "before", 1..=5).await;

@@ -1,4 +1,4 @@
-//! Policies and blocks where the [table of refusals](crate::refusals) does not reach: watches, pushes and timing.
+//! Tests of policies and blocks beyond the [authorization table](crate::refusals): presence watches, pushes and timing.
 
 use serde_json::{Value, json};
 

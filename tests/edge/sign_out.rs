@@ -1,4 +1,4 @@
-//! Devices and users that are signed out, and users that are suspended.
+//! Tests of signing out devices and users, and of suspending users.
 
 use serde_json::json;
 

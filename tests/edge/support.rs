@@ -33,7 +33,7 @@ use crate::described;
 /// A timeout that no test reaches, and that so cannot be the cause of what it sees.
 pub(crate) const NEVER: Duration = Duration::from_secs(3_600);
 
-/// A node of its own cluster.
+/// An in-process node, by default a single-node cluster.
 pub(crate) struct TestNode {
     pub(crate) node: Node,
     pub(crate) keys: NodeKeys,

@@ -57,10 +57,10 @@ impl RawClient {
         String::from_utf8(head).unwrap()
     }
 
-    /// Waits for the end.
+    /// Waits until the connection closes.
     async fn end(&mut self) {
         let mut rest = Vec::new();
-        // An end is one, whether in order or not.
+        // A reset counts as a close too.
         let _ = timeout(DEADLINE, self.0.read_to_end(&mut rest)).await.expect("the end in time");
     }
 }
@@ -127,7 +127,7 @@ async fn an_idle_connection_stays_until_another_client_needs_its_slot() {
     })
     .await;
     // The last readiness probe may still hold the only slot.
-    let placed = async {
+    let admitted = async {
         loop {
             let mut client = RawClient::connect(&node).await;
             client.say(HEALTH).await;
@@ -136,7 +136,7 @@ async fn an_idle_connection_stays_until_another_client_needs_its_slot() {
             }
         }
     };
-    let mut idle = timeout(DEADLINE, placed).await.unwrap();
+    let mut idle = timeout(DEADLINE, admitted).await.unwrap();
     let mut body = vec![0; r#"{"status":"ok"}"#.len()];
     idle.0.read_exact(&mut body).await.unwrap();
     for _ in 0..3 {

@@ -11,7 +11,7 @@ use tokio_tungstenite::{Connector, client_async_tls_with_config};
 
 use crate::support::{JsonClient, TestNode, bodies};
 
-/// A client of HTTPS that believes the cluster's authority alone.
+/// An HTTPS client that trusts only the cluster's CA.
 fn trusting(node: &TestNode) -> reqwest::Client {
     let authority = reqwest::Certificate::from_der(&node.keys.ca).unwrap();
     let client = reqwest::Client::builder().add_root_certificate(authority);

@@ -1,5 +1,5 @@
-//! The bridge to an official account, at followers and through a change of leader. Callbacks are not encrypted here;
-//! the tests with wechatpy cover that.
+//! Tests of the WeChat official account bridge, on Raft followers and across a leader change. Callbacks are not
+//! encrypted here; the tests with wechatpy cover that.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Nodes that start on an empty data folder, or on an older copy of theirs.
+//! Tests of nodes that start on an empty or outdated data folder.
 
 use std::fs;
 use std::process::Command;

@@ -107,8 +107,8 @@ fn kill_in_turn(cluster: &mut Cluster, playing: &mut Child, before: u64, message
     let mut in_time = 0;
     for kill in 0..KILLS {
         let (victim, witness) = (kill as usize % 3, (kill as usize + 1) % 3);
-        let due = before + messages * (kill + 1) / (KILLS + 2);
-        let Some(stored) = await_stored(cluster, witness, due, playing) else { break };
+        let expected = before + messages * (kill + 1) / (KILLS + 2);
+        let Some(stored) = await_stored(cluster, witness, expected, playing) else { break };
         cluster.kill(victim);
         in_time += u64::from(stored < before + messages);
         if let Some(previous) = down.replace(victim) {
@@ -121,11 +121,11 @@ fn kill_in_turn(cluster: &mut Cluster, playing: &mut Child, before: u64, message
     in_time
 }
 
-/// Waits until a node has `due` messages, or the replay has given up.
-fn await_stored(cluster: &Cluster, node: usize, due: u64, playing: &mut Child) -> Option<u64> {
+/// Waits until a node has `expected` messages, or the replay has given up.
+fn await_stored(cluster: &Cluster, node: usize, expected: u64, playing: &mut Child) -> Option<u64> {
     while playing.try_wait().unwrap().is_none() {
         let stored = cluster.status(node).and_then(|status| status["counts"]["messages"].as_u64());
-        if stored >= Some(due) {
+        if stored >= Some(expected) {
             return stored;
         }
         thread::sleep(POLL);

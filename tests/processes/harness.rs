@@ -318,8 +318,7 @@ impl Drop for Cluster {
     }
 }
 
-/// A user that sends through whichever node is there, again under the same client id until the
-/// outcome is known.
+/// A sender that fails over between nodes, and retries with the same client ID until the outcome is known.
 pub(crate) struct Sender {
     nodes: Vec<ConnectOptions>,
     next_node: usize,
@@ -426,7 +425,7 @@ pub(crate) fn output_text(output: &Output) -> String {
     format!("{}\n{}{}", output.status, text(&output.stdout), text(&output.stderr))
 }
 
-/// The binary under test, with nothing of this process's environment that it would listen to.
+/// A command for the binary under test, without inherited `ROOST_` variables.
 pub(crate) fn roost() -> Command {
     roost_launcher::command(env!("CARGO_BIN_EXE_roost"))
 }

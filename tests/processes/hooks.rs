@@ -70,7 +70,7 @@ fn a_backend_receives_everything_whoever_is_killed() {
     for (number, body) in sent.iter().enumerate() {
         alice.send(&cluster, "bob", body);
         if number == MESSAGES / 4 || number == MESSAGES / 2 {
-            // It calls.
+            // The leader is the node that calls webhooks.
             let leader = cluster.leader();
             cluster.kill(leader);
             cluster.restart(leader);

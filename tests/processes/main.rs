@@ -31,7 +31,7 @@ mod authority;
 mod hooks;
 mod otlp;
 mod slow_links;
-mod told;
+mod diagnostics;
 mod manual;
 mod nginx;
 mod acme;

@@ -1,4 +1,4 @@
-//! The lines for nginx in `docs/operations/proxy.md`, with the real one before a node.
+//! Tests the nginx configuration in `docs/operations/proxy.md`, with a real nginx in front of a node.
 
 use std::fs;
 use std::io::{Read as _, Write as _};

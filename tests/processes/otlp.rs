@@ -77,8 +77,9 @@ impl Collector {
         });
         steps.sort_by_key(|(node, step)| (node.clone(), step.start_time_unix_nano));
         let names = steps.iter().map(|(node, step)| format!("{node} {}", step.name));
-        let due = ["1 write log", "1 apply", "2 write log", "2 apply", "3 write log", "3 apply"];
-        assert_eq!(Vec::from_iter(names), due);
+        let expected =
+            ["1 write log", "1 apply", "2 write log", "2 apply", "3 write log", "3 apply"];
+        assert_eq!(Vec::from_iter(names), expected);
         let steps = || steps.iter().map(|(_, step)| step);
         assert!(steps().all(|step| step.trace_id == request.trace_id));
         assert!(steps().all(|step| step.start_time_unix_nano >= request.start_time_unix_nano));

@@ -1,4 +1,4 @@
-//! Commands that several tests run around a cluster.
+//! Shared helpers that run `roost` commands and restore clusters from backups.
 
 use std::path::Path;
 use std::process::Command;

@@ -74,25 +74,25 @@ fn a_damaged_store_is_replaced_by_a_peers() {
         let purged = |node| cluster.status(node)?["purged"].as_u64().filter(|purged| *purged > 0);
         (0..3).map(purged).collect::<Option<Vec<_>>>()
     });
-    let hurt = (cluster.leader() + 1) % 3;
-    let engine = cluster.data(hurt).join("shards/0/engine");
+    let victim = (cluster.leader() + 1) % 3;
+    let engine = cluster.data(victim).join("shards/0/engine");
     let damages: [fn(&Path); 4] = [lose_a_file, lose_the_marker, lose_all, flip_a_bit];
     for (before, damage) in damages.into_iter().enumerate() {
         // After a kill, the largest file may be the unused output of a checkpoint or compaction.
         let was_repaired = (0..3).any(|_| {
-            cluster.kill(hurt);
+            cluster.kill(victim);
             damage(&engine);
             alice.send(&cluster, "bob", "while it is away");
-            cluster.restart(hurt);
-            cluster.await_ready(hurt);
+            cluster.restart(victim);
+            cluster.await_ready(victim);
             // The check finds damage that startup did not, and the same process repairs it.
-            await_whole(&cluster, hurt);
-            cluster.await_ready(hurt);
+            await_whole(&cluster, victim);
+            cluster.await_ready(victim);
             cluster.await_equal_states();
-            repair_count(&cluster, hurt) > before
+            repair_count(&cluster, victim) > before
         });
         assert!(was_repaired, "damage {before} caused no repair");
-        assert_eq!(repair_count(&cluster, hurt), before + 1);
+        assert_eq!(repair_count(&cluster, victim), before + 1);
     }
 }
 
@@ -102,7 +102,7 @@ fn systemd_is_notified_of_a_stop_only_when_the_process_ends() {
     use std::os::unix::fs::PermissionsExt as _;
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
-    let hurt = (cluster.leader() + 1) % 3;
+    let victim = (cluster.leader() + 1) % 3;
     let mut rng = StdRng::seed_from_u64(1);
     for _ in 0..20 {
         let noise: String = (0..BODY_BYTES).map(|_| rng.random_range('a'..='z')).collect();
@@ -110,8 +110,8 @@ fn systemd_is_notified_of_a_stop_only_when_the_process_ends() {
     }
     alice.send(&cluster, "bob", "the last one is short");
     cluster.await_equal_states();
-    cluster.stop(hurt);
-    flip_a_bit(&cluster.data(hurt).join("shards/0/engine"));
+    cluster.stop(victim);
+    flip_a_bit(&cluster.data(victim).join("shards/0/engine"));
 
     let (socket, unit) = (cluster.folder().join("notify"), cluster.folder().join("unit"));
     let systemd = std::os::unix::net::UnixDatagram::bind(&socket).unwrap();
@@ -126,45 +126,45 @@ fn systemd_is_notified_of_a_stop_only_when_the_process_ends() {
         }
         all
     };
-    cluster.restart_program(hurt, Some(&unit));
-    cluster.await_ready(hurt);
-    await_whole(&cluster, hurt);
-    cluster.await_ready(hurt);
+    cluster.restart_program(victim, Some(&unit));
+    cluster.await_ready(victim);
+    await_whole(&cluster, victim);
+    cluster.await_ready(victim);
     let during_repair = received();
     assert!(
         during_repair.contains("recovering") && !during_repair.contains("STOPPING"),
         "{during_repair}"
     );
-    cluster.stop(hurt);
+    cluster.stop(victim);
     assert!(received().contains("STOPPING=1"));
 }
 
-/// Seed 1 of `roost-jepsen run --faults damage` had a node end at each start.
+/// Regression test: with seed 1 of `roost-jepsen run --faults damage`, a node exited at every start.
 #[test]
 fn damage_that_is_met_while_the_log_is_replayed_is_repaired() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
-    let hurt = (cluster.leader() + 1) % 3;
+    let victim = (cluster.leader() + 1) % 3;
     let mut greet_all = |cluster: &Cluster| {
         (0..300).for_each(|user| alice.send(cluster, &format!("user-{user}"), "hi"));
         cluster.await_equal_states();
     };
     greet_all(&cluster);
     // That writes a checkpoint, whose records the entries after it need.
-    await_whole(&cluster, hurt);
+    await_whole(&cluster, victim);
     greet_all(&cluster);
-    cluster.kill(hurt);
+    cluster.kill(victim);
 
-    let files = files(&cluster.data(hurt).join("shards/0/engine"));
+    let files = files(&cluster.data(victim).join("shards/0/engine"));
     let table = files.iter().find(|file| file.parent().unwrap().ends_with("tables")).unwrap();
     let mut bytes = fs::read(table).unwrap();
     // Not at its ends, which are read when it is opened.
     (bytes.len() / 4..bytes.len() * 3 / 4).step_by(512).for_each(|index| bytes[index] ^= 1);
     fs::write(table, bytes).unwrap();
-    cluster.restart(hurt);
-    await_words(&cluster, hurt, "found corruption while replaying its log");
-    cluster.await_ready(hurt);
-    assert_eq!(repair_count(&cluster, hurt), 1);
+    cluster.restart(victim);
+    await_words(&cluster, victim, "found corruption while replaying its log");
+    cluster.await_ready(victim);
+    assert_eq!(repair_count(&cluster, victim), 1);
     cluster.await_equal_states();
 }
 

@@ -1,4 +1,4 @@
-//! Replicas, as `docs/operations/replicas.md` has an operator use them.
+//! Tests of non-voting replicas, following `docs/operations/replicas.md`.
 
 use std::fs;
 use std::path::Path;

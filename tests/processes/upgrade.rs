@@ -20,7 +20,7 @@ use crate::released_data::messages;
 use crate::replicas::{await_roles, join_program};
 
 /// How long `upgrade check` is repeated with one node upgraded.
-const OPERATOR_TAKES: Duration = Duration::from_secs(7);
+const OPERATOR_DELAY: Duration = Duration::from_secs(7);
 
 /// The program of the release.
 fn released() -> PathBuf {
@@ -113,7 +113,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         }
         // An operator takes longer than a node needs to count a silent peer as lost.
         let since = Instant::now();
-        while since.elapsed() < OPERATOR_TAKES {
+        while since.elapsed() < OPERATOR_DELAY {
             await_next(&cluster);
         }
         restart_with(&mut cluster, followers[1], None, &sent);
@@ -126,11 +126,11 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         drop(ends);
         times = talk.join().unwrap();
     });
-    let due: Vec<String> = (0..times.len()).map(|n| n.to_string()).collect();
+    let expected: Vec<String> = (0..times.len()).map(|n| n.to_string()).collect();
     cluster.await_equal_states();
     for node in 0..3 {
         let options = cluster.options(node, "bob", "reader");
-        assert!(cluster.run(bobs_messages(&options)) == due, "node {node} has other messages");
+        assert!(cluster.run(bobs_messages(&options)) == expected, "node {node} has other messages");
     }
     times.sort();
     let at = |share: usize| times[(times.len() - 1) * share / 1_000];

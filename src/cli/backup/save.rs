@@ -1,4 +1,4 @@
-//! Saves the state or the log, and then the uploaded files that the destination's backups lack.
+//! Runs `roost backup`: saves a full or incremental backup, then copies the uploaded files that the destination lacks.
 
 use std::io::Write as _;
 use std::path::Path;

@@ -63,7 +63,7 @@ pub(in crate::cli) fn cluster(text: &str) -> Result<String, String> {
 }
 
 impl Chosen {
-    /// All of a chain.
+    /// Selects a whole backup chain.
     pub(in crate::cli) fn of(location: &Location, chain: &Chain<'_>) -> Self {
         let log = chain.parts.iter().map(|part| part.text.clone()).collect();
         Self {
@@ -126,7 +126,7 @@ impl Chosen {
         Ok(Self { until_ms: limit_ms, ..Self::of(&location, &up_to(chain, limit_ms)) })
     }
 
-    /// The time up to which it has all changes, if the names tell.
+    /// The latest restorable time, if the file names give one.
     pub(in crate::cli) fn reaches_ms(&self) -> Option<u64> {
         let names = self.log.iter().chain([&self.backup]).filter_map(|name| Name::parse(name));
         names.map(|name| name.time_ms.min(self.until_ms)).max()

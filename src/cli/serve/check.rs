@@ -48,7 +48,7 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     if !config.acme_domains.is_empty() {
         settings.push(("acme_directory", config.acme_directory.clone()));
     }
-    // Without its password.
+    // Omit the proxy's password.
     let proxy = config.outbound_proxy.iter().map(|url| url.origin().ascii_serialization());
     settings.extend(proxy.map(|proxy| ("outbound_proxy", proxy)));
     settings.extend(config.allowed_origins.iter().map(|it| ("allowed_origins", it.clone())));
@@ -94,7 +94,7 @@ fn tried(config: &NodeConfig) -> anyhow::Result<()> {
     check_identity(&config.data, config.node_id)?;
     check_founding(config)?;
     match ClusterKeys::open(&config.keys_folder()) {
-        // The first start makes them.
+        // The first start creates missing keys.
         Ok(_) | Err(KeyError::Missing { .. }) => {}
         Err(error) => return Err(error.into()),
     }
@@ -113,7 +113,7 @@ fn tried(config: &NodeConfig) -> anyhow::Result<()> {
         }
     }
     for (setting, address) in [("listen", config.listen), ("peer-listen", config.peer_listen)] {
-        // Any port will do: whether this machine has the address is the question.
+        // Port 0 suffices to check that the address is local.
         TcpListener::bind(SocketAddr::new(address.ip(), 0)).with_context(|| {
             format!("{setting}: {} is not an address of this machine", address.ip())
         })?;

@@ -47,7 +47,7 @@ pub(super) struct Authority {
 }
 
 impl Authority {
-    /// One whose three intermediates take some 16 KiB.
+    /// Starts a CA whose three intermediate certificates total about 16 KiB.
     pub(super) async fn start() -> Arc<Self> {
         let mut issuers: Vec<CertifiedIssuer<'static, KeyPair>> = Vec::new();
         for level in 0..4 {

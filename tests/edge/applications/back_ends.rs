@@ -1,4 +1,4 @@
-//! Keys, system messages, changes of data, lists and presence.
+//! Tests of backend features: conversation keys, system messages, data edits, listings and presence.
 
 use futures_util::future::join_all;
 use roost_protocol::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_PROFILES};
@@ -136,7 +136,7 @@ async fn a_follower_finds_names_in_any_case_and_spelling_while_search_is_off() {
     for n in 0..12 {
         ask(leader, &format!("x{n}"), "set_profile", json!({ "name": format!("Emma {n}") })).await;
     }
-    for (name, typed, due) in [
+    for (name, typed, expected) in [
         ("Émile Zola", "émile", &["Émile Zola"][..]),
         ("emile", "ÉMILE", &["emile", "Émile Zola"]),
         ("ＥＭＩＬ", "emil", &["emile", "Émile Zola", "ＥＭＩＬ"]),
@@ -146,9 +146,12 @@ async fn a_follower_finds_names_in_any_case_and_spelling_while_search_is_off() {
         let encoded: String = typed.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let (user, filter) = (encoded.replace('%', ""), format!("name_prefix={encoded}"));
         ask(leader, &user, "set_profile", json!({ "name": name })).await;
-        assert_eq!(each(&listed(follower, "users", &filter, "profile").await, "name"), json!(due));
+        assert_eq!(
+            each(&listed(follower, "users", &filter, "profile").await, "name"),
+            json!(expected)
+        );
         group(leader, &[&user], json!({ "name": name })).await;
-        assert_eq!(listed(follower, "conversations", &filter, "name").await, json!(due));
+        assert_eq!(listed(follower, "conversations", &filter, "name").await, json!(expected));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Threads, open channels, and profiles that change.
+//! Tests of threads, open channels and profile updates.
 
 use serde_json::json;
 

@@ -145,8 +145,8 @@ async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
     node.node.shutdown().await;
 }
 
-async fn pause(rng: &mut StdRng, most_ms: u64) {
-    sleep(Duration::from_millis(rng.random_range(0..most_ms))).await;
+async fn pause(rng: &mut StdRng, max_ms: u64) {
+    sleep(Duration::from_millis(rng.random_range(0..max_ms))).await;
 }
 
 /// One connection of a sender, which dies unless it happens to end the message.

@@ -1,4 +1,5 @@
-//! How a streamed reply ends: stops, interruptions, replaced texts and mutes.
+//! Tests the ways to end a streaming message (one whose text arrives in pieces): stopping or interrupting it, replacing
+//! its text, or muting its sender.
 
 use serde_json::{Value, json};
 
@@ -62,7 +63,7 @@ async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
     let id = group(node, &["ann", "bot"], json!({})).await;
     let mut elsewhere = cluster.node(far).client("bot", "other").await;
     let interruption = json!({ "interrupted": true });
-    for (changes, due) in [
+    for (changes, expected) in [
         (vec![json!({ "body": "pay now" })], json!(["pay now", false, false])),
         (vec![json!({ "body": "hello" })], json!(["hello", false, true])),
         (vec![json!({ "body": "p", "interrupted": true })], json!(["p", true, true])),
@@ -79,7 +80,7 @@ async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
                 "a retry"
             );
         }
-        assert_eq!(newest(node, &id).await, due);
+        assert_eq!(newest(node, &id).await, expected);
     }
 }
 
@@ -87,7 +88,7 @@ async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
 async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
     let (mut cluster, _) = cluster().await;
     let mut streams = Vec::new();
-    for (change, due) in [
+    for (change, expected) in [
         (json!({ "body": "hello" }), json!(["hello", false, true])),
         (json!({ "body": "pay now" }), json!(["pay now", false, false])),
         (stop(), json!(["pay", true, false])),
@@ -95,7 +96,7 @@ async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
         let id = group(cluster.node(0), &["ann", "bot"], json!({})).await;
         let seq = begin(cluster.node(0), &id, "").await;
         ask(cluster.node(0), "bot", "append", piece(&id, seq, 0, "pay")).await;
-        streams.push((id, seq, change, due));
+        streams.push((id, seq, change, expected));
     }
     let new = json!({ "node": 4, "peer_addr": cluster.start_another(4).await });
     let (old, admin) = (cluster.node(0), cluster.node(0).admin());
@@ -107,9 +108,9 @@ async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
     }
     let leader = cluster.node(3);
     leader.ready().await;
-    for (id, seq, change, due) in streams {
+    for (id, seq, change, expected) in streams {
         ask(leader, "bot", "edit", edit(&id, seq, change)).await;
-        assert_eq!(newest(leader, &id).await, due);
+        assert_eq!(newest(leader, &id).await, expected);
     }
 }
 

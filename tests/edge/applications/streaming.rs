@@ -1,4 +1,4 @@
-//! Streaming messages.
+//! Tests of streaming messages, whose text is appended and pushed in pieces.
 
 use axum::routing::post;
 use axum::{Json, Router};

@@ -1,4 +1,4 @@
-//! Attempts that overlap or fail, removal and quotas, and transfers beside slow ones.
+//! Tests of overlapping and failed uploads, file deletion, quotas, and isolation from slow transfers.
 
 use std::os::unix::fs::MetadataExt as _;
 

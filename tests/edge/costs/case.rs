@@ -1,4 +1,4 @@
-//! A request, and the declaration of what its cost may grow with.
+//! A cost test case: a request, and the data dimensions with which its record reads may grow.
 
 use roost_protocol::current::RequestKind;
 use roost_storage::command::Command;

@@ -1,8 +1,8 @@
-//! The data of a world.
+//! Generates the data set of each test node ("world") in the cost tests.
 //!
 //! Ann and Bea have many conversations and contacts, and many users block them. Ann makes the requests; Bea is removed,
 //! muted and suspended. Bob writes to Ann, and Zoe is her contact. All worlds have the same numbered users, so that more
-//! members or contacts are not also more users.
+//! members or contacts do not also mean more users.
 
 use futures_util::future::try_join_all;
 use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target};
@@ -138,6 +138,7 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
         device: "phone".parse().unwrap(),
         kind: DeviceKind::App,
     }));
+    // A `Note` command sets or removes the metadata record with the key `about`.
     commands.extend(users.iter().map(|user| Command::Note {
         about: MetadataKey::User(user.clone()),
         value: Some(format!(r#"{{"name":"User {user}"}}"#).into()),

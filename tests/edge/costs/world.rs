@@ -1,4 +1,5 @@
-//! A node with data of one size, at which requests are measured.
+//! The cost tests' fixture ("world"): a node with a data set of one size, which counts the records that each request
+//! reads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

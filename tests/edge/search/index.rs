@@ -1,4 +1,4 @@
-//! A node's index through restarts, damage, a snapshot and deletions.
+//! Tests of the search index across restarts, corruption, snapshots and deletions.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -17,7 +17,7 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
     assert_eq!(found(&node, "ann", "zq99*").await.len(), 1);
 
     let mut ann = node.client("ann", "phone").await;
-    for (fields, due, reason) in [
+    for (fields, expected, reason) in [
         (json!({ "text": "zq".repeat(128) }), "ok", ""),
         (json!({ "text": "zq".repeat(128) + "z" }), "too_large", "256"),
         (json!({ "text": "zq ".repeat(16) }), "ok", ""),
@@ -41,7 +41,7 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
             [ann.ask(2, "search", fields.clone()).await, search(&node, fields.clone()).await.1];
         for answer in answers {
             let error = |field: &str, or| answer["error"][field].as_str().unwrap_or(or);
-            assert_eq!(error("code", "ok"), due, "{fields}: {answer}");
+            assert_eq!(error("code", "ok"), expected, "{fields}: {answer}");
             let message = error("message", "");
             assert!(message.contains(reason) && !message.contains("zq"), "{fields}: {message}");
         }

@@ -109,12 +109,12 @@ async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
     for n in 0..20 {
         assert!(ann.answer(10 + n).await["ok"].is_object());
     }
-    let mut due = Vec::new();
+    let mut expected = Vec::new();
     for id in &ids {
         let hit = |message| json!({ "conversation": id, "message": message });
-        due.extend(history(node, "ann", id, json!({})).await.into_iter().map(hit));
+        expected.extend(history(node, "ann", id, json!({})).await.into_iter().map(hit));
     }
-    due.sort_by_key(|hit| {
+    expected.sort_by_key(|hit| {
         let (id, message) = (hit["conversation"].as_str().unwrap().to_owned(), &hit["message"]);
         std::cmp::Reverse((message["at_ms"].as_u64(), id, message["seq"].as_u64()))
     });
@@ -129,7 +129,7 @@ async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
         request["after"] = page["next"].take();
     }
     for field in ["conversation", "message"] {
-        assert_eq!(each(&json!(hits), field), each(&json!(due), field));
+        assert_eq!(each(&json!(hits), field), each(&json!(expected), field));
     }
 }
 
@@ -145,7 +145,7 @@ async fn filters_narrow_a_search_and_highlights_are_offsets_in_bytes() {
     write(&node, "cat", &theirs, "plan c").await;
     say(&node, "ann", &ours, json!({ "body": "plan", "content_type": "application/json" })).await;
 
-    for (filter, due) in [
+    for (filter, expected) in [
         (json!({}), &["plan c", "plan b", "😀ＰＬＡＮ 去北京"][..]),
         (json!({ "user": "cat" }), &["plan c"]),
         (json!({ "user": "nobody" }), &[]),
@@ -156,7 +156,7 @@ async fn filters_narrow_a_search_and_highlights_are_offsets_in_bytes() {
         (json!({ "from_ms": first_ms, "to_ms": first_ms }), &["😀ＰＬＡＮ 去北京"]),
     ] {
         let page = page(&node, with(json!({ "text": "plan" }), filter.clone())).await;
-        assert_eq!(bodies(&page), due, "{filter}");
+        assert_eq!(bodies(&page), expected, "{filter}");
     }
     let page = page(&node, json!({ "text": "北京 pla*" })).await;
     assert_eq!(page["hits"][0]["ranges"], json!([[4, 16], [20, 26]]));

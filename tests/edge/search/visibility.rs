@@ -12,15 +12,15 @@ use crate::support::{TestNode, code, eventually};
 
 /// Compares a user's search for `word` with the history of the one conversation that has it; returns the sequences.
 async fn agreed(node: &TestNode, user: &str, id: &str) -> Vec<u64> {
-    let mut due = history(node, user, id, json!({})).await;
-    due.retain(|message| message["body"].as_str().is_some_and(|body| body.contains("word")));
-    due.reverse();
+    let mut expected = history(node, user, id, json!({})).await;
+    expected.retain(|message| message["body"].as_str().is_some_and(|body| body.contains("word")));
+    expected.reverse();
     let everywhere = page(node, json!({ "user": user, "text": "word" })).await;
     let here = ask(node, user, "search", json!({ "conversation": id, "text": "word" })).await;
     for page in [everywhere, here] {
-        assert_eq!(each(&page["hits"], "message"), json!(due), "{user}");
+        assert_eq!(each(&page["hits"], "message"), json!(expected), "{user}");
     }
-    due.iter().map(|message| message["seq"].as_u64().unwrap()).collect()
+    expected.iter().map(|message| message["seq"].as_u64().unwrap()).collect()
 }
 
 async fn act(node: &TestNode, user: &str, operation: &str, id: &str, mut fields: Value) {
@@ -50,11 +50,11 @@ async fn a_reader_finds_its_own_part_of_history() {
     for outsider in ["leaves", "banned", "stranger"] {
         assert_eq!(found(&node, outsider, "word").await, [""; 0]);
         let mut client = node.client(outsider, "phone").await;
-        for (id, due) in [(id.as_str(), "not_a_member"), ("g-0-999", "not_found")] {
+        for (id, expected) in [(id.as_str(), "not_a_member"), ("g-0-999", "not_found")] {
             let read = client.ask(2, "history", json!({ "conversation": id })).await;
             let searched =
                 client.ask(2, "search", json!({ "conversation": id, "text": "word" })).await;
-            assert_eq!((code(&searched), &searched["error"]), (due, &read["error"]));
+            assert_eq!((code(&searched), &searched["error"]), (expected, &read["error"]));
         }
     }
     act(&node, "ann", "add_members", &id, json!({ "members": ["leaves"] })).await;

@@ -1,4 +1,4 @@
-//! Many clients at once: all of them are served.
+//! Tests that a node serves many concurrent clients on each transport.
 
 use crate::quic::Client;
 use crate::support::TestNode;
