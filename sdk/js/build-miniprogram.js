@@ -8,7 +8,11 @@ import { build } from 'esbuild'
 
 const [, , outfile = 'miniprogram/wechat.js'] = process.argv
 
-/** Makes private members properties, named after their file. ES2015 would get a `WeakMap` for each, which is larger and slower. @type {import('esbuild').Plugin} */
+/**
+ * Rewrites `#private` members as plain properties, prefixed with their file's name. Compiling them to ES2015 would add
+ * a `WeakMap` for each, which is larger and slower.
+ * @type {import('esbuild').Plugin}
+ */
 const plainMembers = {
   name: 'plain-members',
   setup: ({ onLoad }) =>

@@ -1,4 +1,4 @@
-// Shows the effect of the edits, recalls and reactions that wait in the outbox.
+// Optimistic updates: applies the outbox's pending edits, recalls and reactions (amendments) to a message for display.
 
 import { handedOut } from './attachments.js'
 import { react } from './items.js'

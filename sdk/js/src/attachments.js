@@ -1,7 +1,7 @@
-// How files are named in messages, requests and pictures.
+// Converts file references between the forms that messages, requests and `picture` fields use.
 //
-// A node serves or forwards a file only to a reader who says where it sees the file. So each file of a
-// stored message carries that message's place, and needs nothing else to be downloaded or forwarded.
+// To download or forward a file, a user must name a message in which the file is visible to them. So the SDK copies
+// each stored message's `conversation` and `seq` into its files, which makes every file object self-contained.
 
 /**
  * @typedef {import('./types.js').Attachment} Attachment
@@ -10,17 +10,20 @@
  * @typedef {import('./types.js').Message} Message
  */
 
-/** The media type of a file that names none. */
+/** The default media type. */
 export const ANY_TYPE = 'application/octet-stream'
 
-/** Begins a `picture` that is a file. */
+/** The prefix of a `picture` that refers to an uploaded file. */
 const PICTURE = 'roost-file:'
 
-/** The `data` of messages that the SDK has handed out, by which `edit` knows that it was not replaced. @type {WeakSet<object>} */
+/**
+ * The `data` objects that the SDK gave to the application. `edit` uses this to detect unchanged `data`.
+ * @type {WeakSet<object>}
+ */
 export const handedOut = new WeakSet()
 
 /**
- * The message, with its place in each of its files once the cluster has stored it.
+ * Copies a message's `conversation` and `seq` into its files. A pending message has no `seq`, and is unchanged.
  * @template {Omit<Message, 'conversation'> & { conversation?: string }} T
  * @param {T} message
  * @param {string} [conversation]
@@ -54,7 +57,7 @@ export const allPlaced = (changes) => ({
 const itemPlaced = (item) =>
   item.message ? { ...item, message: placed(item.message, item.conversation) } : item
 
-/** A file as a pending message shows it. @param {FileRef | string} file @returns {Attachment} */
+/** Fills in default metadata for a pending message's file. @param {FileRef | string} file @returns {Attachment} */
 export const pending = (file) => ({
   name: '',
   content_type: ANY_TYPE,
@@ -62,10 +65,10 @@ export const pending = (file) => ({
   ...(typeof file === 'string' ? { id: file } : file),
 })
 
-/** A file as `send` names it. @param {Attachment} file */
+/** The fields that identify a file in a `send` request. @param {Attachment} file */
 export const sendable = ({ id, conversation, seq }) => ({ id, conversation, seq })
 
-/** A file as downloads name it. @param {FileRef} file @param {boolean} [thumbnail] */
+/** The fields that identify a file in a download request. @param {FileRef} file @param {boolean} [thumbnail] */
 export const readable = ({ id, conversation, seq, profile }, thumbnail) => ({
   id,
   conversation,
@@ -74,7 +77,7 @@ export const readable = ({ id, conversation, seq, profile }, thumbnail) => ({
   thumbnail: thumbnail || undefined,
 })
 
-/** A `picture` as the protocol has it. @param {string | { id: string } | undefined} picture */
+/** Converts a `picture` to its wire format, a string. @param {string | { id: string } | undefined} picture */
 export const pictureText = (picture) =>
   picture && typeof picture === 'object' ? PICTURE + picture.id : picture
 

@@ -1,4 +1,4 @@
-// A backend's uploads and downloads. After a failure they continue at the next node, from where they were.
+// Uploads and downloads for the backend client. After a failure, a transfer resumes from its offset at the next node.
 
 import { openAsBlob } from 'node:fs'
 import { open, realpath, rename, rm, stat } from 'node:fs/promises'
@@ -17,7 +17,7 @@ import { Tus } from './tus.js'
  * @typedef {import('./backend-types.js').OnProgress} OnProgress
  */
 
-/** How long a failed upload waits for its deletion, in milliseconds. */
+/** How long to wait for a failed upload to be deleted, in milliseconds. */
 const CLEANUP_MS = 5_000
 
 /** Media types by extension. @type {Record<string, string>} */
@@ -82,7 +82,7 @@ async function blobOf(source) {
 }
 
 /**
- * A file's bytes in order. A file never changes under its ID.
+ * Downloads a file in chunks. Resuming is safe because files are immutable.
  * @param {Transport} transport
  * @param {FileRef} file
  * @param {ReadOptions & { start?: number, onProgress?: OnProgress }} options
@@ -93,7 +93,7 @@ export async function* pieces(transport, { id, conversation, seq, profile }, opt
   if (!Number.isSafeInteger(start) || start < 0) throw new RangeError('`start` is an offset in bytes')
   const query = { conversation, seq, profile, thumbnail: thumbnail || undefined, user }
   const place = withQuery(path('files', id), query)
-  /** The bytes that were passed on, how far into the file the present response is, and the file's size. */
+  /** The file offset of the next byte to yield, the file offset of the current response, and the file's size. */
   let [offset, position, size] = [start, 0, -1]
   /** @type {(import('./http.js').Exchange & { reader?: ReadableStreamDefaultReader<Uint8Array> }) | undefined} */
   let source
@@ -114,7 +114,7 @@ export async function* pieces(transport, { id, conversation, seq, profile }, opt
     if (!(position <= offset)) throw badResponse()
   }
 
-  /** The next bytes; none at the end. */
+  /** Reads the next chunk, or `undefined` at the end of the file. */
   async function next() {
     try {
       if (!source) await resume()

@@ -1,5 +1,5 @@
-// A backend's HTTP requests. Each is repeated, at the next node, until one answers or its time is over.
-// That is safe because every request that creates something has a `client_id`.
+// The backend client's HTTP transport. A failed request is retried at the next node until its deadline. Retries are
+// safe because every request that creates something has an idempotency key, its `client_id`.
 
 import { pause } from './backoff.js'
 import { base } from './connection.js'
@@ -16,20 +16,20 @@ import { Tokens } from './token.js'
  * @property {object} [body]
  * @property {Query} [query]
  * @property {Record<string, string>} [headers]
- * @property {number} [wait_ms] how long a node may wait on purpose before it answers; it is sent as `wait`
+ * @property {number} [wait_ms] the long-poll duration, sent as `wait`
  * @property {AbortSignal} [signal]
  */
 
-/** How long a node may be silent before the next one is asked, in a call and in a transfer, in milliseconds. */
+/** Inactivity timeouts before failing over to the next node, for API calls and for transfers, in milliseconds. */
 const [ANSWER_MS, STALL_MS] = [5_000, 10_000]
-/** Pauses stop growing after this many, at about three seconds. */
+/** The backoff doubles this many times, up to about three seconds. */
 const DOUBLINGS = 5
 /** The longest response that is read, except a file or an export. */
 const MAX_RESPONSE_BYTES = 16 << 20
-/** The codes after which a request may have been carried out all the same. */
+/** Error codes after which the request may still have taken effect. */
 const OUTCOME_UNKNOWN = ['lost', 'deadline_exceeded', 'internal']
 
-/** A path of the API, from IDs that may contain anything. @param {(string | number)[]} parts */
+/** Builds an API path, percent-encoding each segment. @param {(string | number)[]} parts */
 export function path(...parts) {
   for (const part of parts) {
     // `fetch` resolves dot segments, so the request would reach another route.
@@ -47,7 +47,7 @@ export function withQuery(path, query = {}) {
   return given.length ? `${path}${path.includes('?') ? '&' : '?'}${new URLSearchParams(given)}` : path
 }
 
-/** The error for a successful response that no node would give. */
+/** The error for a 2xx response that is not valid for the Roost API. */
 export const badResponse = () => new RoostError('bad_response', 'the response is not from the Roost API')
 
 /** @param {string} text @returns {any} */
@@ -59,7 +59,7 @@ export function parse(text) {
   }
 }
 
-/** A response's body. Frees the connection. @param {Exchange} exchange @param {number} [limit] in bytes */
+/** Reads a response's body, and releases the connection. @param {Exchange} exchange @param {number} [limit] in bytes */
 export async function readText({ response, within, end }, limit = MAX_RESPONSE_BYTES) {
   const [reader, decoder] = [response.body?.getReader(), new TextDecoder()]
   let [text, bytes] = ['', 0]
@@ -77,7 +77,7 @@ export async function readText({ response, within, end }, limit = MAX_RESPONSE_B
   }
 }
 
-/** Like the client's `Http`, but gives up after a time. */
+/** Sends requests with failover and retries. Unlike `Http` in http.js, it stops retrying at a deadline. */
 export class Transport {
   platform = web
   #tokens
@@ -85,7 +85,7 @@ export class Transport {
   #timeout_ms
   #fetch
   #closed = false
-  /** Requests and pauses that are under way. @type {Set<AbortController>} */
+  /** In-flight requests and backoff sleeps, which `close` aborts. @type {Set<AbortController>} */
   #running = new Set()
 
   /** @param {import('./backend-types.js').BackendOptions} options */
@@ -109,7 +109,7 @@ export class Transport {
   }
 
   /**
-   * The JSON response of the first node that has one.
+   * Sends a request with retries, and returns its JSON response.
    * @param {string} method @param {string} path @param {Call} [call] @returns {Promise<any>}
    */
   async call(method, path, { body, query, headers, wait_ms = 0, signal } = {}) {
@@ -126,15 +126,15 @@ export class Transport {
     const waited_ms = performance.now() + wait_ms
     let unknown = false
     const attempt = async () => {
-      // The next node waits only for the rest of the time.
+      // A retried long poll waits only for the remaining time.
       const wait_s = Math.max(0, Math.ceil((waited_ms - performance.now()) / 1_000))
       const target = withQuery(path, wait_s ? { ...query, wait: `${wait_s}s` } : query)
-      const patience_ms = Math.min(ANSWER_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
+      const idle_ms = Math.min(ANSWER_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
       try {
-        return parse(await readText(await this.open(target, init, signal, { patience_ms })))
+        return parse(await readText(await this.open(target, init, signal, { idle_ms })))
       } catch (error) {
         if (!(error instanceof RoostError)) throw error
-        // An earlier attempt deleted it.
+        // An earlier attempt, whose outcome was unknown, deleted the resource.
         if (unknown && method === 'DELETE' && error.code === 'not_found') return {}
         unknown ||= OUTCOME_UNKNOWN.includes(error.code)
         throw error
@@ -145,38 +145,36 @@ export class Transport {
 
   /** One node's JSON response, without retries. @param {string} node @param {string} path */
   async readAt(node, path) {
-    return parse(await readText(await this.open(path, {}, undefined, { node, patience_ms: ANSWER_MS })))
+    return parse(await readText(await this.open(path, {}, undefined, { node, idle_ms: ANSWER_MS })))
   }
 
-  /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+  /**
+   * Makes one attempt, and reads the whole response.
+   * @param {string} path @param {Init} init @param {AbortSignal} [signal]
+   */
   async once(path, init, signal) {
     const exchange = await this.open(path, init, signal)
     return { headers: exchange.response.headers, body: await readText(exchange) }
   }
 
   /**
-   * One request, until its response begins.
+   * Makes one attempt, and resolves when the response headers arrive.
    * @param {string} path
    * @param {Init} init
    * @param {AbortSignal} [signal]
-   * @param {{ node?: string, patience_ms?: number }} [options]
+   * @param {{ node?: string, idle_ms?: number }} [options]
    * @returns {Promise<Exchange>}
    */
-  async open(
-    path,
-    init,
-    signal,
-    { node = this.node, patience_ms = Math.min(STALL_MS, this.#timeout_ms) } = {},
-  ) {
+  async open(path, init, signal, { node = this.node, idle_ms = Math.min(STALL_MS, this.#timeout_ms) } = {}) {
     const { controller, end } = this.#begin(signal)
     /** @type {Exchange['within']} */
     const within = async (step) => {
-      const timer = setTimeout(() => controller.abort(new Error('no response')), patience_ms)
+      const timer = setTimeout(() => controller.abort(new Error('no response')), idle_ms)
       try {
         return await unlessAborted(step, controller.signal)
       } catch (error) {
         this.#check(signal)
-        this.#leave(node)
+        this.#failOver(node)
         const { message, cause } = /** @type {Error} */ (error)
         throw lost(`${node}: ${(cause instanceof Error && cause.message) || message}`)
       } finally {
@@ -191,7 +189,7 @@ export class Transport {
       const exchange = { response: await within(request), within, end }
       if (exchange.response.ok) return exchange
       const error = new HttpError(exchange.response, await readText(exchange))
-      if (error.retry) this.#leave(node)
+      if (error.retry) this.#failOver(node)
       throw error
     } catch (error) {
       end()
@@ -200,7 +198,7 @@ export class Transport {
   }
 
   /**
-   * Repeats an attempt while it fails in a way that may pass, until `end_ms`.
+   * Retries `attempt` after retryable errors, with backoff, until `end_ms`.
    * @template T
    * @param {() => Promise<T>} attempt
    * @param {AbortSignal} [signal]
@@ -244,7 +242,7 @@ export class Transport {
     if (this.#closed) throw closed()
   }
 
-  /** Something that ends with the signal, or with `close`. @param {AbortSignal} [signal] */
+  /** Registers an operation that `signal` or `close` can abort. @param {AbortSignal} [signal] */
   #begin(signal) {
     this.#check(signal)
     return track(this.#running, signal)
@@ -259,8 +257,8 @@ export class Transport {
     end()
   }
 
-  /** Turns to the next node, unless another request has done so. @param {string} failed */
-  #leave(failed) {
+  /** Fails over to the next node, unless a concurrent request already has. @param {string} failed */
+  #failOver(failed) {
     if (this.node === failed) this.node = this.nodes[(this.nodes.indexOf(failed) + 1) % this.nodes.length]
   }
 }

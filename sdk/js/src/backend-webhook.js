@@ -1,4 +1,4 @@
-// Verifies the requests of webhooks and of the filter, which are signed by the Standard Webhooks specification.
+// Verifies the Standard Webhooks signature on the requests that Roost sends to webhooks and to the content filter.
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { RoostError } from './errors.js'
@@ -26,7 +26,7 @@ export function verifyWebhook(secret, body, headers, { tolerance_s = 300 } = {})
     throw new RoostError('unauthorized', 'the webhook timestamp is too far from now')
   const hmac = createHmac('sha256', Buffer.from(key, 'base64')).update(`${id}.${time}.`).update(bytes)
   const expected = Buffer.from(`v1,${hmac.digest('base64')}`)
-  // After a rotation there is one for each secret.
+  // After a secret rotation, the header has one signature for each secret.
   const given = signatures.split(' ').map((signature) => Buffer.from(signature))
   if (!given.some((one) => one.length === expected.length && timingSafeEqual(one, expected)))
     throw new RoostError('unauthorized', 'the webhook signature does not match')

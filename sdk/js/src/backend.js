@@ -47,9 +47,9 @@ export { RoostError }
  */
 /** @template Item @typedef {import('./backend-types.js').Page<Item>} Page */
 
-/** Direct conversations whose IDs are kept, so that a send is one request. */
-const DIRECT = 10_000
-/** The entries of a list, the users or the files of one request. */
+/** How many direct conversation IDs are cached, so that a send takes one request. */
+const MAX_CACHED_DIRECT = 10_000
+/** The maximum number of list entries, users or files in one request. */
 const BATCH = 100
 
 /** Calls the HTTP API with a backend's token, at whichever node answers. */
@@ -117,7 +117,7 @@ export class Backend {
   }
 
   /**
-   * All conversations, or those whose ID, key or name begins so, in that order. Pages are read as they are needed.
+   * Iterates over all conversations, or those with an ID, key or name prefix, sorted by that field. Pages load lazily.
    * @param {{ prefix?: string, key_prefix?: string, name_prefix?: string }} [filter] at most one
    * @returns {AsyncGenerator<ConversationEntry, void, undefined>}
    */
@@ -160,7 +160,8 @@ export class Backend {
   }
 
   /**
-   * Changes the fields that are given; an empty string clears one. With `version`, only if it still has that one.
+   * Updates the given fields; an empty string clears one. With `version`, the update applies only if that version is
+   * current.
    * @param {string} conversation @param {Details & { version?: number }} changes
    * @returns {Promise<{ version: number, done: boolean }>}
    */
@@ -170,18 +171,18 @@ export class Backend {
     return { version, done }
   }
 
-  /** Adds a member, unless the user is one. @param {string} conversation @param {string} user */
+  /** Adds a member. Does nothing if the user is already a member. @param {string} conversation @param {string} user */
   async addMember(conversation, user) {
     await this.request('PUT', path('conversations', conversation, 'members', user))
   }
 
-  /** Removes a member, if the user is one. @param {string} conversation @param {string} user */
+  /** Removes a member. Does nothing if the user is not a member. @param {string} conversation @param {string} user */
   async removeMember(conversation, user) {
     await this.request('DELETE', path('conversations', conversation, 'members', user))
   }
 
   /**
-   * Changes how long a conversation keeps its messages, including those that it has.
+   * Changes how long a conversation keeps its messages, including existing ones.
    * @param {string} conversation @param {Retention | number} retention a number is milliseconds
    */
   async setRetention(conversation, retention) {
@@ -241,11 +242,11 @@ export class Backend {
     try {
       if (known) return await this.#send(known, message)
     } catch (error) {
-      // It may have been deleted.
+      // The cached conversation may have been deleted.
       if (!(error instanceof RoostError && error.code === 'not_found')) throw error
     }
     const created = await this.createConversation([to], { kind: 'direct', owner: sender })
-    if (this.#direct.size >= DIRECT) this.#direct.clear()
+    if (this.#direct.size >= MAX_CACHED_DIRECT) this.#direct.clear()
     this.#direct.set(pair, created)
     return this.#send(created, message)
   }
@@ -344,7 +345,7 @@ export class Backend {
   }
 
   /**
-   * What a user's devices get, above `after`. It moves no cursor.
+   * Reads a user's delivery queue above `after`, without moving any device's cursor.
    * @param {string} user @param {{ after?: number, limit?: number, mark?: string }} [options] @returns {Promise<QueuePage>}
    */
   async queue(user, { after, limit, mark } = {}) {
@@ -353,8 +354,8 @@ export class Backend {
   }
 
   /**
-   * The feed of all that happens. A call without `after` gives its present end, as `next`. With `wait_s`, up to 60, the
-   * response comes as soon as there is an event.
+   * Reads the cluster-wide event feed. Without `after`, `next` is the feed's current end. With `wait_s`, up to 60, it
+   * long-polls until there is an event.
    * @param {string} [after]
    * @param {{ wait_s?: number, limit?: number, kinds?: Iterable<string>, conversation?: string, signal?: AbortSignal }} [options]
    * @returns {Promise<EventsPage>}
@@ -369,7 +370,7 @@ export class Backend {
   async webhooks() {
     const first = await this.#get(path('webhooks'))
     if (first.called_by === first.node) return first.webhooks
-    // Only the node that calls them knows how that goes.
+    // Only the node that delivers the webhooks knows their delivery status.
     for (const node of this.#http.nodes) {
       const other = await this.#http.readAt(node, path('webhooks')).catch(() => undefined)
       if (other && other.called_by === other.node) return other.webhooks
@@ -378,8 +379,8 @@ export class Backend {
   }
 
   /**
-   * Creates or changes a webhook, for the feed or for what a `user` gets. Resolves with the secret of a new one, which
-   * is returned only once; `renewWebhookSecret` gives another.
+   * Creates or updates a webhook, for the event feed or for one `user`'s queue. Resolves with a new webhook's secret,
+   * which is returned only once; `renewWebhookSecret` rotates it.
    * @param {string} webhook @param {string} url
    * @param {{ user?: string, kinds?: Iterable<string>, paused?: boolean, max_bot_chain?: number }} [options]
    * @returns {Promise<string | null>}
@@ -389,13 +390,16 @@ export class Backend {
     return (await this.request('PUT', path('webhooks', webhook), settings)).secret
   }
 
-  /** A new secret. The previous one also signs, until the next rotation. @param {string} webhook @returns {Promise<string>} */
+  /**
+   * Rotates a webhook's secret. Requests are also signed with the previous secret until the next rotation.
+   * @param {string} webhook @returns {Promise<string>}
+   */
   async renewWebhookSecret(webhook) {
     return (await this.request('POST', path('webhooks', webhook, 'secret'))).secret
   }
 
   /**
-   * Delivers again all that is kept, or what came after a cursor of the feed.
+   * Redelivers all retained events, or those after a feed cursor.
    * @param {string} webhook @param {{ after?: string }} [options]
    */
   async replayWebhook(webhook, { after } = {}) {
@@ -407,7 +411,7 @@ export class Backend {
     await this.request('DELETE', path('webhooks', webhook))
   }
 
-  /** What users may do. This and `setPolicies` need an admin token. @returns {Promise<Policies>} */
+  /** The cluster-wide permissions of users. This and `setPolicies` need an admin token. @returns {Promise<Policies>} */
   async policies() {
     return this.#get(path('policies'))
   }
@@ -418,7 +422,7 @@ export class Backend {
   }
 
   /**
-   * All users, or those whose ID or name begins so, in that order. Pages are read as they are needed.
+   * Iterates over all users, or those with an ID or name prefix, sorted by that field. Pages load lazily.
    * @param {{ prefix?: string, name_prefix?: string }} [filter] at most one
    * @returns {AsyncGenerator<User, void, undefined>}
    */
@@ -497,7 +501,7 @@ export class Backend {
   }
 
   /**
-   * All that a user has or wrote.
+   * Exports all of a user's data and messages.
    * @param {string} user @returns {Promise<{ kind: string, [field: string]: any }[]>}
    */
   async exportUser(user) {
@@ -533,7 +537,7 @@ export class Backend {
     return this.request('PUT', path('wechat', account, 'followers', openid), { user })
   }
 
-  /** The follower is its own user again. @param {string} account @param {string} openid */
+  /** Undoes `bindFollower`: the follower acts as its own user again. @param {string} account @param {string} openid */
   async unbindFollower(account, openid) {
     await this.request('DELETE', path('wechat', account, 'followers', openid))
   }
@@ -577,7 +581,10 @@ export class Backend {
     await this.request('DELETE', path('files', file.id))
   }
 
-  /** What a user's files take, or those of all. @param {{ user?: string }} [options] @returns {Promise<import('./types.js').FileUsage>} */
+  /**
+   * The storage used by one user's files, or by all files.
+   * @param {{ user?: string }} [options] @returns {Promise<import('./types.js').FileUsage>}
+   */
   async fileUsage({ user } = {}) {
     return this.#get(path('file-usage'), { user })
   }
@@ -650,7 +657,10 @@ export class Backend {
   }
 }
 
-/** A string is iterable too, but its letters are not what was meant. @param {Iterable<string>} values */
+/**
+ * Converts an iterable to an array. Rejects a string, which would be split into characters.
+ * @param {Iterable<string>} values
+ */
 function listOf(values) {
   if (typeof values === 'string') throw new TypeError(`expected a list, such as ${JSON.stringify([values])}`)
   return [...values]
@@ -663,7 +673,7 @@ function* batches(all) {
 
 /** The method that turns a ban or a suspension on or off. @param {{ on?: boolean }} options */
 function switchMethod(options) {
-  // The client's `ban` takes a plain `false`, which would turn it on here.
+  // The user client's `ban` takes a plain `false` to lift a ban. Here that would silently mean `on: true`.
   if (typeof options !== 'object') throw new TypeError('expected options, such as { on: false }')
   return (options.on ?? true) ? 'PUT' : 'DELETE'
 }
@@ -706,10 +716,13 @@ function messageFields(
   }
 }
 
-/** A message that names its conversation, as its files do. @param {string} conversation @param {Message} message */
+/** Adds the conversation's ID to a message and its files. @param {string} conversation @param {Message} message */
 const messageIn = (conversation, message) => placed({ ...message, conversation })
 
-/** The same for the message of an item, an event or a report. @template {{ conversation?: string, message?: Message }} T @param {T} holder */
+/**
+ * Applies `messageIn` to the message of a queue item, an event or a report.
+ * @template {{ conversation?: string, message?: Message }} T @param {T} holder
+ */
 const withPlacedMessage = (holder) =>
   holder.conversation && holder.message
     ? { ...holder, message: messageIn(holder.conversation, holder.message) }

@@ -1,6 +1,7 @@
-// Bounds the stored messages of any store, through its `page` and `commit`.
+// Evicts cached messages to keep the local store within its size limit. It needs only the store's `page` and `commit`.
 //
-// Each row records the size and the earliest expiry of its messages, so that a start reads none of them.
+// Each conversation's record (row) has the total size and the earliest expiry of its messages, so that startup reads no
+// messages. Messages up to `keptTo(row)` are never evicted, since the server may have deleted them on delivery.
 
 import { keptTo, rank } from './items.js'
 import { isPurged } from './review.js'
@@ -14,10 +15,13 @@ import { isPurged } from './review.js'
 export const DEFAULT_LIMIT = 8 * 2 ** 20
 /** A `purge_ms` that never comes. JSON has no infinity. */
 export const NEVER = Number.MAX_SAFE_INTEGER
-/** So many of each conversation's newest messages are evicted last. */
+/** The newest messages of each conversation, about one screen, are evicted last. */
 const SCREEN = 50
 
-/** The size of those messages that can be fetched again. @param {Message[]} messages @param {Conversation} row */
+/**
+ * The total size of the evictable messages: those that the server can send again.
+ * @param {Message[]} messages @param {Conversation} row
+ */
 export const sizeOf = (messages, row) =>
   messages.reduce((sum, message) => sum + (message.seq > keptTo(row) ? JSON.stringify(message).length : 0), 0)
 
@@ -25,7 +29,8 @@ export const sizeOf = (messages, row) =>
 const purgeAt = (message, row) => (isPurged(message, row, NEVER) && message.expires_at_ms) || NEVER
 
 /**
- * Adds a transaction's messages to their rows. A replaced or recalled message counts until the next eviction.
+ * Updates each row's `bytes` and `purge_ms` for a transaction's messages. A replaced or recalled message stays counted
+ * until the next eviction.
  * @param {Changes} changes @param {Map<string, Conversation>} known @returns {Changes}
  */
 export function accounted(changes, known) {
@@ -63,7 +68,10 @@ export class Evictor {
     return this.#rows.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
   }
 
-  /** Past the limit, evicts down to three quarters of it. Call it only when caught up: an item may change a retention. */
+  /**
+   * If the store exceeds its limit, evicts down to three quarters of the limit. Call this only when caught up, since an
+   * unapplied queue item may change a conversation's retention.
+   */
   async run() {
     const { limit, state, commit } = this.parts
     // Versions up to 0.1.3 recorded no sizes.

@@ -1,4 +1,5 @@
-// What a tab shows besides what is stored: users' live profiles, and the text of streaming messages.
+// Overlays stored conversations with a tab's in-memory data: live user profiles, and the partial text of streaming
+// messages.
 
 import { Live } from './live.js'
 import { Texts } from './texts.js'
@@ -9,22 +10,25 @@ import { variant } from './variant.js'
  * @typedef {import('./types.js').Profile} Profile
  */
 
-/** The profiles of direct conversations are watched this far down the list. */
-const TITLED = 2_000
+/** Peers' profiles are watched for this many conversations at the top of the list. */
+const MAX_WATCHED_ROWS = 2_000
 
 export class Display {
   /** @type {Map<string, Live<Profile>>} */
   #profiles = new Map()
-  /** Those of them that are to be watched. @type {Set<string>} */
+  /** The users whose profiles should be watched. @type {Set<string>} */
   #wanted = new Set()
-  /** Those that are about to be asked for. @type {string[]} */
+  /** The users for the next watch request. @type {string[]} */
   #batch = []
-  /** The rows' stored profiles, until a node has answered; then `null`. @type {Map<string, Profile | null>} */
+  /**
+   * Profiles from the local store. An entry becomes `null` once a node has sent the current profile.
+   * @type {Map<string, Profile | null>}
+   */
   #stored = new Map()
   #device
   #changed
 
-  /** @param {import('./device.js').Device} device @param {(conversation?: string) => void} changed the list, and the messages of a conversation */
+  /** @param {import('./device.js').Device} device @param {(conversation?: string) => void} changed refreshes the list, and the given conversation's messages */
   constructor(device, changed) {
     this.#device = device
     this.#changed = changed
@@ -42,7 +46,10 @@ export class Display {
     return live
   }
 
-  /** Shows the profiles that these rows have stored. @param {Conversation[]} rows */
+  /**
+   * Shows the profiles that were stored with these conversations, until current ones arrive.
+   * @param {Conversation[]} rows
+   */
   restore(rows) {
     for (const [user, profile] of rows.flatMap(({ profiles = [] }) => profiles)) {
       const known = this.#stored.get(user)
@@ -59,7 +66,7 @@ export class Display {
 
   /** The list of conversations as it is shown. @param {Conversation[]} rows */
   list(rows) {
-    for (const row of rows.slice(0, TITLED)) if (row.with) this.profile(row.with)
+    for (const row of rows.slice(0, MAX_WATCHED_ROWS)) if (row.with) this.profile(row.with)
     return rows.map((row) => this.conversation(row))
   }
 
@@ -69,10 +76,13 @@ export class Display {
     return variant(row, { title: name || row.title, picture, last: row.last && this.texts.shown(row.last) })
   }
 
-  /** @param {import('./watches.js').Notice & { status?: import('./types.js').Status, piece?: import('./texts.js').Piece }} notice */
+  /**
+   * Handles a status change, a chunk of streamed text, or profile updates.
+   * @param {import('./watches.js').Notice & { status?: import('./types.js').Status, piece?: import('./texts.js').Piece }} notice
+   */
   noticed({ status, piece, profiles = [], unwatched = [] }) {
     if (status?.state === 'online') {
-      // A new connection watches nobody.
+      // Watches do not survive a reconnect.
       this.#watch([...this.#wanted])
       this.texts.catchUp()
     }
@@ -95,7 +105,7 @@ export class Display {
     if (isNew) this.#changed()
   }
 
-  /** Without a connection this does nothing: the next one is asked for all. @param {string[]} users */
+  /** Does nothing while offline: all watches are renewed on the next connection. @param {string[]} users */
   #watch(users) {
     if (users.length) this.#device.ask('watch', users).catch(() => {})
   }

@@ -1,4 +1,4 @@
-// A download as a stream. If its connection breaks, it goes on at the next node with a `Range`.
+// Streams a file download. If the connection breaks, the download resumes at the next node with a `Range` header.
 
 import { HttpError } from './http.js'
 
@@ -16,7 +16,7 @@ export async function download(http, { id, ...place }, signal) {
   const path = `/v1/files/${encodeURIComponent(id)}?${new URLSearchParams(query)}`
   const stopped = new AbortController()
   const abort = () => stopped.abort(signal?.reason)
-  /** The bytes that were passed on, and how far into the file the present response is. */
+  /** The number of bytes delivered to the caller, and the file offset of the current response. */
   let [passed, position] = [0, 0]
   /** @type {Awaited<ReturnType<typeof open>> | undefined} */
   let source
@@ -29,7 +29,7 @@ export async function download(http, { id, ...place }, signal) {
     return { ...exchange, reader: exchange.response.body?.getReader() }
   }
 
-  /** The next bytes; none at the end. */
+  /** Reads the next chunk, or `undefined` at the end of the file. */
   const next = async () => {
     try {
       source ??= await open()

@@ -1,4 +1,5 @@
-// Parts of a conversation that are read from a node and not stored: a thread, the messages around one, or only one.
+// Excerpts: parts of a conversation that are fetched on demand and not written to the local store. An excerpt is a
+// thread, the messages around a given `seq`, or a single message.
 
 import { placed } from './attachments.js'
 import { isSkipped, keptTo, react } from './items.js'
@@ -15,27 +16,33 @@ import { hasExpired } from './review.js'
  * @property {number | undefined} [thread] only the replies in the thread that starts at this `seq`
  */
 
-/** Messages of the first page. */
+/** The default page size. */
 const PAGE = 50
-/** No item says that a reply has expired. So threads that go on beyond the list are counted this often, in milliseconds. */
+/**
+ * The server sends no event when a reply expires. So threads with replies beyond the loaded range are recounted at this
+ * interval, in milliseconds.
+ */
 const RECOUNT_MS = 10_000
 
-/** A thread, or the messages around one. The queue's items keep it up to date. */
+/** A live list of a thread, or of the messages around one. Items from the user's delivery queue keep it current. */
 export class Excerpt extends MessageList {
   #part
   #release
   #id = ''
-  /** In order; replaced with each change. @type {Message[]} */
+  /** The loaded messages, by ascending `seq`. Each change makes a new array. @type {Message[]} */
   #stored = []
-  /** It has all messages from `#from` to `#to`; none until the first page is read. */
+  /** The loaded `seq` range is `#from` to `#to`, without gaps. It is empty until the first page arrives. */
   #from = Infinity
   #to = Infinity
-  /** The pages that are being read, with the items that came meanwhile; replaced with each restart. @type {Map<string, { done: Promise<void>, items: Item[] }>} */
+  /**
+   * In-flight page loads by direction, with the queue items that arrived meanwhile. `#restart` replaces the map.
+   * @type {Map<string, { done: Promise<void>, items: Item[] }>}
+   */
   #loading = new Map()
-  /** Messages whose replies are to be counted by a node. @type {Set<number>} */
+  /** The thread roots whose reply counts must be fetched. @type {Set<number>} */
   #uncounted = new Set()
   #isCounting = false
-  #timer = setInterval(() => this.isObserved && this.#recount(this.#continued()), RECOUNT_MS)
+  #timer = setInterval(() => this.isObserved && this.#recount(this.#rootsWithUnloadedReplies()), RECOUNT_MS)
 
   /**
    * @param {import('./list.js').Target} target @param {Device} device @param {import('./display.js').Display} display
@@ -81,7 +88,7 @@ export class Excerpt extends MessageList {
     return this.moreNewer ? this.#load('newer', [{ after: this.#to, limit }]) : Promise.resolve()
   }
 
-  /** For the SDK. @param {import('./types.js').Changes} changes */
+  /** Internal: applies a committed transaction. @param {import('./types.js').Changes} changes */
   changed({ reset, reloaded, items = [] }) {
     const id = this.device.state.find(this.target)?.id ?? ''
     const own = items.filter(({ conversation }) => conversation === id)
@@ -96,7 +103,10 @@ export class Excerpt extends MessageList {
     this.#show()
   }
 
-  /** Stops updating it and frees its memory. The next `history` with these options makes a new one. @override */
+  /**
+   * Stops updates and frees the messages. The next `history` call with the same options creates a new excerpt.
+   * @override
+   */
   close() {
     super.close()
     clearInterval(this.#timer)
@@ -113,7 +123,10 @@ export class Excerpt extends MessageList {
     this.#uncounted.clear()
   }
 
-  /** Reads pages, unless that is under way. @param {'older' | 'newer'} direction @param {Range[]} ranges */
+  /**
+   * Loads pages, or joins the load that is already in flight in this direction.
+   * @param {'older' | 'newer'} direction @param {Range[]} ranges
+   */
   #load(direction, ranges) {
     const underWay = this.#loading.get(direction)
     if (underWay) return underWay.done
@@ -122,7 +135,7 @@ export class Excerpt extends MessageList {
       storedPage(this.device, this.#id, range) ?? readPage(this.device, this.#id, range)
     const read = Promise.all(ranges.map((range) => source({ ...range, thread })))
     const done = read.then((pages) => {
-      // Not earlier: an item may come in between.
+      // Stop buffering only here, or an item that arrives just before this callback would be missed.
       loading.delete(direction)
       if (loading !== this.#loading) return
       for (const [at, { messages, more }] of pages.entries()) {
@@ -134,7 +147,7 @@ export class Excerpt extends MessageList {
       this.#apply(items)
       this.#show()
     })
-    // Who scrolls does not wait for it.
+    // Scroll handlers do not await the promise, so handle its rejection here.
     done.catch(() => loading.delete(direction))
     this.#loading.set(direction, { done, items })
     return done
@@ -150,7 +163,9 @@ export class Excerpt extends MessageList {
       const { seq } = message
       if (kind === 'recall') {
         this.#stored = merged(this.#stored, [], [message])
-        this.#recount(this.#continued().filter((root) => root.seq < seq && seq <= (root.last_reply ?? 0)))
+        this.#recount(
+          this.#rootsWithUnloadedReplies().filter((root) => root.seq < seq && seq <= (root.last_reply ?? 0)),
+        )
         continue
       }
       if (seq >= this.#from && seq <= this.#to && (!thread || message.thread === thread))
@@ -166,8 +181,8 @@ export class Excerpt extends MessageList {
     return message?.seq === seq ? message : undefined
   }
 
-  /** The messages that have replies beyond the list, or may have. */
-  #continued() {
+  /** The thread roots that may have replies beyond the loaded range. */
+  #rootsWithUnloadedReplies() {
     return this.#stored.filter(({ seq, last_reply = 0 }) => last_reply > this.#to || this.#uncounted.has(seq))
   }
 
@@ -200,7 +215,10 @@ export class Excerpt extends MessageList {
   }
 }
 
-/** Without a connection, a page from the store if that covers its start. @param {Device} device @param {string} conversation @param {Range} range */
+/**
+ * While offline, reads a page from the local store, if the store covers the page's start.
+ * @param {Device} device @param {string} conversation @param {Range} range
+ */
 function storedPage(device, conversation, { before, after, thread, limit }) {
   const { from = Infinity, tail = 0 } = device.state.conversations.get(conversation) ?? {}
   const start = thread ?? after ?? (before ?? Infinity) - 1
@@ -222,7 +240,7 @@ function storedPage(device, conversation, { before, after, thread, limit }) {
 }
 
 /**
- * A page of `history`, with the messages that only this device still has.
+ * Fetches a page of `history`, and merges in the stored messages that the server deleted on delivery.
  * @param {Device} device @param {string} conversation @param {Range} range
  * @returns {Promise<{ messages: Message[], more: boolean }>}
  */
@@ -244,7 +262,7 @@ export async function readPage(device, conversation, range) {
     (message) => message.seq > (after ?? 0) && (!thread || message.thread === thread),
   )
   const all = merged(kept, told)
-  // A page that a node has cut short ends where its messages end.
+  // If the node has more, leave out stored messages beyond its page, which could follow a gap.
   const end = page.more ? (after === undefined ? told[0] : told[told.length - 1])?.seq : undefined
   const known = all.filter(({ seq }) => !end || (after === undefined ? seq >= end : seq <= end))
   return {
@@ -266,7 +284,7 @@ export async function readOne(device, conversation, seq) {
 export async function storedOne(device, conversation, seq) {
   await device.ready
   const row = device.state.conversations.get(conversation)
-  // Older ones may have missed an edit.
+  // Stored messages below `from` may have missed an edit.
   if (!row || (seq < row.from && seq > keptTo(row))) return
   return lasting(device, (await device.page(conversation, seq + 1, 1))[0], seq)
 }

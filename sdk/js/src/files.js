@@ -1,4 +1,4 @@
-// `roost.files`: uploads, downloads and signed URLs. They go over HTTP, from each tab by itself.
+// `roost.files`: uploads, downloads and signed URLs. Each tab makes its own HTTP requests for them.
 
 import { readable } from './attachments.js'
 import { download } from './download.js'
@@ -15,15 +15,15 @@ import { Urls } from './urls.js'
  * @typedef {import('./types.js').FileRef} FileRef
  */
 
-/** A user's files. Transfers wait for a node and go on at another, until they are aborted or the client is closed. */
+/** A user's files. Transfers retry and fail over between nodes until they are aborted or the client is closed. */
 export class Files {
   #urls
 
   /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
   constructor(device, status) {
-    /** For the SDK. */
+    /** Internal to the SDK. */
     this.http = device.http
-    /** For the SDK. */
+    /** Internal to the SDK. */
     this.previews = device.previews
     this.#urls = new Urls(this.http, this.previews)
     status.subscribe(({ state, address, error }) => {
@@ -57,7 +57,7 @@ export class Files {
     await this.#call('DELETE', `/v1/files/${encodeURIComponent(id)}`)
   }
 
-  /** What the user's files take, and the quota. @returns {Promise<import('./types.js').FileUsage>} */
+  /** The storage used by the user's files, and the quota. @returns {Promise<import('./types.js').FileUsage>} */
   usage() {
     return this.#call('GET', '/v1/file-usage')
   }
@@ -81,7 +81,7 @@ export class Files {
     try {
       return JSON.parse((await this.http.persist(attempt)).body)
     } catch (error) {
-      // An attempt whose answer was lost may have removed it.
+      // An earlier attempt, whose response was lost, may have removed the file.
       if (!(method === 'DELETE' && attempts > 1 && Object(error).code === 'not_found')) throw error
     }
   }
@@ -93,7 +93,7 @@ export class Files {
   }
 
   /**
-   * A file's content. Its type is the one that nodes serve it as, so that its object URL cannot run a script.
+   * Downloads a file as a `Blob`. It has the media type that nodes serve, so that its object URL cannot run a script.
    * @param {FileRef} file @param {DownloadOptions} [options]
    */
   async blob(file, { thumbnail, signal } = {}) {

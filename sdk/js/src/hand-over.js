@@ -1,4 +1,6 @@
-// Another user has signed in to the site, and the page has not called `logout()` for the last one.
+// Handles account switches: when another user signs in and the page never called `logout()` for the previous one, this
+// module logs the previous user out and erases their cached data. It keeps what may exist only on this device: unsent
+// messages, and messages that the server deleted on delivery. `localStorage` records who has signed in.
 
 import { keptTo } from './items.js'
 import { Logouts } from './logouts.js'
@@ -6,22 +8,28 @@ import { web } from './platform.js'
 import { Roost } from './roost.js'
 import { sharedName, unlessOpen } from './tabs.js'
 
-/** After so many, a store that other tabs keep writing to is left as it is. */
+/** The maximum attempts to clear a store that other tabs keep writing to. After that, the store is left unchanged. */
 const ATTEMPTS = 5
 /** How long a user's next client may wait for the cluster to confirm the sign-out. */
 const LOGOUT_MS = 1_000
 
-/** This page's open clients: the name of each one's store, once known, and when it is open. @type {Map<Roost, { name: string, opened?: Promise<unknown> }>} */
+/**
+ * This page's open clients, each with its store's name (once known) and a promise for the store's opening.
+ * @type {Map<Roost, { name: string, opened?: Promise<unknown> }>}
+ */
 const watched = new Map()
 
-/** By the name of a store: settles when this page has finished signing its user out. @type {Map<string, Promise<unknown>>} */
+/** This page's sign-outs in progress, by store name. @type {Map<string, Promise<unknown>>} */
 const signOuts = new Map()
 
-/** A URL may contain a secret, so only this is stored. @param {string} text */
+/** A token URL may contain a secret, so only its checksum is stored. @param {string} text */
 const checksum = (text) =>
   String([...text].reduce((sum, letter) => (Math.imul(sum, 31) + letter.charCodeAt(0)) | 0, 0))
 
-/** Has the user's next client wait for a sign-out, which would end it too. @param {string} name @param {Promise<unknown>} work */
+/**
+ * Registers a sign-out in progress. The same user's next client waits for it, or would be logged out too.
+ * @param {string} name @param {Promise<unknown>} work
+ */
 async function signingOut(name, work) {
   const all = Promise.allSettled([signOuts.get(name), work])
   signOuts.set(name, all)
@@ -37,8 +45,8 @@ export function handOver(client) {
 }
 
 /**
- * Opens a client. Once a node has accepted its user, it signs out those whose tokens came from the same source earlier.
- * @param {import('./roost.js').Options} options @param {string} url of its tokens; empty if the page gives them
+ * Opens a client. Once it is online, signs out the earlier users whose tokens came from the same source.
+ * @param {import('./roost.js').Options} options @param {string} url the token URL; empty if the page supplies tokens itself
  */
 export function openSuccessor(options, url) {
   /** @type {{ name: string, opened?: Promise<unknown> }} */
@@ -53,37 +61,41 @@ export function openSuccessor(options, url) {
   // Any read waits for the store.
   store.opened = client.draft('').catch(() => {})
   watched.set(client, store)
-  let isNoted = false
+  let isRecorded = false
   client.status.subscribe(({ state }) => {
     if (state === 'closed') watched.delete(client)
-    if (isNoted || state !== 'online') return
-    isNoted = true
-    // The browser may forbid storage, and React Native has none of this kind.
-    noteUser(client, options, url).catch(() => {})
+    if (isRecorded || state !== 'online') return
+    isRecorded = true
+    // The browser may forbid `localStorage`, and React Native has none.
+    recordSignIn(client, options, url).catch(() => {})
   })
   return client
 }
 
 /**
- * What is noted of a store: the checksums of its tokens' source, and of the stores that one page had open with it.
+ * A store's record in `localStorage`: the checksum of its token source, followed by checksums of the names of the
+ * stores that were open on the same page at the same time.
  * @param {string} name @returns {string[]}
  */
-const noteOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
+const recordOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
 
-/** @param {Roost} client @param {import('./roost.js').Options} options @param {string} url */
-async function noteUser(client, { name: cluster = '', nodes = [location.host], fetch }, url) {
+/**
+ * Records this user's sign-in, and signs out earlier users of the same token source.
+ * @param {Roost} client @param {import('./roost.js').Options} options @param {string} url
+ */
+async function recordSignIn(client, { name: cluster = '', nodes = [location.host], fetch }, url) {
   const own = sharedName(cluster, client.user)
   const source = url && checksum(new URL(url, document.baseURI).href)
-  localStorage.setItem(own, [source, ...noteOf(own).slice(1)].join(' '))
+  localStorage.setItem(own, [source, ...recordOf(own).slice(1)].join(' '))
   client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(own))
   await Promise.all([...watched.values()].map(({ opened }) => opened))
   for (const name of Object.keys(localStorage)) {
     const isPredecessor = () =>
-      noteOf(name)[0] === source &&
-      !noteOf(name).includes(checksum(own), 1) &&
-      !noteOf(own).includes(checksum(name), 1)
+      recordOf(name)[0] === source &&
+      !recordOf(name).includes(checksum(own), 1) &&
+      !recordOf(own).includes(checksum(name), 1)
     if (name === own || !name.startsWith(sharedName(cluster, '')) || !isPredecessor()) continue
-    // Whoever came after this user signs the others out.
+    // This client was closed or replaced, so its successor signs the others out.
     if (!watched.has(client)) return
     const signOut = async () => {
       if (!isPredecessor()) return
@@ -101,16 +113,19 @@ async function noteUser(client, { name: cluster = '', nodes = [location.host], f
     }
     const isShown = [...watched.values()].some((store) => store.name === name)
     if (!isShown) await signingOut(name, unlessOpen(name, signOut))
-    // A page that shows two users side by side may load either of them first. A URL answers for one user at a time.
+    // Record that these users share a page, which may load either first. A token URL serves only one user at a time.
     else if (!url && own in localStorage) localStorage[own] += ` ${checksum(name)}`
   }
 }
 
-/** Starts again if another tab wrote meanwhile. @param {import('./types.js').Store} store */
+/**
+ * Erases a store except for the data that may exist nowhere else. Retries if another tab wrote concurrently.
+ * @param {import('./types.js').Store} store
+ */
 async function keepOnlyCopies(store) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await deleteCopies(store)
+      return await deleteRefetchable(store)
     } catch (error) {
       if (/** @type {{ code?: string }} */ (error).code === 'superseded' && attempt < ATTEMPTS) continue
       await store.close()
@@ -120,14 +135,15 @@ async function keepOnlyCopies(store) {
 }
 
 /** @param {import('./types.js').Store} store */
-async function deleteCopies(store) {
-  // A tab that has not heard of the logout yet can no longer store what it receives.
+async function deleteRefetchable(store) {
+  // Taking the store's leadership fences off writes from tabs that have not seen the logout yet.
   const term = await store.lead?.()
   const { position, conversations, outbox } = await store.load()
   const delivered = conversations.filter(keptTo)
   if (!delivered.length && outbox.every(({ seq }) => seq)) return store.clear(term)
   const pages = await Promise.all(delivered.map((row) => store.page(row.id, keptTo(row) + 1, Infinity)))
-  // After a restore, a group's name tells whether its ID has gone to another.
+  // Keep the conversations of unsent messages: after a restore from backup, a group's name shows whether its ID was
+  // reused.
   const addressed = conversations
     .filter((row) => !keptTo(row) && outbox.some(({ conversation }) => conversation === row.id))
     .map((row) => ({ ...row, last: null, profiles: [], from: row.tail + 1 }))

@@ -1,4 +1,4 @@
-// HTTP requests for files: which node gets them, how long it may be silent, and when to try again.
+// The client's HTTP transport for files: node selection, failover, inactivity timeouts and retries.
 
 import { pause } from './backoff.js'
 import { PROBE_MS } from './connection.js'
@@ -12,10 +12,13 @@ import { lost, RoostError } from './errors.js'
  * @property {() => void} end frees the connection
  */
 
-/** How long a node may be silent, in milliseconds; longer than it takes to answer that it has no majority. */
-const PATIENCE = 20_000
+/** The inactivity timeout. It is longer than a node takes to report that it has no quorum. */
+const IDLE_TIMEOUT_MS = 20_000
 
-/** The codes of responses without an error body: those to `HEAD`, and a proxy's. @type {Record<number, string>} */
+/**
+ * Error codes by HTTP status, for responses without an error body: those to `HEAD`, and those from a proxy.
+ * @type {Record<number, string>}
+ */
 const CODES = {
   401: 'unauthorized',
   403: 'forbidden',
@@ -78,9 +81,12 @@ export const unlessAborted = (promise, signal) =>
 export class Http {
   #device
   #node
-  /** Requests and pauses that are under way. @type {Set<AbortController>} */
+  /** In-flight requests and backoff sleeps, which `close` aborts. @type {Set<AbortController>} */
   #running = new Set()
-  /** Called on a new connection: they end each pause, and shorten each timeout. @type {Set<() => void>} */
+  /**
+   * Callbacks for when the WebSocket reconnects. They end backoff sleeps and shorten running timeouts.
+   * @type {Set<() => void>}
+   */
   #wakers = new Set()
   /** Why the client was closed. @type {RoostError | undefined} */
   #closed
@@ -97,7 +103,10 @@ export class Http {
     return this.platform.base(this.#node) + path
   }
 
-  /** This node serves the device's connection: requests go there too, and waiting ones at once. @param {string} [node] */
+  /**
+   * Switches to the node that serves the WebSocket, and retries waiting requests immediately.
+   * @param {string} [node]
+   */
   follow(node = '') {
     if (this.#device.nodes.includes(node)) this.#node = node
     for (const wake of this.#wakers) wake()
@@ -109,7 +118,10 @@ export class Http {
     for (const controller of this.#running) controller.abort(why)
   }
 
-  /** One request, until its response begins. @param {string} path @param {Init} init @param {AbortSignal} [signal] @returns {Promise<Exchange>} */
+  /**
+   * Makes one attempt, and resolves when the response headers arrive.
+   * @param {string} path @param {Init} init @param {AbortSignal} [signal] @returns {Promise<Exchange>}
+   */
   async open(path, init, signal) {
     const { tokens, options } = this.#device
     const { fetch = this.platform.fetch ?? globalThis.fetch } = options
@@ -118,8 +130,8 @@ export class Http {
     /** @type {Exchange['within']} */
     const within = async (step) => {
       const giveUp = () => controller.abort(new Error('no answer'))
-      let timer = setTimeout(giveUp, PATIENCE)
-      // Its socket may belong to the previous network.
+      let timer = setTimeout(giveUp, IDLE_TIMEOUT_MS)
+      // After a reconnect, this request's socket may belong to the previous network, so time out sooner.
       const hurry = () => {
         this.#wakers.delete(hurry)
         clearTimeout(timer)
@@ -130,7 +142,7 @@ export class Http {
         return await unlessAborted(step, controller.signal)
       } catch (error) {
         this.#check(signal)
-        this.#leave(node)
+        this.#failOver(node)
         throw lost(`${node}: ${/** @type {Error} */ (error).message}`)
       } finally {
         this.#wakers.delete(hurry)
@@ -151,7 +163,7 @@ export class Http {
       if (error.code === 'unauthorized') {
         tokens.drop()
         error.retry = typeof options.token !== 'string'
-      } else if (error.retry && error.code !== 'rate_limited') this.#leave(node)
+      } else if (error.retry && error.code !== 'rate_limited') this.#failOver(node)
       throw error
     } catch (error) {
       end()
@@ -159,14 +171,17 @@ export class Http {
     }
   }
 
-  /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+  /**
+   * Makes one attempt, and reads the whole response.
+   * @param {string} path @param {Init} init @param {AbortSignal} [signal]
+   */
   async once(path, init, signal) {
     const { response, within, end } = await this.open(path, init, signal)
     return { headers: response.headers, body: await within(response.text()).finally(end) }
   }
 
   /**
-   * Repeats an attempt for as long as it fails in a way that may pass.
+   * Retries `attempt` after retryable errors, with backoff and no deadline.
    * @template T
    * @param {() => Promise<T>} attempt
    * @param {AbortSignal} [signal]
@@ -199,7 +214,7 @@ export class Http {
     if (this.#closed) throw this.#closed
   }
 
-  /** Something that ends with the signal, or with the client. @param {AbortSignal} [signal] */
+  /** Registers an operation that `signal` or `close` can abort. @param {AbortSignal} [signal] */
   #begin(signal) {
     this.#check(signal)
     return track(this.#running, signal, this.platform.abortController())
@@ -216,8 +231,8 @@ export class Http {
     end()
   }
 
-  /** Turns to the next node, unless another request has done so. @param {string} failed */
-  #leave(failed) {
+  /** Fails over to the next node, unless a concurrent request already has. @param {string} failed */
+  #failOver(failed) {
     const { nodes } = this.#device
     if (this.#node === failed) this.#node = nodes[(nodes.indexOf(failed) + 1) % nodes.length]
   }

@@ -1,4 +1,5 @@
-// Copies of the outbox's files on a key-value storage, for a platform without a file system.
+// Stores the attachments of unsent messages as base64 chunks in a key-value storage, for platforms without a file
+// system.
 
 import { RoostError } from './errors.js'
 import { sealed, unsealed } from './key-value-pages.js'

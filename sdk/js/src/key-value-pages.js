@@ -18,16 +18,17 @@ import { RoostError } from './errors.js'
  */
 
 /**
- * @typedef {'outbox' | 'conversations' | 'kept' | 'history'} Table a page has records of one
+ * @typedef {'outbox' | 'conversations' | 'kept' | 'history'} Table each page belongs to one table.
+ *   `kept` has the messages that may exist only on this device, and `history` the evictable ones
  * @typedef {{ table: Table, key: string, value: any, bytes: number, isArchived?: boolean }} Entry
  * @typedef {[conversation: string, first: number, last: number, at_ms: number, bytes: number]} Span of an archive page
  * @typedef {{ name: string, table: Table, entries: Entry[], bytes: number, isStale?: boolean, span?: Span }} Page
  * @typedef {Map<string, Entry | undefined>} Edits by key; `undefined` deletes
- * @typedef {object} Head what the root has besides the pages' names
+ * @typedef {object} Head the metadata in the root
  * @property {string} device
  * @property {import('./types.js').Position} [position]
- * @property {number} places the last place that was given out in the outbox
- * @property {number} epoch how often all history was dropped
+ * @property {number} places the last sequence number (`place`) assigned to an outbox entry
+ * @property {number} epoch incremented each time all history is dropped
  */
 
 /** Version 2 has archive pages, and outbox entries that version 1 would send as empty messages. */
@@ -56,7 +57,7 @@ export function bytesOf(all) {
 export class Pages {
   /** All stored records, by key. @type {Map<string, Entry>} */
   entries = new Map()
-  /** Each stands for an archive page that is not read yet, and has its name as key. @type {Set<Entry>} */
+  /** One placeholder for each archive page that is not loaded yet. Its key is the page's name. @type {Set<Entry>} */
   placeholders = new Set()
   /** @type {Map<string, Page>} */
   #pageOf = new Map()
@@ -64,7 +65,7 @@ export class Pages {
   #pages = []
   /** The highest number in a page's name. */
   #last = 0
-  /** Keys that are to be removed once a root that does not name them is stored. @type {string[]} */
+  /** Obsolete pages, to be removed once the stored root no longer lists them. @type {string[]} */
   #garbage = []
   #reserved = 0
   #storage
@@ -87,7 +88,7 @@ export class Pages {
   }
 
   /**
-   * Reads everything that is intact. If the storage fails, so does this, and nothing is changed.
+   * Loads all intact pages. If the storage fails, this rejects and changes nothing.
    * @returns {Promise<{ head?: Head, damage?: import('./types.js').Damage }>} no head without an intact root
    */
   async load() {
@@ -124,7 +125,7 @@ export class Pages {
       for (const one of entries) salvaged.set(one.key, one)
       this.#pages.push({ name, table, entries, bytes: bytesOf(entries), span })
     }
-    // Of two pages with the same record, the newer one holds. The next write replaces the older one.
+    // If two pages have the same record, the newer page wins. The next write replaces the older page.
     for (const page of this.#pages) {
       const current = page.entries.filter((one) => salvaged.get(one.key) === one)
       page.isStale = current.length < page.entries.length
@@ -135,7 +136,7 @@ export class Pages {
     for (const page of this.#pages) this.#index(page)
     if (!lost.length) return { head: root?.head }
 
-    // Only the root and the outbox hold what no node has.
+    // Save damaged values of the root and the outbox, since no node can supply those again.
     const own = lost.filter(([name]) => name === ROOT || name?.startsWith('outbox'))
     if (own.length) await this.#set(DAMAGED, JSON.stringify(own)).catch(() => {})
     return { head: root?.head, damage: { outbox: own.length > 0 } }
@@ -162,13 +163,16 @@ export class Pages {
     this.#pageOf.delete(key)
   }
 
-  /** All or nothing. A write that only empties pages needs no free space. @param {Head} head @param {Edits} edits */
+  /**
+   * Applies the edits atomically. A write that only empties pages needs no free space.
+   * @param {Head} head @param {Edits} edits
+   */
   async write(head, edits) {
     const stale = new Set([...edits.keys()].flatMap((key) => this.#pageOf.get(key) ?? []))
     for (const page of this.#pages) if (page.isStale) stale.add(page)
     const left = (/** @type {Page} */ page) => page.entries.filter(({ key }) => !edits.has(key))
     const added = [...edits.values()].flatMap((one) => one ?? [])
-    // Small pages join those that are written anyway.
+    // Compaction: merge in the small pages of the tables that are being written anyway.
     const tables = new Set([...added, ...[...stale].flatMap(left)].map(({ table }) => table))
     for (const page of this.#pages)
       if (tables.has(page.table) && !page.span && page.bytes < PAGE_BYTES / 4) stale.add(page)
@@ -187,7 +191,7 @@ export class Pages {
     try {
       await this.#set(ROOT, root)
     } catch (error) {
-      // A write that reports a failure may have happened. If that cannot be told, both states' pages stay.
+      // A write that reports failure may have succeeded. If reading the root back fails too, keep both states' pages.
       const stored = await this.#get(ROOT).catch(() => error)
       if (stored === error) this.#garbage.push(...fresh.map(nameOf))
       else if (stored !== root) await this.#remove(fresh.map(nameOf))
@@ -201,7 +205,7 @@ export class Pages {
     await this.#collect()
   }
 
-  /** Occupies at least so many bytes, which `release` frees when the storage is full. @param {number} bytes */
+  /** Reserves space with a filler value, which `release` deletes when the storage is full. @param {number} bytes */
   async reserve(bytes) {
     if (bytes <= this.#reserved) return
     await this.#set(RESERVE, '0'.repeat(bytes))
@@ -213,7 +217,7 @@ export class Pages {
     await this.#remove([RESERVE])
   }
 
-  /** Removes every key. @param {Head} empty holds meanwhile, so that a kill brings no page back */
+  /** Removes every key. @param {Head} empty is written first, so that a crash midway resurrects no page */
   async clear(empty) {
     await this.#set(ROOT, sealed({ version: VERSION, head: empty, pages: [] })).catch(() => {})
     const names = (await this.#names()).filter((name) => name !== ROOT)
@@ -221,7 +225,7 @@ export class Pages {
     await this.#storage.removeItem(this.#prefix + ROOT)
   }
 
-  /** @param {Entry[]} entries */
+  /** Packs records into new pages: by table, and archived ones also by conversation. @param {Entry[]} entries */
   #pack(entries) {
     /** @type {Page[]} */
     const pages = []
@@ -267,7 +271,7 @@ export class Pages {
     return this.#remove(this.#garbage.splice(0))
   }
 
-  /** What cannot be removed now is tried again after the next write. @param {string[]} names */
+  /** Removes keys. Failed removals are retried after the next write. @param {string[]} names */
   async #remove(names) {
     const remove = async (/** @type {string} */ name) => this.#storage.removeItem(this.#prefix + name)
     await Promise.all(
@@ -275,7 +279,9 @@ export class Pages {
     )
   }
 
-  /** Only its own: another user's ID may begin with this one's and a slash. */
+  /**
+   * Lists this store's keys. The prefix alone is not enough: another user's ID may be this one's plus a slash and more.
+   */
   async #names() {
     const keys = (await this.#storage.getAllKeys()).filter((key) => key.startsWith(this.#prefix))
     const names = keys.map((key) => key.slice(this.#prefix.length))
@@ -306,16 +312,19 @@ export function checksum(text) {
   return (hash >>> 0).toString(16).padStart(8, '0')
 }
 
-/** @param {unknown} value */
+/** Serializes a value as JSON, prefixed with its checksum. @param {unknown} value */
 export function sealed(value) {
-  // Older engines leave half a surrogate pair as it is, which a storage in UTF-8 would replace.
+  // Older engines do not escape lone surrogates, which a UTF-8 storage would corrupt.
   const text = JSON.stringify(value).replace(/[\ud800-\udbff][\udc00-\udfff]|[\ud800-\udfff]/g, (units) =>
     units.length > 1 ? units : `\\u${units.charCodeAt(0).toString(16)}`,
   )
   return checksum(text) + text
 }
 
-/** @param {unknown} stored @returns {any} `undefined` if it is missing or damaged */
+/**
+ * Verifies and parses the output of `sealed`.
+ * @param {unknown} stored @returns {any} `undefined` if it is missing or damaged
+ */
 export function unsealed(stored) {
   if (typeof stored !== 'string') return
   const text = stored.slice(8)

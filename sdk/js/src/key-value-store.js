@@ -1,9 +1,9 @@
-// A device's store on a small key-value storage.
+// The local store for mini programs and React Native, on top of a small key-value storage.
 //
-// A running client reads from memory. The storage has what the next start needs, within a limit: the
-// outbox and the conversations always, and the newest messages. Eviction changes only the storage, so
-// nothing leaves the screen; a stored conversation's `from` tells the next start what to fetch again.
-// A start reads only each conversation's newest messages, and the archive pages with older ones as they are needed.
+// A running client reads from memory. The storage persists the outbox, the conversations (rows), and as many recent
+// messages as fit within the limit. Eviction affects only the storage, so nothing disappears from the screen. A stored
+// row's `from` is the `seq` below which messages must be fetched again after a restart. Startup loads only each
+// conversation's newest messages; older ones are in archive pages, which load on demand.
 
 import { closed, RoostError } from './errors.js'
 import { keptTo } from './items.js'
@@ -24,7 +24,7 @@ import { isPurged } from './review.js'
  */
 
 /**
- * Where one store keeps the copies of its outbox's files. Each name begins with its entry's place.
+ * Storage for the attachments of unsent messages. Each name begins with its outbox entry's number (`place`).
  * @typedef {object} Folder
  * @property {(name: string, content: import('./platform.js').Content) => Promise<unknown>} write
  * @property {(name: string) => Promise<import('./types.js').FileData>} open
@@ -32,16 +32,16 @@ import { isPurged } from './review.js'
  * @property {(name: string) => Promise<unknown>} remove
  */
 
-/** The default limit, in bytes. While pages are replaced it can take twice as much, and WeChat allows 10 MB. */
+/** The default size limit, in bytes. Rewriting pages can briefly double the usage, and WeChat allows 10 MB. */
 const LIMIT = 4_000_000
 const OUTBOX_ENTRIES = 1_000
-/** The largest outbox entry and reserve, in bytes: half of what WeChat allows for a key. */
-const LARGEST = 500_000
+/** The maximum size of an outbox entry and of the space reserve: half of WeChat's limit for one key. */
+const MAX_VALUE_BYTES = 500_000
 /** A conversation's record includes its newest message only up to this size, in bytes. */
 const ROW_BYTES = 4_096
-/** The newest messages of a conversation that stay in memory, once it has twice as many. */
+/** How many of a conversation's newest messages stay in memory. Trimming starts at twice this number. */
 const IN_MEMORY = 1_000
-/** The newest messages of a conversation that are not archived, once it has twice as many. */
+/** How many of a conversation's newest messages stay out of archive pages. Archiving starts at twice this number. */
 const RECENT = 50
 /** How long a client waits before it tries a full storage again, in milliseconds. */
 const FULL_MS = 3_000
@@ -52,7 +52,10 @@ const opened = new WeakMap()
 /** @param {{ conversation: string, seq: number }} message */
 const messageKey = ({ conversation, seq }) => `m ${conversation} ${seq}`
 
-/** `kept` has the messages of which the device may hold the only copy. @param {Message} message @param {Conversation} [row] */
+/**
+ * A message's record: in `kept` if this device may have the only copy, and otherwise in the evictable `history`.
+ * @param {Message} message @param {Conversation} [row]
+ */
 const messageEntry = (message, row) =>
   entry(row && message.seq <= keptTo(row) ? 'kept' : 'history', messageKey(message), message)
 
@@ -69,13 +72,16 @@ export class KeyValueStore {
   #head = { device: '', places: 0, epoch: 0 }
   /** @type {Map<string, Conversation>} */
   #rows = new Map()
-  /** By conversation, in order. It has all that the storage has, except unread archive pages. @type {Map<string, Message[]>} */
+  /**
+   * Sorted messages by conversation. Includes every stored message except those in unloaded archive pages.
+   * @type {Map<string, Message[]>}
+   */
   #messages = new Map()
-  /** Below these sequences, a conversation's stored messages have gaps. @type {Map<string, number>} */
+  /** For each conversation, the `seq` below which eviction has left gaps in the storage. @type {Map<string, number>} */
   #floors = new Map()
-  /** Most bytes of history, once the storage has been full. */
-  #room = Infinity
-  /** The last operation. @type {Promise<unknown>} */
+  /** The maximum size of the `history` table, in bytes. It is lowered when the storage fills up. */
+  #historyLimit = Infinity
+  /** The end of the promise chain that serializes operations. @type {Promise<unknown>} */
   #last = Promise.resolve()
   #isClosed = false
   #isReplaced = false
@@ -85,11 +91,11 @@ export class KeyValueStore {
   #newDevice
   #forget
   #folder
-  /** The places whose entries have copies of files. @type {Set<number>} */
+  /** The numbers of the outbox entries that have stored attachments. @type {Set<number>} */
   #withFiles = new Set()
 
   /**
-   * Takes over from the store that has the name, since two would overwrite each other.
+   * Closes and replaces any open store of the same name, since the two would overwrite each other.
    * @param {KeyValueStorage} storage
    * @param {string} name
    * @param {object} options
@@ -115,17 +121,17 @@ export class KeyValueStore {
   }
 
   load() {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const { head, damage } = await this.#pages.load().catch((error) => {
         throw error instanceof RoostError ? error : failure('cannot read the storage', error)
       })
       const entries = [...this.#pages.entries.values()].filter((one) => !this.#pages.placeholders.has(one))
       const outbox = this.#outbox().map(({ value }) => /** @type {Outgoing} */ (value))
-      // Without a root, which conversations' history was dropped is unknown: a new epoch doubts all of them.
+      // Without a root, it is unknown whose history was dropped. A new epoch marks all history as incomplete.
       const epoch = entries.reduce((newest, { value }) => Math.max(newest, (value.epoch ?? -1) + 1), 0)
       const places = outbox.reduce((last, { place }) => Math.max(last, place), 0)
       this.#head = head ?? { device: await this.#newDevice(), places, epoch }
-      // A client without a position reads all conversations again.
+      // Clearing the sync position makes the client fetch all conversations again.
       if (damage) this.#head = { ...this.#head, position: undefined }
       const expired = this.#restore(entries)
       if (!head || damage || expired.size) await this.#pages.write(this.#head, expired).catch(() => {})
@@ -145,23 +151,23 @@ export class KeyValueStore {
       const page = all.slice(Math.max(0, end - limit), end)
       const lacking = this.#archived(conversation, page.length < limit ? 0 : page[0]?.seq, before - 1)
       if (!lacking.length) return page
-      await this.#inTurn(() => this.#read(lacking.sort((a, b) => b.value.seq - a.value.seq).slice(0, 1)))
+      await this.#serialized(() => this.#read(lacking.sort((a, b) => b.value.seq - a.value.seq).slice(0, 1)))
     }
   }
 
-  /** The unread archive pages that may have messages of this range. @param {string} id */
+  /** The unloaded archive pages that overlap this `seq` range. @param {string} id */
   #archived(id, from = 0, to = Infinity) {
     return [...this.#pages.placeholders].filter(
       ({ value }) => value.conversation === id && value.seq >= from && value.first <= to,
     )
   }
 
-  /** Takes archive pages into memory. @param {Entry[]} placeholders */
+  /** Loads archive pages into memory. @param {Entry[]} placeholders */
   async #read(placeholders) {
     for (const one of placeholders) {
       if (!this.#pages.placeholders.has(one)) continue
       const entries = await this.#pages.read(one)
-      if (entries) this.#remember({ messages: entries.map(({ value }) => value) })
+      if (entries) this.#applyToMemory({ messages: entries.map(({ value }) => value) })
       else this.#events.damaged({ outbox: false })
     }
   }
@@ -182,10 +188,10 @@ export class KeyValueStore {
 
   /** @param {Changes} changes */
   commit(changes) {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const all = { ...changes, recalled: [...(changes.recalled ?? []), ...this.#surplus(changes)] }
-      await this.#write(all, this.#room)
-        .catch(() => this.#shed().then(() => this.#write(all, 0)))
+      await this.#write(all, this.#historyLimit)
+        .catch(() => this.#dropHistory().then(() => this.#write(all, 0)))
         .catch(() => this.#pages.release().then(() => this.#write(all, 0)))
         .catch((error) => Promise.reject(failure('cannot write to the storage', error)))
       if (changes.settled?.filter((place) => this.#withFiles.delete(place)).length)
@@ -195,32 +201,33 @@ export class KeyValueStore {
 
   /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] */
   enqueue(message, copies) {
-    return this.#inTurn(async () => {
+    return this.#serialized(async () => {
       const added = { ...message, place: this.#head.places + 1 }
       const { bytes } = entry('outbox', '', added)
       const waiting = this.#outbox()
       const total = bytesOf(waiting) + bytes
-      if (bytes > LARGEST) throw new RoostError('too_large', 'the message is too large to be stored')
+      if (bytes > MAX_VALUE_BYTES) throw new RoostError('too_large', 'the message is too large to be stored')
       if (waiting.length >= OUTBOX_ENTRIES || total > this.#limit / 2)
         throw new RoostError('outbox_full', 'too many messages are waiting to be sent')
-      // Taking a message out of the outbox needs space too: a full storage must not keep it there.
+      // Removing an outbox entry rewrites its page. Reserve space for that, so that a full storage cannot block the
+      // outbox.
       const page = Math.max(
         bytes,
         copies ? PAGE_BYTES : Math.min(total, PAGE_BYTES),
         ...waiting.map((one) => one.bytes),
       )
-      const reserve = Math.min(LARGEST, 2 ** Math.ceil(Math.log2(2 * page + ROW_BYTES)))
+      const reserve = Math.min(MAX_VALUE_BYTES, 2 ** Math.ceil(Math.log2(2 * page + ROW_BYTES)))
       const write = async (/** @type {number} */ room) => {
         await this.#pages.reserve(reserve)
         for (const [name, content] of copies ?? [])
           await this.#folder?.write(`${added.place}-${name}`, content)
         await this.#write({ outbox: [added] }, room)
       }
-      // History is not dropped for a file that is larger than all of it.
+      // Dropping the history cannot make room for files that exceed the whole limit.
       const size = [...(copies?.values() ?? [])].reduce((sum, { size }) => sum + size, 0)
       try {
-        await write(this.#room).catch((error) =>
-          size > this.#limit ? Promise.reject(error) : this.#shed().then(() => write(0)),
+        await write(this.#historyLimit).catch((error) =>
+          size > this.#limit ? Promise.reject(error) : this.#dropHistory().then(() => write(0)),
         )
       } catch (error) {
         await this.#deleteUnusedFiles()
@@ -231,7 +238,7 @@ export class KeyValueStore {
     })
   }
 
-  /** Resolves when the operations that were begun have ended. */
+  /** Resolves when all pending operations have finished. */
   close() {
     this.#isClosed = true
     const last = this.#last
@@ -254,7 +261,7 @@ export class KeyValueStore {
   }
 
   /** @template T @param {() => Promise<T>} operation */
-  #inTurn(operation) {
+  #serialized(operation) {
     if (this.#isClosed) return Promise.reject(closed())
     const result = this.#last.then(operation)
     this.#last = result.catch(() => {})
@@ -265,10 +272,10 @@ export class KeyValueStore {
     return this.#pages.of('outbox')
   }
 
-  /** Takes the stored records into memory. @param {Entry[]} entries @returns {Edits} deletes the expired messages */
+  /** Loads the stored records into memory. @param {Entry[]} entries @returns {Edits} deletes the expired messages */
   #restore(entries) {
     const messages = entries.filter(isMessage).map(({ value }) => /** @type {Message} */ (value))
-    // The device's clock may be wrong, but the cluster's has passed the newest message.
+    // The device's clock may be wrong. The newest message's time is a safe lower bound for the cluster's clock.
     const now = messages.reduce((newest, { at_ms }) => Math.max(newest, at_ms), 0)
     for (const message of messages.sort((a, b) => a.seq - b.seq)) {
       const known = this.#messages.get(message.conversation) ?? []
@@ -277,10 +284,10 @@ export class KeyValueStore {
     }
     for (const { value } of this.#pages.of('conversations')) {
       const { row, epoch, last } = /** @type {{ row: Conversation, epoch: number, last?: number }} */ (value)
-      const isShed = epoch !== this.#head.epoch && keptTo(row) < Infinity
+      const wasHistoryDropped = epoch !== this.#head.epoch && keptTo(row) < Infinity
       this.#rows.set(row.id, {
         ...row,
-        from: isShed ? Math.max(row.from, row.tail + 1) : row.from,
+        from: wasHistoryDropped ? Math.max(row.from, row.tail + 1) : row.from,
         last: row.last ?? this.#messages.get(row.id)?.find(({ seq }) => seq === last) ?? null,
       })
     }
@@ -288,12 +295,16 @@ export class KeyValueStore {
     return new Map(expired.map((message) => [messageKey(message), undefined]))
   }
 
-  /** Makes room in memory as `MemoryStore` does, but not where a message may be the only copy. @param {Changes} changes */
+  /**
+   * Picks old messages to drop from memory, as `MemoryStore` does. Skips conversations that may have the only copy of
+   * one.
+   * @param {Changes} changes
+   */
   #surplus({ position, reset, conversations = [] }) {
     return conversations.flatMap((row) => {
       const all = this.#messages.get(row.id) ?? []
       const older = all.length < 2 * IN_MEMORY ? [] : all.slice(0, -IN_MEMORY)
-      // Only evicted ones: the others are limited by the storage.
+      // Drop only messages that were evicted from the storage. The storage limit bounds the others.
       const evicted = older.filter((message) => !this.#pages.entries.has(messageKey(message)))
       if (!position || reset || keptTo(row) || evicted.length < IN_MEMORY) return []
       row.from = Math.max(row.from, evicted[evicted.length - 1].seq + 1)
@@ -301,7 +312,7 @@ export class KeyValueStore {
     })
   }
 
-  /** Changes the storage, and then memory. @param {Changes} changes @param {number} room for history, in bytes @returns {Promise<void>} */
+  /** Changes the storage, and then memory. @param {Changes} changes @param {number} room the maximum size of the `history` table, in bytes @returns {Promise<void>} */
   async #write(changes, room) {
     const {
       reset,
@@ -332,8 +343,8 @@ export class KeyValueStore {
       edits.set(`c ${id}`, row && this.#rowEntry(row, floors.get(id)))
     }
     for (const id of [...conversations.map(({ id }) => id), ...gone]) putRow(id)
-    const evicted = this.#excess(edits, room)
-    // The running client still expects them in memory.
+    const evicted = this.#pickEvictions(edits, room)
+    // Load archive pages before evicting them, since the running client still expects their messages.
     if (evicted.some((one) => this.#pages.placeholders.has(one)))
       return this.#read(evicted).then(() => this.#write(changes, room))
     for (const { key, value } of evicted) {
@@ -345,7 +356,7 @@ export class KeyValueStore {
     if (room && !reset) this.#archive(edits, messages)
     const places = outbox.reduce((last, { place }) => Math.max(last, place), this.#head.places)
     const head = { ...this.#head, position: position ?? this.#head.position, places }
-    // Messages that are never evicted must leave the space that deleting them takes.
+    // `kept` messages are never evicted, so reserve the space that deleting them will need.
     const addsKept = [...edits.values()].some((one) => one?.table === 'kept')
     if (addsKept && !changes.settled?.length && this.#pages.bytes('kept') > PAGE_BYTES)
       await this.#pages.reserve(2 * PAGE_BYTES)
@@ -353,12 +364,12 @@ export class KeyValueStore {
     this.#head = head
     this.#rows = rows
     this.#floors = floors
-    this.#remember(changes)
+    this.#applyToMemory(changes)
   }
 
   /** Moves the older messages of conversations that have grown to archive pages. @param {Edits} edits @param {Message[]} added */
   #archive(edits, added) {
-    // Looking at every tenth message is enough.
+    // It is enough to check on every tenth message.
     for (const id of new Set(
       added.filter(({ seq }) => seq % 10 === 0).map(({ conversation }) => conversation),
     )) {
@@ -375,7 +386,10 @@ export class KeyValueStore {
     }
   }
 
-  /** What changes do to the records of messages and of the outbox. @param {Changes} changes @param {Map<string, Conversation>} rows after them */
+  /**
+   * Translates a transaction into edits of the message and outbox records.
+   * @param {Changes} changes @param {Map<string, Conversation>} rows the conversations after the transaction
+   */
   #edits(
     { reset, conversations = [], messages = [], recalled = [], gone = [], outbox = [], settled = [] },
     rows,
@@ -384,7 +398,8 @@ export class KeyValueStore {
     const edits = new Map()
     const put = (/** @type {Entry} */ one) => {
       const old = this.#pages.entries.get(one.key)
-      // Kept messages may take over half of the storage, so a reset cannot write them again.
+      // Skip unchanged `kept` messages: they may fill over half of the storage, leaving a reset no space to rewrite
+      // them.
       const isStored =
         one.table === 'kept' &&
         old?.table === 'kept' &&
@@ -396,7 +411,7 @@ export class KeyValueStore {
       for (const { table, key } of this.#pages.entries.values())
         if (table !== 'outbox') edits.set(key, undefined)
     for (const row of reset ? [] : conversations) {
-      // Another retention moves its messages to the other table.
+      // A retention change moves messages between the `kept` and `history` tables.
       if (keptTo(row) === keptTo(this.#rows.get(row.id) ?? row)) continue
       for (const message of this.#messages.get(row.id) ?? []) put(messageEntry(message, row))
     }
@@ -415,11 +430,11 @@ export class KeyValueStore {
   #rowEntry(known, floor = 0) {
     const [key, { epoch }] = [`c ${known.id}`, this.#head]
     const row = { ...known, from: Math.max(known.from, floor) }
-    // It counts messages that only the device had.
+    // The row's counts may include evicted messages that only this device had, so mark it for a refresh.
     if (floor > known.from && keptTo(row)) row.review = true
     const whole = entry('conversations', key, { row, epoch })
     if (whole.bytes <= ROW_BYTES || !row.last) return whole
-    // Conversations are never evicted, so others' long messages must not fill the storage through them.
+    // Omit a long last message: rows are never evicted, so other users could otherwise fill the storage.
     return entry('conversations', key, {
       row: { ...row, last: null, review: true },
       epoch,
@@ -428,7 +443,7 @@ export class KeyValueStore {
   }
 
   /** The messages to evict: the oldest. @param {Edits} edits @param {number} room */
-  #excess(edits, room) {
+  #pickEvictions(edits, room) {
     const pages = this.#pages
     const size = { outbox: 0, conversations: 0, kept: 0, history: 0 }
     for (const table of /** @type {Entry['table'][]} */ (Object.keys(size))) size[table] = pages.bytes(table)
@@ -442,26 +457,26 @@ export class KeyValueStore {
     const added = [...edits.values()].flatMap((one) => (one?.table === 'history' ? one : []))
     const all = added.concat(pages.of('history').filter(({ key }) => !edits.has(key)))
     all.sort(({ value: a }, { value: b }) => a.at_ms - b.at_ms || a.seq - b.seq)
-    // An eighth more than needed, so that this is rare.
+    // Evict down to 7/8 of the limit, so that eviction is rare.
     let [count, left] = [0, size.history]
     while (count < all.length && left > (max * 7) / 8) left -= all[count++].bytes
     return all.slice(0, count)
   }
 
-  /** Drops all history from a full storage. A new epoch tells the next start, since rewriting conversations would need space. */
-  async #shed() {
+  /** Drops all history from a full storage. A new epoch records the loss, since updating each row would need space. */
+  async #dropHistory() {
     await this.#read([...this.#pages.placeholders])
     const history = this.#pages.of('history')
     if (!history.length) return
     const head = { ...this.#head, epoch: this.#head.epoch + 1 }
     await this.#pages.write(head, new Map(history.map(({ key }) => [key, undefined])))
     this.#head = head
-    this.#room = Math.max(PAGE_BYTES, bytesOf(history) / 2)
+    this.#historyLimit = Math.max(PAGE_BYTES, bytesOf(history) / 2)
     for (const row of this.#rows.values()) if (keptTo(row) < Infinity) this.#floors.set(row.id, row.tail + 1)
   }
 
   /** @param {Changes} changes */
-  #remember({ reset, messages = [], recalled = [], gone = [] }) {
+  #applyToMemory({ reset, messages = [], recalled = [], gone = [] }) {
     if (reset) this.#messages.clear()
     /** @type {Map<string, { fresh: Message[], taken: { seq: number }[] }>} */
     const changed = new Map()

@@ -1,4 +1,5 @@
-// What every live list of messages does: it drops expired ones, counts replies, and adds streamed text and the outbox.
+// The base class of live message lists. It hides expired messages, counts thread replies, and adds streamed text and
+// the pending writes from the outbox.
 
 import { amended } from './amend.js'
 import { Live } from './live.js'
@@ -12,15 +13,12 @@ import { same, variant } from './variant.js'
  * @property {number} [to] all up to here; all by default
  */
 
-/**
- * Messages in their order, with those on their way at the end.
- * @extends {Live<Message[]>}
- */
+/** An observable list of messages in order, followed by pending sends. @extends {Live<Message[]>} */
 export class MessageList extends Live {
-  /** What `show` was given last. @type {[Message[], Extent]} */
+  /** The arguments of the last `show` call. @type {[Message[], Extent]} */
   #given = [[], {}]
-  /** What is shown of it. @type {Message[]} */
-  #lasting = []
+  /** The stored messages as displayed: without expired ones, and with pending edits applied. @type {Message[]} */
+  #visible = []
   /** @type {Message[]} */
   #outgoing = []
   /** @type {import('./types.js').Outgoing[]} */
@@ -36,7 +34,7 @@ export class MessageList extends Live {
     this.display = display
   }
 
-  /** The conversation as `conversations` has it; none before the first message to somebody. */
+  /** This list's entry in `roost.conversations`. A direct conversation has none before its first message. */
   get conversation() {
     const row = this.device.state.find(this.target)
     return row && this.display.conversation(row)
@@ -54,14 +52,17 @@ export class MessageList extends Live {
    */
   async newer(_limit) {}
 
-  /** For the SDK. @param {Message[]} stored in order; replaced with each change @param {Extent} [extent] */
+  /**
+   * Internal: sets the messages to display.
+   * @param {Message[]} stored in order; replaced with each change @param {Extent} [extent]
+   */
   show(stored, extent = {}) {
     const [before, { to }] = this.#given
     this.#given = [stored, extent]
     this.#update(stored !== before || extent.to !== to || Boolean(this.#expiry))
   }
 
-  /** For the SDK: a message's text has grown, or one has expired. */
+  /** Internal: recomputes the list after streamed text has grown or a message has expired. */
   refresh() {
     this.#update(true)
   }
@@ -81,22 +82,28 @@ export class MessageList extends Live {
         to === Infinity &&
         (!thread || entry.thread === thread),
     )
-    // One that the cluster has already may be in a page that was read since.
+    // Avoid duplicates: a confirmed send that is still in the outbox may also be in a page fetched since.
     const sent = new Set(outgoing.length ? stored.slice(-200).map(({ client_id }) => client_id) : [])
     const waiting = outgoing.filter(({ seq, client_id }) => !seq || !sent.has(client_id))
 
-    const lasting = isStale ? this.#present(stored, to) : this.#lasting
-    if (same(waiting, this.#outgoing) && (!isStale || same(lasting, this.#lasting))) return
+    const lasting = isStale ? this.#present(stored, to) : this.#visible
+    if (same(waiting, this.#outgoing) && (!isStale || same(lasting, this.#visible))) return
     this.#outgoing = waiting
-    this.#lasting = lasting
+    this.#visible = lasting
     this.set(waiting.length ? lasting.concat(waiting) : lasting)
   }
 
-  /** The messages as they are now; looks again when the next one expires. @param {Message[]} stored @param {number} to */
+  /**
+   * Computes the visible messages, and schedules a refresh for the next expiry.
+   * @param {Message[]} stored @param {number} to
+   */
   #present(stored, to) {
     const now = Date.now() + this.device.tokens.ahead_ms
     let next = Infinity
-    /** By the thread's first message. @type {Map<number, { count: number, last: number }>} */
+    /**
+     * The reply count and newest reply, by the `seq` of the thread's root.
+     * @type {Map<number, { count: number, last: number }>}
+     */
     const threads = new Map()
     const shown = []
     // Backwards, since replies follow the message that starts their thread.
@@ -120,13 +127,13 @@ export class MessageList extends Live {
     return shown.reverse()
   }
 
-  /** For the SDK: the client is closed. */
+  /** Internal: called when the client closes. */
   close() {
     clearTimeout(this.#expiry)
   }
 }
 
-/** Where a sequence is or would be. @param {Message[]} messages @param {number} seq */
+/** Binary search: the index of `seq`, or its insertion point. @param {Message[]} messages @param {number} seq */
 export function find(messages, seq) {
   let [from, to] = [0, messages.length]
   while (from < to) {
@@ -138,7 +145,7 @@ export function find(messages, seq) {
 }
 
 /**
- * A copy of a list in which the `fresh` messages are, and those `taken` are not.
+ * Copies a sorted list, inserting or replacing the `fresh` messages and removing the `taken` ones.
  * @param {Message[]} messages @param {Message[]} fresh @param {{ seq: number }[]} [taken]
  */
 export function merged(messages, fresh, taken = []) {

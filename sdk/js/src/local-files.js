@@ -1,4 +1,5 @@
-// Files that are sent before they are uploaded. The store keeps a copy for as long as their outbox entry exists.
+// Local files: attachments that are passed to `send` before they are uploaded. The store keeps a copy of each for as
+// long as its outbox entry exists.
 
 import { pending } from './attachments.js'
 import { RoostError } from './errors.js'
@@ -17,7 +18,10 @@ const [MAX_FILE, MAX_TOTAL, MAX_COUNT] = [100 * 2 ** 20, 256 * 2 ** 20, 10]
 /** Whether a file exists only in the outbox so far. @param {{ id: string }} file */
 export const isLocal = ({ id }) => /^local-/.test(id)
 
-/** Whether `send` was given a file that the cluster has. Some pickers' results have an `id` too. @param {any} file */
+/**
+ * Whether a file passed to `send` is already uploaded. An `id` is no proof, since some pickers' results have one too.
+ * @param {any} file
+ */
 export const isUploaded = (file) =>
   typeof file === 'string' ||
   Boolean(file?.id && !isLocal(file) && (file.content_type || !(file.uri ?? file.path ?? file.tempFilePath)))
@@ -73,7 +77,8 @@ export async function prepare(device, given) {
     if (total > MAX_TOTAL) throw new RoostError('outbox_full', 'too many files are waiting to be sent')
     const { about, thumbnail, thumbnail_type } = await describe(platform, content, options)
     const id = `local-${randomId(platform)}`
-    // Discarding the original of a stored file deletes its upload, so the two must not share one.
+    // A file copied from another outbox entry needs its own upload, since discarding that entry deletes the entry's
+    // upload.
     const client_id = (!isStored && options.client_id) || id
     files.push({
       id,

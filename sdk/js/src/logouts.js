@@ -1,4 +1,5 @@
-// Logouts that no node has confirmed. They are stored apart from any user's data, so that the next client completes them.
+// Persists logouts that no node has confirmed, such as those made offline, and retries them. They are stored separately
+// from any user's data, so that the next client of any user can complete them.
 
 import { pause, within } from './backoff.js'
 import { randomId } from './random.js'
@@ -8,12 +9,12 @@ import { randomId } from './random.js'
  * @typedef {{ key: string, nodes: string[], device: string }} Logout `key` can only remove that device
  */
 
-/** Begins each storage key. The number is the format's version. */
+/** The prefix of the storage keys. The number is the format version. */
 const PREFIX = 'roost-logout-1/'
 const MAX_RECORDS = 32
 const REQUEST_MS = 5_000
 
-/** Stands in where there is no `localStorage`, or the browser forbids it. @type {Record<string, string>} */
+/** The fallback when `localStorage` is missing or forbidden. @type {Record<string, string>} */
 const memory = {}
 function local() {
   try {
@@ -48,7 +49,10 @@ export class Logouts {
     this.#storage = platform.logouts ?? webStorage
   }
 
-  /** Protects a device that has signed in again under its old name. @param {string} device with its store's name */
+  /**
+   * Marks a device as signed in, so that `flush` skips a pending logout for the same device ID.
+   * @param {string} device with its store's name
+   */
   open(device) {
     this.#device = device
     open.add(this)
@@ -58,7 +62,10 @@ export class Logouts {
     open.delete(this)
   }
 
-  /** Records a logout, erases its user's data, and reports it. @param {string | undefined} key @param {() => Promise<void>} erase @param {number} wait_ms @param {string} [device] */
+  /**
+   * Records a logout, erases the user's data, and sends the logout to a node.
+   * @param {string | undefined} key @param {() => Promise<void>} erase @param {number} wait_ms @param {string} [device]
+   */
   async add(key, erase, wait_ms, device = this.#device) {
     if (!key) return erase()
     const logout = { key, nodes: this.nodes, device }
@@ -78,7 +85,10 @@ export class Logouts {
     }
   }
 
-  /** Replaces an earlier logout of this very device by `clearPush`. @param {() => Promise<unknown>} clearPush */
+  /**
+   * Cancels a pending logout of this device, which has signed in again, and calls `clearPush` instead.
+   * @param {() => Promise<unknown>} clearPush
+   */
   async reclaim(clearPush) {
     for (const [name, { device }] of await this.#read()) {
       if (device !== this.#device) continue
@@ -87,7 +97,7 @@ export class Logouts {
     }
   }
 
-  /** Reports all recorded logouts, and retries with backoff. It never rejects. */
+  /** Sends all pending logouts, and retries with backoff. Never rejects. */
   async flush(tries = 0) {
     const report = async (/** @type {[string, Logout]} */ [name, logout]) => {
       if ([...open].some((one) => one.#device === logout.device)) return
@@ -109,7 +119,7 @@ export class Logouts {
     try {
       await this.#storage.removeItem(name)
     } catch {
-      // It is reported once more.
+      // The record stays, so the logout is sent again.
     }
   }
 
@@ -129,7 +139,11 @@ export class Logouts {
     return records
   }
 
-  /** `refused` means that all nodes belong to another cluster, or lack the route. @param {Logout} logout */
+  /**
+   * Sends a logout to each node until one accepts. `refused` means that all belong to another cluster or lack the
+   * route.
+   * @param {Logout} logout
+   */
   async #post({ key, nodes }) {
     const { platform, fetch = globalThis.fetch } = this
     const init = {

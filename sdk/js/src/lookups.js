@@ -1,4 +1,8 @@
-// What the queue's items do not say, and the server is asked: conversations, and what they still show.
+// Server queries for the sync loop. They fetch what the items of the user's delivery queue do not carry: conversation
+// summaries (rows), history pages, and which messages are still visible.
+//
+// Under `until_delivered` retention, the server deletes ("releases") a message once all devices have acknowledged it.
+// So up to `keptTo(row)` this device may have the only copy, which must survive every reload.
 
 import { conversation, isSkipped, keptTo, unknown } from './items.js'
 import { differ, follows, retained } from './review.js'
@@ -12,16 +16,19 @@ import { inBatches } from './watches.js'
  * @typedef {import('./types.js').Item} Item
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Store['page']} Stored
- * @typedef {{ messages: Message[], from: number }} Page with `from`, as in a conversation, for a page before others
- * @typedef {Conversation & { gone_to: number }} Shown a conversation, with the newest message before those that it shows
+ * @typedef {{ messages: Message[], from: number }} Page when paging backwards, `from` is the first `seq`, or 0 if nothing is older
+ * @typedef {Conversation & { gone_to: number }} Shown a summary; the server shows no message up to `gone_to`
  */
 
-/** Conversations that are asked about at a time. */
+/** How many conversations are queried concurrently. */
 export const AT_A_TIME = 32
-/** The newest stored messages that are checked against a conversation's retention. */
+/** How many of the newest stored messages are checked against a conversation's retention. */
 const CHECKED = 50
 
-/** The list by activity. Its first page is about one screen. @param {Connection} connection @param {string} user */
+/**
+ * Pages through the conversation list, most recently active first. The first page is about one screen.
+ * @param {Connection} connection @param {string} user
+ */
 async function* pages(connection, user) {
   for (let after; ; ) {
     /** @type {{ conversations: object[], more: boolean, next?: string }} */
@@ -37,7 +44,10 @@ async function* pages(connection, user) {
   }
 }
 
-/** @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page */
+/**
+ * Fetches the whole conversation list.
+ * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page
+ */
 export async function all(connection, user, each) {
   /** @type {Map<string, Conversation>} */
   const listed = new Map()
@@ -47,7 +57,7 @@ export async function all(connection, user, each) {
     isPaged ||= more
     await each?.(rows, more)
   }
-  // A conversation that moved to the front between two pages was on neither.
+  // A conversation that moved to the front between two page requests is on neither page, so read the front again.
   const front = []
   for await (const { rows } of isPaged ? pages(connection, user) : []) {
     const isUnmoved = rows.slice(-1).every(({ id, tail }) => listed.get(id)?.tail === tail)
@@ -58,7 +68,10 @@ export async function all(connection, user, each) {
   return [...front, ...listed.values()]
 }
 
-/** Those that a node gives; the list does without the others. @param {Connection} connection @param {string[]} wanted */
+/**
+ * Fetches profiles, best effort: the list can be shown without them.
+ * @param {Connection} connection @param {string[]} wanted
+ */
 export async function profiles(connection, wanted) {
   /** @type {[string, import('./types.js').Profile][]} */
   const found = []
@@ -69,8 +82,8 @@ export async function profiles(connection, wanted) {
 }
 
 /**
- * Conversations that items name and the device lacks, and the server's list down to below them and
- * those that the user joined.
+ * Fetches the conversations that queue items refer to and the device lacks (`found`). Also returns the top of the
+ * server's list (`listed`), down to the first known conversation below all of those and all newly joined ones.
  * @param {Connection} connection @param {Item[]} items @param {import('./state.js').State} state
  * @param {Set<string>} absent conversations that the user was found to have left; kept up to date
  */
@@ -100,12 +113,18 @@ export async function find(connection, items, state, absent) {
 export const queueTail = async (connection, linearizable) =>
   (await connection.request('pull', { after: 2 ** 52, limit: 1, linearizable })).tail
 
-/** The user may have left, or the node is too old. @param {RoostError} error */
+/**
+ * Swallows a permanent error: the user may have left, or the node may be too old for the request.
+ * @param {RoostError} error
+ */
 function unlessRefused(error) {
   if (error.retry) throw error
 }
 
-/** @param {Connection} connection @param {string} id @param {string} user */
+/**
+ * Fetches one conversation's summary, or `undefined` if the server refuses.
+ * @param {Connection} connection @param {string} id @param {string} user
+ */
 export async function one(connection, id, user) {
   const answer = await connection
     .request('conversation', { conversation: id, times: true })
@@ -113,7 +132,10 @@ export async function one(connection, id, user) {
   return answer ? conversation(answer.conversation, user) : undefined
 }
 
-/** A page of `history` as the store takes it. @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page} */
+/**
+ * Converts a `history` response to the store's format.
+ * @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page}
+ */
 export function paged(id, answer) {
   const messages = answer.messages.map((message) => /** @type {Message} */ ({ ...message, conversation: id }))
   return { messages, from: answer.more && messages.length ? messages[0].seq : 0 }
@@ -125,7 +147,10 @@ export async function page(connection, id, range) {
   return paged(id, (await asked.catch(unlessRefused)) ?? { messages: [] })
 }
 
-/** The newest message before those that a conversation shows. @param {Connection} connection @param {Conversation} told */
+/**
+ * The `seq` just below the oldest message that the server still shows.
+ * @param {Connection} connection @param {Conversation} told
+ */
 async function goneTo(connection, { id, tail }) {
   const oldest = await connection
     .request('history', { conversation: id, after: 0, limit: 1 })
@@ -139,11 +164,11 @@ async function newestReleased({ id, delivered_to }, stored) {
 }
 
 /**
- * The messages that a device stores when it begins anew: the newest, those that its first acknowledgement
- * would release, and those that were released to it before.
+ * The messages to store for a conversation in a full resync: the newest one, those that the server would delete after
+ * this device's first acknowledgement, and the stored ones that the server has already deleted on delivery.
  * @param {Connection} connection
- * @param {Conversation} row from the server; takes what goes with the messages
- * @param {Conversation | undefined} known what the device had of it
+ * @param {Conversation} row the server's summary; its `from`, `kept_to` and `review` are updated in place
+ * @param {Conversation | undefined} known the previously stored row
  * @param {Stored} stored
  * @param {number} now
  */
@@ -168,7 +193,7 @@ export async function beginning(connection, row, known, stored, now) {
 }
 
 /**
- * Conversations as they are now, of which items say that they changed.
+ * Fetches the current state of the conversations that these queue items report as changed.
  * @param {Connection} connection @param {Item[]} items @param {string} user
  */
 export async function shown(connection, items, user) {
@@ -184,8 +209,8 @@ export async function shown(connection, items, user) {
 }
 
 /**
- * Drops the stored messages that conversations no longer show; all, where retention or access changed.
- * Those stay that the device may have the only copy of.
+ * Extends a transaction to delete the stored messages that are no longer visible. If a conversation's retention or
+ * history access changed, all its messages are deleted and reloaded, except those that may exist only on this device.
  * @param {Changes} changes
  * @param {Map<string, Shown>} told
  * @param {Map<string, Conversation>} before the conversations before these changes
@@ -206,7 +231,7 @@ export async function withStored(changes, told, before, stored, now) {
     if (released > keptTo(row)) row.kept_to = released
     const fresh = messages.filter((message) => message.conversation === id)
     const retains = differ(old.retention, retention)
-    // A change that was taken back before the device looked has left its mark on what came meanwhile.
+    // A setting that was changed and reverted before this lookup still affects the messages sent in between.
     const reloads =
       retains ||
       old.terms?.history !== terms?.history ||

@@ -1,4 +1,5 @@
-// What a browser can tell of a picture or recording. Nodes decode nothing, so the uploader does.
+// Extracts dimensions, duration and a thumbnail from media files in a browser. Nodes decode no media, so the uploader
+// must.
 
 /** @typedef {{ width?: number, height?: number, duration_ms?: number, thumbnail?: import('./types.js').FileData }} Findings */
 
@@ -8,7 +9,7 @@ const THUMBNAIL = 320
 const HEADER_MS = 3_000
 
 /**
- * Finds nothing where the platform cannot decode the file.
+ * Returns a file's media metadata, or `{}` if the browser cannot decode the file.
  * @param {Blob} blob
  * @param {string} type its media type
  * @param {boolean} wantsThumbnail
@@ -19,7 +20,7 @@ export async function examine(blob, type, wantsThumbnail) {
     if (/^image\//i.test(type)) return await picture(blob, wantsThumbnail)
     if (/^(audio|video)\//i.test(type)) return await recording(blob)
   } catch {
-    // It is uploaded like any other file.
+    // A file that cannot be decoded is uploaded without media metadata.
   }
   return {}
 }

@@ -1,4 +1,5 @@
-// Downloads where a response cannot be read as it arrives: a file comes in ranges, each of which may be repeated.
+// Downloads for platforms that cannot stream a response. A file is fetched in `Range` requests, each retried
+// separately.
 
 import { readable } from './attachments.js'
 import { RoostError } from './errors.js'
@@ -13,7 +14,7 @@ import { isLocal } from './local-files.js'
 
 /** Sizes of a range, in bytes. */
 const [SMALLEST, FIRST, LARGEST] = [2 ** 14, 2 ** 18, 2 ** 22]
-/** A range is doubled after one that took less than this many milliseconds. */
+/** The range size doubles after a request that took less than this many milliseconds. */
 const QUICK_MS = 1_000
 
 export class MobileFiles extends Files {
@@ -39,13 +40,13 @@ export class MobileFiles extends Files {
   }
 
   /**
-   * Passes a file on in pieces; an empty one may have none.
+   * Downloads a file range by range, and calls `take` for each. For an empty file, `take` may never be called.
    * @protected
    * @template {ArrayBuffer | Blob} T
    * @param {FileRef} file
    * @param {DownloadOptions | undefined} options
    * @param {(response: Response) => Promise<T>} read
-   * @param {(piece: T, offset: number, total: number) => unknown} take at offset 0 the file begins, perhaps anew
+   * @param {(piece: T, offset: number, total: number) => unknown} take must start over whenever `offset` is 0
    * @returns {Promise<string>} the type that nodes serve it as
    */
   async ranges(file, { thumbnail, signal } = {}, read, take) {

@@ -1,4 +1,5 @@
-// What mini programs and React Native share: replacements for the browser functions that they lack, and the store.
+// Platform code shared by WeChat mini programs and React Native: polyfills (UTF-8, base64, URLs) and the local store's
+// setup.
 
 import { KeyValueStore } from './key-value-store.js'
 import { randomId } from './random.js'
@@ -33,13 +34,13 @@ for (const type of [
 ])
   TYPES.set(type.split('/')[1], type)
 
-/** @param {string} text */
+/** Encodes text as UTF-8. @param {string} text */
 export function encode(text) {
   const bytes = new Uint8Array(3 * text.length)
   let length = 0
   for (const char of text) {
     let code = /** @type {number} */ (char.codePointAt(0))
-    // Half a surrogate pair.
+    // A lone surrogate becomes U+FFFD.
     if (code >> 11 === 0x1b) code = 0xfffd
     const more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3
     bytes[length++] = [0, 0xc0, 0xe0, 0xf0][more] | (code >> (6 * more))
@@ -48,7 +49,7 @@ export function encode(text) {
   return bytes.subarray(0, length)
 }
 
-/** An incomplete character becomes U+FFFD. @param {Uint8Array} bytes */
+/** Decodes UTF-8. An incomplete character becomes U+FFFD. @param {Uint8Array} bytes */
 export function decode(bytes) {
   let text = ''
   for (let at = 0; at < bytes.length; ) {
@@ -105,7 +106,7 @@ export const atob = (base64) => toBinary(fromBase64(base64))
 /** @param {string} binary */
 export const btoa = (binary) => toBase64(Uint8Array.from(binary, (char) => char.charCodeAt(0)))
 
-/** @param {string} node `host:port` or a URL */
+/** Converts a node's address to an HTTP base URL. @param {string} node `host:port` or a URL */
 export function base(node) {
   const [, , secure = '', host, port, path = ''] = ADDRESS.exec(node) ?? []
   if (!node || !host || Number(port) > 65_535) throw new TypeError(`not a node's address: ${node}`)
@@ -114,13 +115,16 @@ export function base(node) {
   return `http${secure}://${host}${isDefault ? '' : `:${port}`}`.toLowerCase() + path.replace(/\/$/, '')
 }
 
-/** The content of bytes in memory; `undefined` for anything else. @param {unknown} data @returns {import('./platform.js').Content | undefined} */
+/**
+ * Wraps an `ArrayBuffer` or typed array as upload content. Returns `undefined` for anything else.
+ * @param {unknown} data @returns {import('./platform.js').Content | undefined}
+ */
 export function inMemory(data) {
   // Buffers from the platform's own functions may belong to another realm, where `instanceof` fails.
   const isBuffer = Object.prototype.toString.call(data) === '[object ArrayBuffer]'
   if (!isBuffer && !ArrayBuffer.isView(data)) return
   const view = ArrayBuffer.isView(data) ? data : new Uint8Array(/** @type {ArrayBuffer} */ (data))
-  // A copy, as a `Blob` would be.
+  // Copy the bytes, as a `Blob` would.
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength).slice()
   return {
     size: bytes.length,
@@ -129,7 +133,7 @@ export function inMemory(data) {
   }
 }
 
-/** Where a picked file is, and its name and media type. @param {import('./types.js').LocalFile} file */
+/** Extracts the path, name and media type from a file picker's result. @param {import('./types.js').LocalFile} file */
 export function described(file) {
   const path = file?.uri ?? file?.tempFilePath ?? file?.path
   if (!path)

@@ -1,11 +1,15 @@
-// Stores the names and pictures that the conversation list shows in its rows, for a start without a network.
+// Copies users' names and pictures into the stored conversations (rows), so that the list can show them after an
+// offline start.
 
 /**
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Profile} Profile
  */
 
-/** The users whom a row shows. @param {Conversation} row */
+/**
+ * The users that a list entry shows: a direct conversation's peer, and the last message's sender.
+ * @param {Conversation} row
+ */
 export const usersOf = (row) => [...new Set([row.with ?? [], row.last?.sender ?? []].flat())]
 
 export class Names {
@@ -20,7 +24,10 @@ export class Names {
     }
   }
 
-  /** The row with the newest profiles; the same object if it has them. @param {Conversation} row @returns {Conversation} */
+  /**
+   * Returns the row with current profiles, or the same object if none changed.
+   * @param {Conversation} row @returns {Conversation}
+   */
   named = (row) => {
     /** @type {[string, Profile][]} */
     const profiles = []

@@ -1,4 +1,5 @@
-// What the SDK needs beyond the language and timers, and how browsers, workers and Node provide it.
+// The platform abstraction (storage, lifecycle events, encoding, files), and its implementation for browsers, workers
+// and Node.
 
 import { base } from './connection.js'
 import { examine } from './media.js'
@@ -20,17 +21,17 @@ import { IndexedStore } from './store.js'
  */
 
 /**
- * What a store tells its client.
+ * Callbacks from a store to its client.
  * @typedef {object} StoreEvents
- * @property {(why: import('./errors.js').RoostError) => void} gone it can no longer be used, which closes the client
+ * @property {(why: import('./errors.js').RoostError) => void} gone the store can no longer be used, which closes the client
  * @property {(damage: import('./types.js').Damage) => void} damaged
  */
 
 /**
  * @typedef {object} Platform
  * @property {import('./roost.js').Options['kind']} [kind] the default of the option
- * @property {typeof WebSocket} [WebSocket] the same
- * @property {import('./roost.js').Options['fetch']} [fetch] the same
+ * @property {typeof WebSocket} [WebSocket] the default of the option
+ * @property {import('./roost.js').Options['fetch']} [fetch] the default of the option
  * @property {typeof import('./files.js').Files} [Files] the class of `roost.files`
  * @property {(name: string, events: StoreEvents) => Promise<Store | undefined>} open a user's store; none for memory
  * @property {(listener: (isInBackground: boolean) => void) => () => void} watch calls the listener when the
@@ -50,10 +51,13 @@ import { IndexedStore } from './store.js'
  *   measures a picture or recording that `content` has opened
  */
 
-/** It reads no global before it is used, so it also loads where they are missing. @type {Platform} */
+/**
+ * The default platform. It accesses globals lazily, so that this module also loads where they are missing.
+ * @type {Platform}
+ */
 export const web = {
   async open(name, { gone }) {
-    // Some browsers have it, and refuse to open it in a private window.
+    // Some browsers define IndexedDB, but refuse to open it in a private window.
     if (globalThis.indexedDB) return IndexedStore.open(name, gone).catch(() => undefined)
   },
   watch(listener) {

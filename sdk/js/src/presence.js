@@ -1,10 +1,10 @@
-// Who is online, of the users that one tab watches.
+// Tracks the online status of the users that this tab watches.
 
 import { Live } from './live.js'
 
 /** @typedef {{ user: string, device: string, online: boolean }} Change */
 
-/** Most users of one request. */
+/** The maximum number of users in one request. */
 const BATCH = 1_000
 
 export class Presence {
@@ -12,7 +12,10 @@ export class Presence {
   online = new Live({})
   /** The devices that are online, of each watched user. @type {Map<string, Set<string>>} */
   #devices = new Map()
-  /** For each request under way, what was pushed meanwhile: its response may be older. @type {Set<Change[]>} */
+  /**
+   * For each in-flight request, the changes pushed meanwhile. They are reapplied, since the response may be older.
+   * @type {Set<Change[]>}
+   */
   #pushed = new Set()
   #device
 
@@ -21,16 +24,23 @@ export class Presence {
     this.#device = device
   }
 
-  /** Also for those who are watched already: the node ends a watch that is no longer allowed. @param {string[]} users */
+  /**
+   * Subscribes to users' presence. Watched users are requested again, since a node ends a watch that is no longer
+   * allowed.
+   * @param {string[]} users
+   */
   async watch(users) {
     for (const user of users) if (!this.#devices.has(user)) this.#devices.set(user, new Set())
     for (let from = 0; from < users.length; from += BATCH) await this.#ask(users.slice(from, from + BATCH))
   }
 
-  /** @param {{ status?: import('./types.js').Status, presence?: Change }} notice */
+  /**
+   * Handles a connection status change or a presence push.
+   * @param {{ status?: import('./types.js').Status, presence?: Change }} notice
+   */
   noticed({ status, presence }) {
     if (status?.state === 'online') {
-      // A new connection watches nobody, and its responses are newer than what the last one pushed.
+      // Watches do not survive a reconnect, and the new responses supersede the old connection's pushes.
       for (const changes of this.#pushed) changes.length = 0
       this.watch([...this.#devices.keys()]).catch(() => {})
     }

@@ -1,13 +1,12 @@
-// Deletes expired messages from any store, through its `page` and `commit`.
-//
-// The device's clock only decides when to look. What is deleted depends on a time that a node has told.
+// Deletes expired messages from the local store, using only its `page` and `commit`. The device's clock may be wrong,
+// so it only schedules a purge. A node's clock decides which messages have expired.
 
 import { NEVER, sizeOf } from './cache.js'
 import { isPurged } from './review.js'
 
-/** Sequences that are read together. */
+/** Expiry is tracked and purged in blocks of this many sequence numbers. */
 const BLOCK = 200
-/** The least wait before a purge, in milliseconds, so that one serves many messages. */
+/** The minimum delay before a purge, in milliseconds, so that deletions are batched. */
 const PAUSE_MS = 1_000
 
 export class Purger {
@@ -15,7 +14,10 @@ export class Purger {
   #blocks = new Map()
   /** When the next purge is due, in the server's time. */
   #next = 0
-  /** The conversations whose stored messages have all been noted. Each is read when its `purge_ms` is due. @type {Set<string>} */
+  /**
+   * The conversations whose stored messages are all indexed in `#blocks`. Each is scanned when its `purge_ms` is due.
+   * @type {Set<string>}
+   */
   #scanned = new Set()
   #isBusy = false
   /** @type {(() => Promise<number>) | undefined} */
@@ -28,14 +30,14 @@ export class Purger {
     this.parts = parts
   }
 
-  /** Starts, or stops without a clock. @param {() => Promise<number>} [clock] asks a node for its time */
+  /** Starts purging, or stops if `clock` is omitted. @param {() => Promise<number>} [clock] asks a node for its time */
   use(clock) {
     if (clock && this.#clock) return
     this.#clock = clock
-    this.#plan()
+    this.#schedule()
   }
 
-  /** @param {import('./types.js').Message[]} messages that are stored */
+  /** Indexes the expiry times of messages. @param {import('./types.js').Message[]} messages that are stored */
   note(messages) {
     const next = this.#next
     for (const message of messages) {
@@ -46,7 +48,7 @@ export class Purger {
       if (end < (this.#blocks.get(key)?.end ?? Infinity)) this.#blocks.set(key, { id, before, end })
       this.#next = Math.min(this.#next, end)
     }
-    if (this.#next < next) this.#plan()
+    if (this.#next < next) this.#schedule()
   }
 
   get #wait() {
@@ -54,7 +56,7 @@ export class Purger {
   }
 
   /** @param {number} [pause] */
-  #plan(pause = PAUSE_MS) {
+  #schedule(pause = PAUSE_MS) {
     clearTimeout(this.#timer)
     if (!this.#clock || this.#isBusy || this.#next === Infinity) return
     this.#timer = setTimeout(() => this.run(), Math.min(Math.max(this.#wait, pause), 2 ** 30))
@@ -72,7 +74,7 @@ export class Purger {
       this.#next = 0
     }
     this.#isBusy = false
-    this.#plan(this.#next ? PAUSE_MS : 30 * PAUSE_MS)
+    this.#schedule(this.#next ? PAUSE_MS : 30 * PAUSE_MS)
   }
 
   #findNext() {
@@ -101,7 +103,7 @@ export class Purger {
     const clock = this.#clock
     for (const [key, block] of [...this.#blocks]) {
       if (block.end > now || !clock || clock !== this.#clock) continue
-      // Read in the commit's turn: an expiry may have changed since it was noted.
+      // Read inside the transaction: an expiry may have changed since it was indexed.
       await commit(async () => {
         const messages = await page(block.id, block.before, BLOCK)
         const row = state.conversations.get(block.id)

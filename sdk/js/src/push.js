@@ -1,5 +1,5 @@
-// Web Push subscriptions. Each user's has its own service worker registration, whose scope contains no page: it
-// replaces neither the application's worker nor another user's subscription.
+// Web Push subscriptions. Each user gets a separate service worker registration, whose scope contains no page, so that
+// it replaces neither the application's worker nor another user's subscription.
 
 import { RoostError } from './errors.js'
 
@@ -13,7 +13,10 @@ import { RoostError } from './errors.js'
 const isSupported = () =>
   typeof PushManager !== 'undefined' && typeof document !== 'undefined' && 'serviceWorker' in navigator
 
-/** The end of a user's scope, which must not contain `%2F`. @param {import('./device.js').Device} device */
+/**
+ * The suffix of a user's service worker scope. A scope must not contain `%2F`.
+ * @param {import('./device.js').Device} device
+ */
 const scopeOf = ({ options, state }) =>
   `roost-push/${encodeURIComponent(`${options.name ?? ''}:${state.user}`).replace(/%/g, '=')}/`
 
@@ -25,7 +28,7 @@ const scopeOf = ({ options, state }) =>
 export async function subscribe(device, http, sender, { worker = '/sdk/push-worker.js', url }) {
   if (!isSupported())
     throw new RoostError('unsupported', 'Web Push needs a page on HTTPS, in a browser that supports it')
-  // First, since browsers ask only right after a click.
+  // Ask first, since browsers show the permission prompt only right after a click.
   if ((await Notification.requestPermission()) !== 'granted')
     throw new RoostError('denied', 'the user does not allow notifications')
   const { body } = await http.persist(() => http.once(`/v1/push/${encodeURIComponent(sender)}/key`, {}))
@@ -40,7 +43,7 @@ export async function subscribe(device, http, sender, { worker = '/sdk/push-work
   const scope = new URL(scopeOf(device), script).href
   const { pushManager } = await activated(await navigator.serviceWorker.register(script, { scope }))
   const old = await pushManager.getSubscription()
-  // A browser refuses a second key, as after the sender was set up anew.
+  // A browser refuses a second application server key, such as after the push sender was recreated.
   if (old && `${new Uint8Array(old.options.applicationServerKey ?? [])}` !== `${key}`) await old.unsubscribe()
   return JSON.stringify(await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key }))
 }

@@ -42,13 +42,13 @@ const EVENTS = /** @type {const} */ ([
   ['onSend', 'roost-send'],
   ['onError', 'roost-error'],
 ])
-/** All other props are attributes. @type {Set<string>} */
-const TAKEN = new Set([...RENDERERS, ...PROPERTIES, ...EVENTS.map(([prop]) => prop)])
+/** The props that the component handles itself. All others become attributes. @type {Set<string>} */
+const HANDLED_PROPS = new Set([...RENDERERS, ...PROPERTIES, ...EVENTS.map(([prop]) => prop)])
 
 let count = 0
 
 /**
- * Any member can send data that a card fails on, and React would then unmount the whole page.
+ * An error boundary. Any member can send data that makes a custom renderer throw, which would unmount the whole page.
  * @extends {Component<{ failed: () => void, children?: import('react').ReactNode }>}
  */
 class Boundary extends Component {
@@ -76,9 +76,9 @@ class Boundary extends Component {
 }
 
 /**
- * A renderer for the element. React draws into its nodes through portals, so they keep their state and context.
+ * Adapts a React render prop to the element's renderer interface. Portals preserve React state and context.
  * @param {Portals} portals @param {(subject: any) => import('react').ReactNode} draw
- * @param {Set<string>} broken the subjects that get the default, as JSON @param {() => void} redraw
+ * @param {Set<string>} broken the subjects whose rendering threw, as JSON; they get the default rendering @param {() => void} redraw
  * @returns {import('./elements/extensions.js').Renderer<unknown>}
  */
 const adapt =
@@ -122,7 +122,7 @@ export function Chat({ elementRef, className, ...props }) {
     if (!element) return
     applied.current = props
     for (const name of PROPERTIES) {
-      // Another token function would start another client, so the element keeps one that calls the newest.
+      // A new token function would start a new client, so the element gets a stable wrapper that calls the latest prop.
       if (name === 'token' && typeof props.token === 'function') {
         if (typeof before.token !== 'function')
           element.token = () => /** @type {() => string} */ (applied.current.token)()
@@ -142,9 +142,9 @@ export function Chat({ elementRef, className, ...props }) {
       })
     return () => aborter.abort()
   })
-  // React 18 would write `false` as a text.
+  // React 18 would set `false` as the attribute value "false".
   const attributes = Object.fromEntries(
-    Object.entries(props).filter(([name, value]) => !TAKEN.has(name) && value !== false),
+    Object.entries(props).filter(([name, value]) => !HANDLED_PROPS.has(name) && value !== false),
   )
   return createElement(
     Fragment,

@@ -26,7 +26,7 @@ export * from './index.js'
 class NativeFiles extends MobileFiles {
   /** @override @param {import('./types.js').FileRef} file @param {import('./types.js').DownloadOptions} [options] */
   async blob(file, options) {
-    /** React Native makes a `Blob` of other ones, but not of bytes. @type {Blob[]} */
+    /** React Native can build a `Blob` from other blobs, but not from bytes. @type {Blob[]} */
     let pieces = []
     const take = (/** @type {Blob} */ piece, /** @type {number} */ offset) => {
       pieces = offset ? [...pieces, piece] : [piece]
@@ -39,7 +39,10 @@ class NativeFiles extends MobileFiles {
 /** @param {string} what */
 const unreadable = (what) => new RoostError('unreadable', `cannot read ${what}`)
 
-/** A `file:` or `content:` URI's content, which stays outside JavaScript. @param {string} uri @returns {Promise<Blob>} */
+/**
+ * Opens a `file:` or `content:` URI as a `Blob`, whose bytes stay in native memory.
+ * @param {string} uri @returns {Promise<Blob>}
+ */
 const load = (uri) =>
   new Promise((resolve, reject) => {
     const request = new XMLHttpRequest()
@@ -104,7 +107,7 @@ function platform(options) {
       let isInBackground = AppState.currentState === 'background'
       if (isInBackground) listener(true)
       const subscription = AppState.addEventListener('change', (state) => {
-        // An `inactive` application is still on the screen, or about to say where it goes.
+        // Ignore `inactive`: the application is still visible, or another state follows shortly.
         if (state !== 'active' && state !== 'background') return
         isInBackground = state === 'background'
         listener(isInBackground)

@@ -1,6 +1,6 @@
-// `roost-im/react`: a provider and hooks over the live values. Nothing here needs a DOM.
+// `roost-im/react`: a context provider, and hooks for the client's observable values. Nothing here needs a DOM.
 //
-// Rendering never connects, so a server and the first render of a hydrating page see the same empty values.
+// Rendering never connects, so server rendering and the first render during hydration see the same empty values.
 
 'use client'
 
@@ -64,13 +64,16 @@ const LOADING = { ...EMPTY, loading: true }
 const ignore = () => {}
 const never = () => ignore
 
-/** Why a client cannot load anything. A lost connection is no failure while there is something stored to show. @param {import('./types.js').Status} status @param {unknown[]} shown */
+/**
+ * The error that prevents loading, if any. A lost connection does not count while there is stored data to show.
+ * @param {import('./types.js').Status} status @param {unknown[]} shown
+ */
 const failureOf = ({ state, error }, shown) =>
   state === 'closed' || error?.code === 'unauthorized' || (state === 'connecting' && !shown.length)
     ? error
     : undefined
 
-/** A provider's client: the given one, or one that exists from the first effect until the provider is gone. */
+/** Holds a provider's client: either the `client` prop, or one that is created on first use and closed on unmount. */
 class Session {
   #create
   #isMounted = false
@@ -82,7 +85,9 @@ class Session {
     this.#create = create
   }
 
-  /** For effects and handlers, which may run before the provider's own effect. */
+  /**
+   * Returns the client, creating it if needed: children's effects and handlers may run before the provider's effect.
+   */
   get() {
     if (!this.client.value && this.#create) {
       const client = this.#create(() => this.#replace(client))
@@ -92,7 +97,7 @@ class Session {
     return this.client.value
   }
 
-  /** Another user has signed in to the site. @param {Roost} client */
+  /** Replaces the client after another user has signed in to the site. @param {Roost} client */
   #replace(client) {
     if (client !== this.client.value) return
     handOver(client)
@@ -109,7 +114,7 @@ class Session {
     }
   }
 
-  /** Later, since StrictMode unmounts and mounts again at once. */
+  /** Closes an unused client. This is deferred, since StrictMode unmounts and remounts immediately. */
   #release() {
     setTimeout(() => {
       if (this.#isMounted || !this.#create) return
@@ -132,7 +137,7 @@ export function RoostProvider({ client, children, ...options }) {
   const key = JSON.stringify([nodes, user, device, kind, name, typeof token === 'function' || token])
   // biome-ignore lint/correctness/useExhaustiveDependencies: `key` stands for the options that need a new client.
   const [session, latest] = useMemo(() => {
-    // Each session has its own, so that the previous user's client never gets the next user's token.
+    // Each session has its own token reference, so that the previous user's client never gets the next user's token.
     const latest = { token }
     const create = (/** @type {() => void} */ replace) => {
       /** @type {string | undefined} */
@@ -140,7 +145,7 @@ export function RoostProvider({ client, children, ...options }) {
       const fresh = async () => {
         const next = await /** @type {() => string | Promise<string>} */ (latest.token)()
         first ??= userOf(next)
-        // The page's own store would give the next user this one's messages, and send the outbox in that user's name.
+        // Do not switch users on a custom store: the next user would see this user's messages and send their outbox.
         if (!user && !options.store && (userOf(next) ?? first) !== first) replace()
         return next
       }
@@ -219,7 +224,7 @@ export function useProfile(user) {
  * @returns {boolean | undefined}
  */
 /**
- * Which of these users are online; those are missing of whom it is not known yet.
+ * Which of these users are online. Users whose status is not known yet are omitted.
  * @overload
  * @param {string[]} users
  * @returns {Record<string, boolean>}
@@ -232,7 +237,7 @@ export function usePresence(wanted) {
   useEffect(() => {
     client?.watch(users).catch(ignore)
   }, [client, users])
-  // As text, so that other users' changes render nothing.
+  // The snapshot is a string, so that changes to other users cause no render.
   const known = useSyncExternalStore(
     client?.online.subscribe ?? never,
     () =>
@@ -248,7 +253,7 @@ export function usePresence(wanted) {
 }
 
 /**
- * A conversation's messages, and what a chat does with them.
+ * A conversation's messages, with actions to page, send, signal typing and mark as read.
  * @param {Target | string | null | undefined} target a string is a conversation's ID; without one there are no messages
  * @param {import('./excerpt.js').Part} [part] the messages `around` a `seq`, or the replies in its `thread`
  * @returns {HistoryState & HistoryActions}
@@ -270,13 +275,16 @@ function historyStore(session, client, target, part) {
   const isExcerpt = part.around !== undefined || part.thread !== undefined
   const initial = target ? LOADING : EMPTY
   const state = new Live(initial)
-  // An excerpt must be closed, so only a subscription makes one.
+  // An excerpt (a thread, or the messages around one) must be closed, so it is created only in `subscribe`.
   /** @type {import('./history.js').History | import('./excerpt.js').Excerpt | undefined} */
   let list = target && !isExcerpt ? client?.history(target) : undefined
 
   /** Why the last page failed. @type {Failure} */
   let failure
-  /** What a node says of a conversation that the list lacks. @type {{ refusal?: Failure } | undefined} */
+  /**
+   * The result of the access check for a conversation that is not in the user's list.
+   * @type {{ refusal?: Failure } | undefined}
+   */
   let access
 
   const refresh = () => {
@@ -290,9 +298,12 @@ function historyStore(session, client, target, part) {
     const names = /** @type {(keyof HistoryState)[]} */ (Object.keys(next))
     if (names.some((name) => next[name] !== state.value[name])) state.set(next)
   }
-  /** A list does not tell its listeners of a page that is empty. @param {'older' | 'newer'} direction @param {unknown} [limit] */
+  /**
+   * Loads a page and then refreshes, since a list does not notify its listeners of an empty page.
+   * @param {'older' | 'newer'} direction @param {unknown} [limit]
+   */
   const load = (direction, limit) => {
-    // As a click handler it is given an event.
+    // When used as a click handler, this gets an event as `limit`.
     const page = list?.[direction](typeof limit === 'number' ? limit : undefined) ?? Promise.resolve()
     const settle = (/** @type {Failure} */ error) => {
       failure = error
@@ -325,14 +336,15 @@ function historyStore(session, client, target, part) {
     if (!client || !target) return ignore
     const own = isExcerpt ? client.history(target, part) : client.history(target)
     list = own
-    // A history learns of a new conversation just after the list does. Until then it would pass for empty.
+    // A history sees a new conversation just after the conversation list does. Defer, or the history would appear
+    // empty.
     const listed = () =>
       own.conversation && !state.value.conversation ? void Promise.resolve().then(changed) : changed()
     const stops = [own, client.status].map((live) => live.subscribe(changed))
     stops.push(client.conversations.subscribe(listed), state.subscribe(listener))
     return () => {
       for (const stop of stops) stop()
-      // Another component may show the same one.
+      // Another component may be showing the same excerpt.
       if (isExcerpt && !own.isObserved) own.close()
     }
   }
@@ -356,7 +368,7 @@ function historyStore(session, client, target, part) {
     },
     read: async () => {
       const messages = list?.value.filter(({ place }) => !place) ?? []
-      // A reply that is still streamed notifies only if it is unread at its end.
+      // Stop before a reply that is still streaming: it causes a notification only if it is unread when it completes.
       const open = messages.findIndex(({ streaming, sender }) => streaming && sender !== client?.user)
       const newest = messages[(open < 0 ? messages.length : open) - 1]
       if (newest) await client?.read(newest)

@@ -1,5 +1,6 @@
-// Frees a store that `until_delivered` messages have filled. They are never evicted, and the item that reports
-// a cleared conversation waits behind the messages that no longer fit.
+// Frees space in a local store that is full of `until_delivered` messages. Those are never evicted, since the server
+// deletes its copy on delivery. The user can clear a conversation, but that event is queued behind messages that no
+// longer fit. So this module asks the server directly which conversations were cleared.
 
 import { keptTo } from './items.js'
 import * as lookups from './lookups.js'
@@ -10,7 +11,10 @@ import * as lookups from './lookups.js'
  * @param {import('./connection.js').Connection} connection
  */
 export async function reclaimCleared({ state, page, commit }, connection) {
-  /** A deletion needs free space too, and a smaller one needs less. @param {import('./roost.js').Place[]} recalled */
+  /**
+   * Deletes messages, halving the batch on failure: a deletion needs free space too, and a smaller one needs less.
+   * @param {import('./roost.js').Place[]} recalled
+   */
   async function remove(recalled) {
     try {
       await commit(() => ({ recalled }))

@@ -1,9 +1,10 @@
-// Pulls the items that a device skipped: for the application's listeners, and for messages that only the device has.
+// Replays the queue items that a device skipped because it was far behind (see snapshot.js). They are needed for the
+// application's event listeners, and to apply edits, recalls and reactions to messages that only this device still has.
 
 import { keptTo, react } from './items.js'
 
 /**
- * Replays one page, or ends a replay that nothing needs. No item may be applied meanwhile.
+ * Replays one page, or ends the replay if nothing needs it. The caller must not apply queue items concurrently.
  * @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit'>} parts
  * @param {import('./connection.js').Connection} connection @param {boolean} hasListeners
  */

@@ -1,7 +1,9 @@
-// When a conversation is read from the server again, and what the answer changes.
+// A review refetches a conversation's summary (row) from the server. These functions decide when a review is due and
+// merge its result; reviewer.js sends the requests.
 //
-// The effect of a recall, a partial read, a change of members or an expiry depends on what the device
-// may not have. It shows an estimate, and stores a mark that the conversation needs a review.
+// The effect of a recall, a partial read, a membership change or an expiry on the unread counts and the last message
+// depends on data that the device may lack. So the client shows an estimate, and sets the row's `review` flag. A row's
+// `ends` are the expiry times of its unread messages, and its rank is its sort key in the list.
 
 import { addEnds, counts, keptTo, rank, readBy, readUpTo } from './items.js'
 
@@ -12,10 +14,10 @@ import { addEnds, counts, keptTo, rank, readBy, readUpTo } from './items.js'
  */
 
 const UNDELIVERED_MS = 30 * 86_400_000
-/** Puts a conversation above another one, but below all that happens a millisecond later. */
+/** A fraction of a millisecond: it ranks a conversation above another, but below any later activity. */
 const RANK_STEP = 2 ** -10
 
-/** What a review takes from the server's answer. @type {(keyof Conversation)[]} */
+/** The fields that a review copies from the server's summary. @type {(keyof Conversation)[]} */
 const REVIEWED = [
   'tail',
   'read',
@@ -33,13 +35,16 @@ const REVIEWED = [
 const lifetime = (retention = 'forever') =>
   retention === 'forever' ? Infinity : retention === 'until_delivered' ? UNDELIVERED_MS : retention.ttl_ms
 
-/** @param {Retention} [a] @param {Retention} [b] */
+/** Whether two retention settings differ. @param {Retention} [a] @param {Retention} [b] */
 export const differ = (a = 'forever', b = 'forever') => JSON.stringify(a) !== JSON.stringify(b)
 
 /** @param {Message | null} message @param {number} now */
 export const hasExpired = (message, now) => (message?.expires_at_ms ?? Infinity) <= now
 
-/** Whether a message ends when this retention says so. @param {Message} message @param {Retention} [retention] */
+/**
+ * Whether a message's expiry is exactly the one that this retention gives it.
+ * @param {Message} message @param {Retention} [retention]
+ */
 export const follows = ({ at_ms, expires_at_ms = Infinity }, retention) =>
   expires_at_ms === at_ms + lifetime(retention)
 
@@ -52,7 +57,10 @@ export function isPurged(message, row, now) {
   return hasExpired(message, now) && !(isKept && follows(message, 'until_delivered'))
 }
 
-/** Whether its read mark was answered, but has not come back in the queue. @param {Conversation} row */
+/**
+ * Whether the server accepted the row's read position, but the matching queue item has not arrived.
+ * @param {Conversation} row
+ */
 export const isUnconfirmed = (row) => row.unconfirmed && !row.unsent
 
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
@@ -63,7 +71,7 @@ export function reviewAt(row) {
 }
 
 /**
- * A conversation after its review.
+ * Merges the server's summary into a stored row.
  * @param {Conversation} known
  * @param {Conversation | undefined} told the server's answer, if it gave one
  * @param {number} asked_ms when it was asked, in the server's time
@@ -71,12 +79,12 @@ export function reviewAt(row) {
 export function reviewed(known, told, asked_ms) {
   const ends = known.ends?.filter((end) => end > asked_ms)
   const row = { ...known, review: undefined, ends }
-  // There may be more than the list had room for.
+  // `ends` is capped, so more unread messages may expire after its last entry.
   if (known.ends?.length && !ends?.length) row.ends_known = false
   if (told && told.tail >= row.tail) {
     Object.assign(row, Object.fromEntries(REVIEWED.map((name) => [name, told[name]])))
     if (row.unconfirmed === 'overdue') row.unconfirmed = undefined
-    // This device's own mark may not have arrived yet.
+    // This device's read position may not have reached the server yet.
     else if (known.read > row.read) readUpTo(row, known.read)
     row.rank_ms = rank(row)
     row.active_ms = Math.max(row.active_ms, told.active_ms)
@@ -96,7 +104,7 @@ export function reviewed(known, told, asked_ms) {
 }
 
 /**
- * Adds what only this device has to the server's counts and newest message.
+ * Corrects the server's unread counts and last message for the messages that only this device still has.
  * @param {Conversation} row just reviewed
  * @param {Message[]} stored its newest messages, in order
  * @param {string} user
@@ -112,18 +120,18 @@ export function addKept(row, stored, user, now) {
 }
 
 /**
- * Gives conversations the server's order, which also goes by times that it does not tell: when the
- * user joined, and when a message was sent that is gone.
+ * Assigns ranks that reproduce the server's list order. That order also depends on times that the server does not
+ * report: when the user joined, and when a since-deleted message was sent.
  * @param {Conversation[]} listed as the server lists them
- * @param {Conversation[]} changed what a transaction writes
- * @param {Map<string, Conversation>} [others] what it would leave as it is
+ * @param {Conversation[]} changed the rows that the transaction writes
+ * @param {Map<string, Conversation>} [others] the other stored rows
  */
 export function ranked(listed, changed, others) {
   const rows = new Map(changed.map((row) => [row.id, row]))
   let [rank_ms, below] = [0, '']
   for (const { id, last } of [...listed].reverse()) {
     const row = rows.get(id) ?? others?.get(id)
-    // Those of one millisecond go by their ids.
+    // Ties are ordered by ID.
     rank_ms = Math.max(rank_ms + (id < below ? 0 : RANK_STEP), last?.at_ms ?? 0, row ? rank(row) : 0)
     if (row && rank_ms > rank(row)) rows.set(id, { ...row, rank_ms })
     below = id
@@ -132,8 +140,8 @@ export function ranked(listed, changed, others) {
 }
 
 /**
- * Whether a conversation was ranked by one of these messages of another. The list may have had the
- * message, but the order from before it.
+ * Whether a conversation's rank was derived from one of these messages in another conversation. The server's list may
+ * have included the message while still having the order from before it.
  * @param {Iterable<Conversation>} rows @param {import('./types.js').Item[]} items
  */
 export function isRankedBy(rows, items) {
@@ -146,7 +154,7 @@ export function isRankedBy(rows, items) {
 }
 
 /**
- * A stored message under another retention; what has expired does not come back.
+ * Recomputes a stored message's expiry after a retention change. An expired message stays expired.
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now
  */

@@ -1,4 +1,5 @@
-// Carries out the reviews of review.js, each at its time.
+// Schedules and runs reviews, which refetch the summaries of conversations whose local counts are estimates (see
+// review.js).
 
 import { addEnds, keptTo } from './items.js'
 import * as lookups from './lookups.js'
@@ -9,13 +10,13 @@ import { addKept, hasExpired, ranked, reviewAt, reviewed } from './review.js'
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
- * @typedef {object} Answers what the server said of one conversation
- * @property {Conversation} [told]
+ * @typedef {object} Answers the server's responses for one conversation
+ * @property {Conversation} [told] its summary
  * @property {Message[]} [unread] the oldest unread messages
  * @property {import('./lookups.js').Page} [older] messages that the device is about to have the only copy of
  */
 
-/** Stored messages among which the newest one that has not expired is looked for. */
+/** How many stored messages are searched for the newest unexpired one. */
 const SEARCHED = 200
 
 export class Reviewer {
@@ -32,7 +33,11 @@ export class Reviewer {
     return Date.now() + this.parts.tokens.ahead_ms
   }
 
-  /** Asks for the conversations whose review is due, or for all. No item may be taken over meanwhile. @param {Connection} connection */
+  /**
+   * Refetches the conversations whose review is due, or all if `position.review` is set. The caller must not apply
+   * queue items concurrently.
+   * @param {Connection} connection
+   */
   async review(connection) {
     const { state, commit } = this.parts
     const asked_ms = this.now
@@ -86,12 +91,12 @@ export class Reviewer {
     const all = new Map([...stored, ...(older?.messages ?? [])].map((message) => [message.seq, message]))
     const sorted = [...all.values()].sort((a, b) => a.seq - b.seq)
     addEnds(row, addKept(row, sorted, state.user, asked_ms), asked_ms)
-    // The list alone does not bring the messages.
+    // A summary from the list comes without the missing messages, so another review must fetch them.
     return { ...row, review: (!older && lacks(row)) || undefined }
   }
 
   /**
-   * Calls `due` at the next review. Without a connection, only expiry is due.
+   * Schedules `due` for the next review. Until the client has caught up, only the expiry of a last message counts.
    * @param {boolean} isCaughtUp @param {() => void} due
    */
   plan(isCaughtUp, due) {
@@ -127,5 +132,8 @@ export class Reviewer {
   }
 }
 
-/** Whether the server has messages that the device must hold to keep or count them. @param {Conversation} row */
+/**
+ * Whether the device must fetch more messages, to keep them past the server's deletion or to count the unread ones.
+ * @param {Conversation} row
+ */
 const lacks = (row) => keptTo(row) > 0 && row.from > (keptTo(row) < Infinity ? row.read + 1 : 1)

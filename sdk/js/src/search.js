@@ -1,4 +1,4 @@
-// Search results, as users and backends get them.
+// The search types and response conversion, shared by the user client and the backend client.
 
 import { placed } from './attachments.js'
 
@@ -33,7 +33,10 @@ import { placed } from './attachments.js'
  * @property {boolean} complete `false` if matches may be missing, because the node's index is being built or is behind
  */
 
-/** Converts ascending ranges of UTF-8 bytes. @param {string} text @param {SearchRange[]} ranges @returns {SearchRange[]} */
+/**
+ * Converts ascending ranges of UTF-8 byte offsets to string indices.
+ * @param {string} text @param {SearchRange[]} ranges @returns {SearchRange[]}
+ */
 function inIndices(text, ranges) {
   let [index, bytes] = [0, 0]
   const indexAt = (/** @type {number} */ offset) => {

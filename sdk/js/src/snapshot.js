@@ -1,5 +1,8 @@
-// Replaces the stored conversations by the server's: on a new device, far behind, and where the queue has a gap.
-// Messages are read again when they are on screen.
+// Full resync: replaces the locally stored conversations (rows) with a snapshot of the server's list.
+//
+// A client normally syncs by applying the items of its user's delivery queue, and stores how far it got as its
+// position. It takes a snapshot instead if it is new, if it is far behind, or if the queue has a gap. Older messages
+// are fetched again when they are displayed. See "Skipping ahead" and "Starting over" in docs/clients.md.
 
 import { RESTORED, UNKNOWN_DEVICE } from './errors.js'
 import { keptTo, readUpTo } from './items.js'
@@ -12,7 +15,9 @@ import { differ, ranked } from './review.js'
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, resumed?: boolean, restored?: boolean,
- *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`
+ *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`.
+ *   `head` and `tail` are the queue's bounds, `cursor` is this device's last acknowledged item, and
+ *   `restored` means that the cluster was restored from a backup
  */
 
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
@@ -25,7 +30,8 @@ export function hasNewOwner({ position, conversations }, { cursor, previous_owne
 }
 
 /**
- * What the position records of a login. A node that issues no logout key reports no previous owner either.
+ * The fields of a `connect` response that are stored with the position. Older nodes send neither a logout key nor the
+ * previous owner's deletion time, so nothing is stored for them.
  * @param {import('./state.js').State} state @param {Start} start
  */
 export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms = 0 }) =>
@@ -34,43 +40,51 @@ export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms
     : undefined
 
 /**
+ * Fetches all conversations, and commits them together with the new queue position. Outbox entries fail if a restore
+ * from backup or a change of user has made them unsafe to send.
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
- * @param {() => void} shown called if a part of the list is on screen while the rest is read
- * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the IDs that a restore gave to other groups, and why waiting
- *   calls that name a message must fail
+ * @param {() => void} onPreview called if a part of the list is on screen while the rest is read
+ * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the conversation IDs that belong to different
+ *   groups since a restore, and the error for pending calls that refer to a message
  */
-export async function takeSnapshot({ state, parts, outbox, names }, connection, start, shown) {
+export async function takeSnapshot({ state, parts, outbox, names }, connection, start, onPreview) {
   const { head, tail = 0, cursor, mark, applied, restored } = start
   const isNewOwner = hasNewOwner(state, start)
   const resumed = start.resumed && !isNewOwner
   const stored = resumed ? state.position?.after : undefined
   const from = stored ?? (cursor && cursor >= head - 1 ? cursor : tail)
-  const skips = tail - from > parts.maxBacklog
-  const isForgotten = state.position && !resumed && !restored && !cursor
-  let isFirst = true
+  const skipsBacklog = tail - from > parts.maxBacklog
+  const isUnknownDevice = state.position && !resumed && !restored && !cursor
+  let isFirstPage = true
   const listed = await lookups.all(connection, state.user, async (rows, more) => {
-    if (isFirst) names.learn(await lookups.profiles(connection, [...new Set(rows.flatMap(usersOf))]))
-    isFirst = false
-    if (restored || isForgotten || !(more || skips || rows.some((row) => keptTo(row) && row.from > 1))) return
+    if (isFirstPage) names.learn(await lookups.profiles(connection, [...new Set(rows.flatMap(usersOf))]))
+    isFirstPage = false
+    if (
+      restored ||
+      isUnknownDevice ||
+      !(more || skipsBacklog || rows.some((row) => keptTo(row) && row.from > 1))
+    )
+      return
     await parts.commit(() => preview(state, rows))
-    shown()
+    onPreview()
   })
-  const isOther = (/** @type {Conversation} */ { id, kind, name, version }) => {
+  const isReusedId = (/** @type {Conversation} */ { id, kind, name, version }) => {
     const known = state.conversations.get(id)
     return known && (known.kind !== kind || (!known.version && !version && known.name !== name))
   }
-  const others = new Set(restored ? listed.filter(isOther).map(({ id }) => id) : [])
-  // A deletion removes the user's devices, queue and direct conversations.
+  const reusedIds = new Set(restored ? listed.filter(isReusedId).map(({ id }) => id) : [])
+  // Deleting a user removes their devices, queue and direct conversations. So if the server knows neither this device
+  // nor any stored direct conversation, the user ID may now belong to someone else.
   const mayBeAnotherUser =
     isNewOwner ||
-    (isForgotten && !listed.some(({ id, kind }) => kind === 'direct' && state.conversations.has(id)))
+    (isUnknownDevice && !listed.some(({ id, kind }) => kind === 'direct' && state.conversations.has(id)))
   const refusal = restored ? RESTORED : mayBeAnotherUser ? UNKNOWN_DEVICE : undefined
   const now = Date.now() + parts.tokens.ahead_ms
   const load = (/** @type {Conversation} */ row) =>
     lookups.beginning(
       connection,
       row,
-      isNewOwner || others.has(row.id) ? undefined : state.conversations.get(row.id),
+      isNewOwner || reusedIds.has(row.id) ? undefined : state.conversations.get(row.id),
       parts.page,
       now,
     )
@@ -83,20 +97,20 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   if (isNewOwner) await parts.clearDrafts()
   await parts.commit(() => {
     const refused = [...state.outbox.values()]
-      .filter((entry) => (restored && isUnsafe(entry, [...others])) || (mayBeAnotherUser && !entry.error))
+      .filter((entry) => (restored && isUnsafe(entry, [...reusedIds])) || (mayBeAnotherUser && !entry.error))
       .filter((entry) => !settled.includes(entry.place))
       .map((entry) => ({ ...entry, error: refusal?.code, error_message: refusal?.message }))
     for (const [at, row] of listed.entries()) {
-      // A row without a message takes the time of the one above it.
+      // A conversation without an activity time takes that of the previous one in the list.
       row.active_ms ||= listed[at - 1]?.active_ms ?? Date.now()
-      if (!refusal) keepRead(row, state.conversations.get(row.id))
+      if (!refusal) keepUnsentRead(row, state.conversations.get(row.id))
     }
-    const after = skips ? tail : from
+    const after = skipsBacklog ? tail : from
     const replay = Math.min(from, restored || isNewOwner ? from : (state.position?.replay ?? from))
     const position = {
       ...state.position,
       ...loginOf(state, start),
-      ...(restored && { restores: state.restores + 1, reused: [...others] }),
+      ...(restored && { restores: state.restores + 1, reused: [...reusedIds] }),
       after,
       mark,
       applied,
@@ -113,26 +127,27 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       settled,
     }
   })
-  return { reused: others, refusal }
+  return { reused: reusedIds, refusal }
 }
 
 /** Carries over a read position that the server has not confirmed. @param {Conversation} row @param {Conversation} [known] */
-function keepRead(row, known) {
+function keepUnsentRead(row, known) {
   row.unsent = known?.unsent
   if (row.unsent) readUpTo(Object.assign(row, { unconfirmed: 'waiting' }), row.unsent)
 }
 
 /**
- * Shows the rows of a page that have new messages. It deletes nothing, and an interrupted snapshot starts again.
+ * The transaction that shows one page's new or updated conversations while the rest loads. It deletes nothing, and sets
+ * `emptied`, so that an interrupted snapshot starts again.
  * @param {import('./state.js').State} state @param {Conversation[]} rows @returns {import('./types.js').Changes}
  */
 function preview({ conversations: stored, position }, rows) {
-  const conversations = rows.flatMap((told) => {
-    const known = stored.get(told.id)
-    if (known && (known.tail === told.tail || differ(known.retention, told.retention))) return []
-    if (known && known.delivered_to !== told.delivered_to) return []
-    const row = { ...told, kept_to: known?.kept_to }
-    keepRead(row, known)
+  const conversations = rows.flatMap((summary) => {
+    const known = stored.get(summary.id)
+    if (known && (known.tail === summary.tail || differ(known.retention, summary.retention))) return []
+    if (known && known.delivered_to !== summary.delivered_to) return []
+    const row = { ...summary, kept_to: known?.kept_to }
+    keepUnsentRead(row, known)
     return row
   })
   return {

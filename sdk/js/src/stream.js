@@ -1,4 +1,5 @@
-// Writes a streamed message: its text goes to a node piece by piece, and is stored as a whole at the end.
+// Sends a streamed message, such as a bot's reply. The text goes to a node in `append` requests, and a final `edit`
+// stores it.
 
 import { pause } from './backoff.js'
 import { RoostError } from './errors.js'
@@ -9,9 +10,12 @@ import { randomId } from './random.js'
  * @typedef {AsyncIterable<string> | Iterable<string>} Pieces
  */
 
-/** The longest body, in bytes. */
-const LONGEST = 65_536
-/** The longest and the shortest time between two `append`s, in milliseconds. A message is interrupted after 15 seconds. */
+/** The maximum size of a message body. */
+const MAX_BODY_BYTES = 65_536
+/**
+ * The maximum and minimum interval between `append`s, in milliseconds. The leader interrupts a stream after 15 idle
+ * seconds.
+ */
 const [KEEP_ALIVE_MS, PACE_MS] = [4_000, 40]
 
 export class Stream {
@@ -19,18 +23,18 @@ export class Stream {
   #device
   /** @type {AsyncIterator<string> | Iterator<string>} */
   #iterator
-  /** The text so far is the first `#length` of these. */
-  #bytes = new Uint8Array(LONGEST)
+  /** A UTF-8 buffer, whose first `#length` bytes are the text so far. */
+  #bytes = new Uint8Array(MAX_BODY_BYTES)
   #length = 0
-  /** No more text is taken. */
+  /** Whether the input has ended or the stream was stopped. */
   #hasEnded = false
-  /** Why, unless the text is complete. @type {{ error: unknown } | undefined} */
+  /** Why the stream ended early, if it did. @type {{ error: unknown } | undefined} */
   #failure
-  /** Somebody else has given the message its body. */
+  /** Whether someone else stopped the stream by setting the final body. */
   #isReplaced = false
-  /** When the next `append` is due without new text. */
+  /** When the next keep-alive `append` is due. */
   #due = 0
-  /** Ends the present wait. */
+  /** Wakes the current `#wait`. */
   #wake = () => {}
 
   /** @param {import('./roost.js').Roost} roost @param {import('./device.js').Device} device @param {Pieces} pieces */
@@ -52,7 +56,7 @@ export class Stream {
     })
     const { conversation, seq } = sent
     let hasReconnected = false
-    // A replay would deliver these late. After skipped items, the next `append` reports the end.
+    // Opt out of replayed events, which would come late. If events were skipped, the next `append` reports the end.
     const live = { onSkip() {} }
     const stops = [
       this.#roost.on(
@@ -69,7 +73,7 @@ export class Stream {
           if (message.conversation !== conversation || message.seq !== seq || message.streaming) return
           this.#isReplaced = !message.interrupted
           if (this.#isReplaced) this.#stop(new RoostError('forbidden', 'this reply was stopped'))
-          // The next `append` tells a stop from an interruption.
+          // The response to the next `append` shows whether the stream was stopped or only interrupted.
           this.#due = 0
           this.#wake()
         },
@@ -92,9 +96,9 @@ export class Stream {
     return this.#finish(sent)
   }
 
-  /** Takes the pieces as fast as they come. */
+  /** Reads the input into the buffer, without backpressure. */
   async #read() {
-    /** The first half of a character that is split between two pieces. */
+    /** The high surrogate of a pair that is split between two pieces. */
     let half = ''
     try {
       for (;;) {
@@ -105,13 +109,13 @@ export class Stream {
         half = /[\ud800-\udbff]$/.test(all) ? all.slice(-1) : ''
         const piece = half ? all.slice(0, -1) : all
         const bytes = this.#device.platform.encode(piece)
-        let fitting = Math.min(bytes.length, LONGEST - this.#length)
-        // Only whole characters.
+        let fitting = Math.min(bytes.length, MAX_BODY_BYTES - this.#length)
+        // Truncate at a character boundary.
         while (bytes[fitting] >> 6 === 2) fitting -= 1
         this.#bytes.set(bytes.subarray(0, fitting), this.#length)
         this.#length += fitting
         if (fitting < bytes.length)
-          throw new RoostError('too_large', `a streamed message can have at most ${LONGEST} bytes`)
+          throw new RoostError('too_large', `a streamed message can have at most ${MAX_BODY_BYTES} bytes`)
         this.#wake()
       }
     } catch (error) {
@@ -121,7 +125,10 @@ export class Stream {
     this.#wake()
   }
 
-  /** Gives up. The iterable is not waited for, since it may be waiting itself. @param {unknown} error */
+  /**
+   * Aborts the stream. The iterator's `return` is not awaited, since the iterator may be blocked.
+   * @param {unknown} error
+   */
   #stop(error) {
     if (this.#hasEnded) return
     this.#hasEnded = true
@@ -132,7 +139,10 @@ export class Stream {
       .catch(() => {})
   }
 
-  /** Waits so long, or until the end. @param {number} ms @param {boolean} [orText] or until there is more text */
+  /**
+   * Sleeps for `ms`, or until the stream ends.
+   * @param {number} ms @param {boolean} [orText] or until there is more text
+   */
   #wait(ms, orText) {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, this.#hasEnded ? 0 : ms)
@@ -144,10 +154,10 @@ export class Stream {
     })
   }
 
-  /** Keeps a node's text up to date, until all text is there. @param {Message} sent */
+  /** Sends buffered text and keep-alives until the stream ends. @param {Message} sent */
   async #append({ conversation, seq }) {
     const { now } = this.#device.platform
-    // The node has the text up to `offset`, and was given it up to `offered`: a filter may hold a piece back.
+    // Text was sent up to `offered` and accepted up to `offset`: the content filter may hold a piece back.
     let [offset, offered, tries, isInterrupted] = [0, 0, 0, false]
     while (!this.#hasEnded) {
       if ((isInterrupted || offered === this.#length) && now() < this.#due) {
@@ -156,7 +166,7 @@ export class Stream {
       }
       const end = isInterrupted ? offset : this.#length
       this.#due = now() + KEEP_ALIVE_MS
-      // A node that is behind this device's queue does not serve it.
+      // If this device has seen the message, `not_found` is final: a node that lags behind a device does not serve it.
       const isKnown = (this.#device.state.conversations.get(conversation)?.tail ?? 0) >= seq
       try {
         const body = this.#text(offset, end)
@@ -171,7 +181,7 @@ export class Stream {
         await this.#wait(PACE_MS)
       } catch (failed) {
         const { code, retry, retry_after_ms } = /** @type {RoostError} */ (failed)
-        // The leader has interrupted it. It can still be completed, or stopped.
+        // The leader has marked the message as interrupted. It can still be completed or stopped.
         isInterrupted ||= code === 'bad_request'
         if (code === 'bad_request') continue
         this.#due = 0
@@ -205,7 +215,7 @@ export class Stream {
       this.#failure ??= { error }
     }
     if (this.#failure) throw this.#failure.error
-    // A filter may have changed it.
+    // Read the message back, since the content filter may have changed the text.
     return (await this.#roost.message(conversation, seq).catch(() => undefined)) ?? { ...sent, body }
   }
 }

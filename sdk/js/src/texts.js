@@ -1,4 +1,5 @@
-// The text that streaming messages have so far. It is in this tab's memory only: the store has what was sent.
+// Assembles the partial text of incoming streamed messages from pushed pieces, and fills gaps with `partial` requests.
+// The text stays in this tab's memory; the store has only the message as it was first sent.
 
 import { variant } from './variant.js'
 
@@ -15,10 +16,10 @@ import { variant } from './variant.js'
  * @property {ReturnType<typeof setTimeout>} [timer] for the next `partial`
  */
 
-/** A node is asked after so long without a piece, and after so long if its answer left a gap; in milliseconds. */
+/** The delay before a `partial` request, in milliseconds: when no piece arrives, and when a gap remains. */
 const [QUIET_MS, GAP_MS] = [3_000, 250]
-/** Most pieces that wait for a gap to be filled. */
-const EARLY = 256
+/** The maximum number of buffered out-of-order pieces. */
+const MAX_EARLY_PIECES = 256
 
 /** @param {{ conversation?: string, seq: number }} message */
 const key = ({ conversation, seq }) => `${conversation} ${seq}`
@@ -35,7 +36,10 @@ export class Texts {
     this.#grew = grew
   }
 
-  /** A message with its text so far, which is followed from now on. @param {Message} message @returns {Message} */
+  /**
+   * Returns a message with its partial text, and starts tracking that text.
+   * @param {Message} message @returns {Message}
+   */
   shown(message) {
     if (!message.streaming || !message.seq) return message
     let text = this.#texts.get(key(message))
@@ -43,7 +47,7 @@ export class Texts {
       const { conversation, seq, body = '' } = message
       text = { conversation, seq, body, bytes: this.#device.platform.encode(body).length, early: [] }
       this.#texts.set(key(text), text)
-      this.#ask(text)
+      this.#fetchPartial(text)
     }
     return variant(message, { body: text.body })
   }
@@ -53,8 +57,8 @@ export class Texts {
     const text = this.#texts.get(key(piece))
     if (!text) return
     if (piece.offset <= text.bytes) return this.#add(text, piece)
-    if (text.early.length < EARLY) text.early.push(piece)
-    if (text.early.length === 1) this.#ask(text)
+    if (text.early.length < MAX_EARLY_PIECES) text.early.push(piece)
+    if (text.early.length === 1) this.#fetchPartial(text)
   }
 
   /** Forgets the messages that have ended. @param {import('./types.js').Changes} changes */
@@ -65,9 +69,9 @@ export class Texts {
         this.#forget(this.#texts.get(key({ conversation, seq: message.seq })))
   }
 
-  /** A new connection has missed pieces. */
+  /** Refetches all texts after a reconnect, since pieces were missed. */
   catchUp() {
-    for (const text of this.#texts.values()) this.#ask(text)
+    for (const text of this.#texts.values()) this.#fetchPartial(text)
   }
 
   /** @param {Text} [text] */
@@ -77,7 +81,10 @@ export class Texts {
     this.#texts.delete(key(text))
   }
 
-  /** Adds what is new in a piece, and in those that waited for it. @param {Text} text @param {Pick<Piece, 'offset' | 'body'>} piece */
+  /**
+   * Appends the new bytes of a piece, and of the buffered pieces that now follow without a gap.
+   * @param {Text} text @param {Pick<Piece, 'offset' | 'body'>} piece
+   */
   #add(text, piece) {
     const { encode, decode } = this.#device.platform
     const before = text.bytes
@@ -88,18 +95,18 @@ export class Texts {
       text.bytes += added.length
     }
     text.early = text.early.filter(({ offset }) => offset > text.bytes)
-    this.#plan(text, text.early.length ? GAP_MS : QUIET_MS)
+    this.#scheduleFetch(text, text.early.length ? GAP_MS : QUIET_MS)
     if (text.bytes > before) this.#grew(text.conversation)
   }
 
   /** @param {Text} text @param {number} ms */
-  #plan(text, ms) {
+  #scheduleFetch(text, ms) {
     clearTimeout(text.timer)
-    text.timer = setTimeout(() => this.#ask(text), ms)
+    text.timer = setTimeout(() => this.#fetchPartial(text), ms)
   }
 
   /** @param {Text} text */
-  async #ask(text) {
+  async #fetchPartial(text) {
     if (text.isAsking) return
     text.isAsking = true
     clearTimeout(text.timer)
@@ -109,7 +116,7 @@ export class Texts {
     if (this.#texts.get(key(text)) !== text) return
     if (answer.streaming) this.#add(text, { offset: 0, body: answer.body })
     else if (answer.error && !answer.error.retry) this.#forget(text)
-    // The `edit` item that ends it is on its way, or there is no connection.
-    else if (answer.error) this.#plan(text, answer.error.code === 'lost' ? GAP_MS : QUIET_MS)
+    // Retry after a transient error. Without an error, the stream has ended and its final `edit` item will arrive.
+    else if (answer.error) this.#scheduleFetch(text, answer.error.code === 'lost' ? GAP_MS : QUIET_MS)
   }
 }

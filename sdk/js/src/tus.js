@@ -1,4 +1,4 @@
-// One resumable upload by tus 1.0. Its URL is valid at every node, so any request may go to another.
+// A resumable upload with the tus 1.0 protocol. The upload's URL is valid at every node, so any request can fail over.
 
 import { RoostError } from './errors.js'
 import { HttpError, throwIfAborted } from './http.js'
@@ -11,9 +11,9 @@ import { HttpError, throwIfAborted } from './http.js'
 const PATH = '/v1/uploads'
 const VERSION = { 'tus-resumable': '1.0.0' }
 
-/** Sizes of a chunk, in bytes. They are powers of two, so that chunks end where a node's parts do. */
+/** Chunk sizes, in bytes. They are powers of two, so that chunks align with the parts in which nodes store a file. */
 const [SMALLEST, FIRST, LARGEST] = [2 ** 14, 2 ** 18, 2 ** 23]
-/** A chunk is doubled after one that took less than this many milliseconds, and halved after one that took more. */
+/** The chunk size doubles after a request faster than `QUICK_MS`, and halves after one slower than `SLOW_MS`. */
 const [QUICK_MS, SLOW_MS] = [500, 2_000]
 
 /** Deletes an upload, or a file that was never sent. @param {Http} http @param {string} id */
@@ -27,15 +27,15 @@ export async function terminate(http, id) {
 }
 
 export class Tus {
-  /** The file's ID, once a node has told it. */
+  /** The file's ID; empty until the upload is created. */
   id = ''
   #http
   #blob
   #metadata
   /** The bytes that the cluster has committed. */
   #offset = 0
-  /** Whether a request went unanswered, so that the cluster may be further than is known here. */
-  #unsure = false
+  /** Whether a response was lost, so that the server's offset may be ahead of `#offset`. */
+  #isOffsetUncertain = false
   #chunk = FIRST
   #largest = LARGEST
 
@@ -50,7 +50,10 @@ export class Tus {
       .join()
   }
 
-  /** Uploads what the cluster lacks. @param {AbortSignal} [signal] @param {(progress: Progress) => void} [report] */
+  /**
+   * Creates or resumes the upload, and sends the remaining bytes.
+   * @param {AbortSignal} [signal] @param {(progress: Progress) => void} [report]
+   */
   async run(signal, report) {
     const total = this.#blob.size
     const tell = (/** @type {RoostError | undefined} */ error) =>
@@ -61,10 +64,10 @@ export class Tus {
     } while (this.#offset < total)
   }
 
-  /** Deletes whatever the cluster has of it. */
+  /** Deletes the upload from the cluster. */
   async remove() {
-    // The client ID finds an upload whose creation was not answered.
-    if (!this.id && this.#unsure) await this.#http.persist(() => this.#create())
+    // If the creation's response was lost, repeating it with the same client ID returns the upload's ID.
+    if (!this.id && this.#isOffsetUncertain) await this.#http.persist(() => this.#create())
     if (this.id) await terminate(this.#http, this.id)
   }
 
@@ -76,21 +79,24 @@ export class Tus {
       'upload-metadata': this.#metadata,
     }
     throwIfAborted(signal)
-    this.#unsure = true
+    this.#isOffsetUncertain = true
     const answer = await this.#http.once(PATH, { method: 'POST', headers }, signal).catch((error) => {
-      if (error instanceof HttpError && !error.retry) this.#unsure = false
+      if (error instanceof HttpError && !error.retry) this.#isOffsetUncertain = false
       throw error
     })
     this.id = answer.headers.get('location')?.split('/').pop() ?? ''
     if (!this.id) throw malformed('Location')
-    this.#reached(answer)
+    this.#updateOffset(answer)
   }
 
-  /** Sends the next chunk, unless it turns out that the cluster is further. @param {AbortSignal} [signal] */
+  /**
+   * Sends the next chunk. After a lost response it first checks the server's offset, and returns if that has moved.
+   * @param {AbortSignal} [signal]
+   */
   async #append(signal) {
     const [path, offset] = [`${PATH}/${this.id}`, this.#offset]
-    if (this.#unsure) {
-      this.#reached(await this.#http.once(path, { method: 'HEAD', headers: VERSION }, signal))
+    if (this.#isOffsetUncertain) {
+      this.#updateOffset(await this.#http.once(path, { method: 'HEAD', headers: VERSION }, signal))
       if (this.#offset !== offset) return
     }
     // Read here: `fetch` would report an unreadable file as a network failure, which is retried.
@@ -101,9 +107,9 @@ export class Tus {
       'upload-offset': String(offset),
     }
     const began = this.#http.platform.now()
-    this.#unsure = true
+    this.#isOffsetUncertain = true
     try {
-      this.#reached(await this.#http.once(path, { method: 'PATCH', headers, body }, signal))
+      this.#updateOffset(await this.#http.once(path, { method: 'PATCH', headers, body }, signal))
     } catch (error) {
       if (error instanceof HttpError) this.#refused(error)
       else this.#resize(1 / 4)
@@ -113,7 +119,7 @@ export class Tus {
     this.#resize(took < QUICK_MS ? 2 : took > SLOW_MS ? 1 / 2 : 1)
   }
 
-  /** Marks the refusals of a chunk that another chunk gets past. @param {HttpError} error */
+  /** Marks an error as retryable if another offset or a smaller chunk can succeed. @param {HttpError} error */
   #refused(error) {
     // An interrupted request was committed meanwhile.
     if (error.status === 409) error.retry = true
@@ -130,11 +136,11 @@ export class Tus {
   }
 
   /** @param {{ headers: Headers }} answer */
-  #reached({ headers }) {
+  #updateOffset({ headers }) {
     const offset = Number(headers.get('upload-offset') ?? Number.NaN)
     if (!(offset >= 0 && offset <= this.#blob.size)) throw malformed('Upload-Offset')
     this.#offset = offset
-    this.#unsure = false
+    this.#isOffsetUncertain = false
   }
 }
 

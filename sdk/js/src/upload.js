@@ -1,4 +1,4 @@
-// An upload from start to end: what is known of the file, its thumbnail, its bytes, and the cleanup after a failure.
+// Runs a whole upload: collects the file's metadata, uploads its thumbnail and content, and cleans up after a failure.
 
 import { ANY_TYPE } from './attachments.js'
 import { within } from './backoff.js'
@@ -7,10 +7,12 @@ import { tell } from './live.js'
 import { randomId } from './random.js'
 import { Tus } from './tus.js'
 
-/** How long a failed upload waits for its deletion, in milliseconds. That goes on in the background. */
+/**
+ * How long to wait for a failed upload to be deleted, in milliseconds. The deletion then continues in the background.
+ */
 const CLEANUP_MS = 2_000
 
-/** As the reason of an abort, it keeps the upload for another call with its `client_id`. */
+/** An abort reason that keeps the partial upload, so that a call with the same `client_id` can resume it. */
 export const PAUSED = 'paused'
 
 /** @typedef {import('./types.js').UploadOptions & { thumbnail_type?: string }} Options */
@@ -78,7 +80,7 @@ export async function upload(http, data, options, isMeasured) {
 }
 
 /**
- * A thumbnail's client ID: a hash (64-bit FNV-1a) of its file's, which may already have the greatest length.
+ * Derives a thumbnail's client ID by hashing the file's (64-bit FNV-1a), which may be too long to take a suffix.
  * @param {Uint8Array} client_id
  */
 function thumbnailId(client_id) {
@@ -95,6 +97,6 @@ function thumbnailId(client_id) {
 /** @param {Tus} [file] @param {Tus} [thumbnail] */
 async function remove(file, thumbnail) {
   await file?.remove().catch(() => {})
-  // A file that exists holds its thumbnail, and takes it along.
+  // Deleting a created file also deletes its thumbnail.
   if (!file?.id) await thumbnail?.remove().catch(() => {})
 }

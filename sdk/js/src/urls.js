@@ -1,4 +1,4 @@
-// Signed URLs: asked for in batches, cached, and renewed for whoever watches them.
+// Signed file URLs: requested in batches, cached, and renewed before they expire while they have watchers.
 
 import { RoostError } from './errors.js'
 import { tell } from './live.js'
@@ -10,17 +10,20 @@ import { isLocal } from './local-files.js'
  * @typedef {{ file: Wanted, listener: (url: string | null) => void, url?: string | null }} Watcher
  */
 
-/** Most URLs of one request. */
+/** The maximum number of URLs in one request. */
 const BATCH = 100
-/** A URL is replaced after this part of its life, and watched ones are looked at so often in a life. */
-const [USED, LOOKS] = [0.7, 10]
+/** The fraction of its lifetime after which a URL is renewed, and how often per lifetime watched URLs are checked. */
+const [RENEW_FRACTION, CHECKS_PER_LIFETIME] = [0.7, 10]
 
 export class Urls {
   #http
-  /** Paths that are signed or asked for, oldest first. @type {Map<string, { path: Promise<string>, renew_ms: number }>} */
+  /**
+   * Signed paths, including pending ones, oldest first.
+   * @type {Map<string, { path: Promise<string>, renew_ms: number }>}
+   */
   #cache = new Map()
   /** @type {Asked[]} */
-  #asked = []
+  #queued = []
   /** @type {Set<Watcher>} */
   #watchers = new Set()
   /** How long the nodes' URLs are valid. */
@@ -42,7 +45,7 @@ export class Urls {
     if (!entry || entry.renew_ms <= Date.now()) {
       /** @type {Promise<string>} */
       const path = new Promise((resolve, reject) => {
-        if (this.#asked.push({ file, key, resolve, reject }) === 1)
+        if (this.#queued.push({ file, key, resolve, reject }) === 1)
           Promise.resolve().then(() => this.#flush())
       })
       entry = { path, renew_ms: Infinity }
@@ -59,23 +62,23 @@ export class Urls {
     this.#show(watcher)
     return () => {
       this.#watchers.delete(watcher)
-      if (!this.#watchers.size) this.#rest()
+      if (!this.#watchers.size) this.#stopTimer()
     }
   }
 
   /** Gives watchers another URL where theirs is about to expire, or names a node that is no longer in use. */
   refresh() {
-    this.#rest()
+    this.#stopTimer()
     for (const watcher of this.#watchers) this.#show(watcher)
   }
 
   close() {
-    this.#rest()
+    this.#stopTimer()
     this.#watchers.clear()
     this.#cache.clear()
   }
 
-  #rest() {
+  #stopTimer() {
     clearTimeout(this.#timer)
     this.#timer = undefined
   }
@@ -83,12 +86,12 @@ export class Urls {
   /** @param {Watcher} watcher */
   async #show(watcher) {
     const url = await this.get(watcher.file).catch((error) => {
-      // Nothing follows on a closed client.
+      // A closed client sends no more updates.
       if (error.code === 'closed' || error.code === 'logged_out') this.#watchers.delete(watcher)
       return null
     })
     if (!this.#watchers.has(watcher)) return
-    this.#timer ??= setTimeout(() => this.refresh(), this.#valid_ms / LOOKS)
+    this.#timer ??= setTimeout(() => this.refresh(), this.#valid_ms / CHECKS_PER_LIFETIME)
     if (url === watcher.url) return
     watcher.url = url
     tell(watcher.listener, url)
@@ -99,7 +102,7 @@ export class Urls {
       if (renew_ms > Date.now()) break
       this.#cache.delete(key)
     }
-    while (this.#asked.length) this.#sign(this.#asked.splice(0, BATCH))
+    while (this.#queued.length) this.#sign(this.#queued.splice(0, BATCH))
   }
 
   /** @param {Asked[]} batch */
@@ -116,12 +119,12 @@ export class Urls {
       this.#valid_ms = valid_ms
       for (const [at, asked] of batch.entries()) {
         const entry = this.#cache.get(asked.key)
-        if (entry) entry.renew_ms = asked_ms + USED * valid_ms
+        if (entry) entry.renew_ms = asked_ms + RENEW_FRACTION * valid_ms
         if (urls[at]) asked.resolve(urls[at])
         else this.#fail(asked, new RoostError('not_found', 'file not found'))
       }
     } catch (error) {
-      // One malformed name, such as another user's `picture`, must not fail the rest.
+      // Bisect the batch: one malformed reference, such as another user's `picture`, must not fail the rest.
       if (batch.length > 1 && /** @type {RoostError} */ (error).code === 'bad_request') {
         const half = batch.splice(batch.length >> 1)
         this.#sign(batch)

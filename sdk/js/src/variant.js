@@ -1,10 +1,10 @@
-// Objects as they are shown: what is stored, with a few fields that are not.
+// Memoized copies of stored objects with display fields overridden, so that UIs can detect changes by identity.
 
 /** @type {WeakMap<object, any>} */
 const variants = new WeakMap()
 
 /**
- * `base` with these fields. It is the same object until one of them changes, so that `!==` tells what to draw again.
+ * Returns `base` with `fields` overridden. The result keeps its identity until one of the fields changes.
  * @template {object} T
  * @param {T} base
  * @param {Partial<T>} fields

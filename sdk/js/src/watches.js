@@ -1,4 +1,4 @@
-// The profiles that one connection watches for all tabs, within the node's limit.
+// Manages the profile subscriptions (watches) of the connection that all tabs share, within the node's limit.
 
 import { pause, sleep } from './backoff.js'
 
@@ -7,8 +7,8 @@ import { pause, sleep } from './backoff.js'
  * @typedef {{ profiles?: [string, Profile][], unwatched?: string[] }} Notice
  */
 
-/** Most watches of a connection, and how many of the newest are made again when there is no room. */
-const [MOST, RENEWED] = [5_000, 4_000]
+/** The limit on a connection's watches, and how many of the most recent are renewed when it is exceeded. */
+const [MAX_WATCHES, RENEWED] = [5_000, 4_000]
 
 /**
  * Asks for profiles in batches that a node accepts.
@@ -22,26 +22,29 @@ export async function inBatches(users, ask) {
       from += size
     } catch (error) {
       if (size < 100 || /** @type {any} */ (error).code !== 'too_large') throw error
-      // So many always fit in a frame.
+      // This many profiles always fit in a frame.
       size = 32
     }
 }
 
 export class Watches {
-  /** Those asked for longest ago are first. @type {Set<string>} */
+  /** The watched users, least recently requested first. @type {Set<string>} */
   #watched = new Set()
-  /** Whose profiles were pushed since the last request: the response may be older. @type {Set<string>} */
+  /**
+   * The users whose profiles were pushed during the current request, whose response may be older.
+   * @type {Set<string>}
+   */
   pushed = new Set()
   /** @type {Promise<unknown>} */
   #last = Promise.resolve()
 
-  /** @param {import('./connection.js').Connection} connection @param {(notice: Notice) => void} tell all tabs */
+  /** @param {import('./connection.js').Connection} connection @param {(notice: Notice) => void} tell notifies all tabs */
   constructor(connection, tell) {
     this.connection = connection
     this.tell = tell
   }
 
-  /** Watches these users too, and tells their profiles. @param {string[]} users */
+  /** Adds watches for these users, and reports their current profiles. @param {string[]} users */
   add(users) {
     const added = this.#last.then(() => this.#add(users))
     this.#last = added.catch(() => {})
@@ -55,8 +58,8 @@ export class Watches {
       this.#watched.add(user)
     }
     let wanted = users
-    if (this.#watched.size > MOST) {
-      // Watches can only be ended all together.
+    if (this.#watched.size > MAX_WATCHES) {
+      // The protocol can only cancel all watches at once, so cancel them and renew the most recent.
       const all = [...this.#watched]
       wanted = all.slice(-RENEWED)
       this.#watched = new Set(wanted)
@@ -81,7 +84,7 @@ export class Watches {
       } catch (failed) {
         const { code, retry, retry_after_ms } = /** @type {import('./errors.js').RoostError} */ (failed)
         if (code === 'bad_request') {
-          // One ID that no user can have must not keep the others from their names.
+          // Retry one by one, so that an invalid ID does not fail the whole batch.
           if (users.length > 1) for (const user of users) await this.#ask([user], watch)
           return
         }

@@ -15,11 +15,11 @@ import { randomId } from './random.js'
 
 /** The longer side of a thumbnail, in pixels. */
 const THUMBNAIL = 320
-/** What is larger after `compressImage`, in bytes, was not compressed: iOS does that only to JPEG. */
+/** The maximum thumbnail size. A larger result of `compressImage` was not compressed: iOS compresses only JPEG. */
 const THUMBNAIL_BYTES = 200_000
 
 /**
- * Calls a function of `wx` that takes callbacks.
+ * Calls a callback-style `wx` function, and returns a promise.
  * @template T
  * @param {(callbacks: { success: (result: T) => void, fail: (error: { errMsg: string }) => void }) => unknown} call
  * @param {string} [code] of its failure
@@ -53,7 +53,7 @@ export async function content(data) {
     if (piece.byteLength !== length) throw new RoostError('unreadable', `${path} changed during its upload`)
     return piece
   }
-  // What `wx.chooseMedia` tells of a video.
+  // The video metadata from `wx.chooseMedia`.
   const { fileType, width, height, duration, thumbTempFilePath } = data
   const thumbnail = thumbTempFilePath ? { path: thumbTempFilePath } : undefined
   return {
@@ -69,14 +69,17 @@ export async function content(data) {
   }
 }
 
-/** Finds nothing where WeChat cannot decode the file. @param {Content} file @param {string} type @param {boolean} wantsThumbnail @returns {Promise<Findings>} */
+/**
+ * Returns a file's media metadata, or `{}` if WeChat cannot decode the file.
+ * @param {Content} file @param {string} type @param {boolean} wantsThumbnail @returns {Promise<Findings>}
+ */
 export async function examine({ path, video }, type, wantsThumbnail) {
   if (video) return video
   if (!path || !/^image\//i.test(type)) return {}
   /** @type {WechatMiniprogram.GetImageInfoSuccessCallbackResult | undefined} */
   const info = await called((then) => wx.getImageInfo({ src: path, ...then })).catch(() => undefined)
   if (!info) return {}
-  // Its sides are those before the rotation.
+  // WeChat reports the dimensions before rotation.
   const [width, height] = /^(left|right)/.test(info.orientation)
     ? [info.height, info.width]
     : [info.width, info.height]

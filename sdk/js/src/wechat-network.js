@@ -1,10 +1,10 @@
-// `WebSocket`, `fetch` and `AbortController` on a mini program's functions, as far as the SDK uses them.
+// Minimal `WebSocket`, `fetch` and `AbortController` polyfills for WeChat mini programs, on top of the `wx` API.
 
 /// <reference path="../wx.d.ts" />
 
 import { decode } from './mobile.js'
 
-/** WeChat allows five sockets, and one that is given up counts until its handshake has ended. In milliseconds. */
+/** The handshake timeout. WeChat allows five sockets, and an abandoned one counts until its handshake ends. */
 const HANDSHAKE_MS = 10_000
 
 export class Socket {
@@ -19,7 +19,7 @@ export class Socket {
 
   /** @param {string} url @param {string} protocol */
   constructor(url, protocol) {
-    // This may be called before anybody listens.
+    // Deferred, since `connectSocket` may fail before the caller has set `onclose`.
     const fail = (/** @type {{ errMsg: string }} */ { errMsg }) =>
       Promise.resolve().then(() => this.#ended(errMsg))
     this.#task = wx.connectSocket({
@@ -30,14 +30,14 @@ export class Socket {
       fail,
     })
     this.#task?.onOpen(() => {
-      // Closing it before may have failed.
+      // A `close` during the handshake may have failed, so repeat it.
       if (this.readyState) return this.close()
       this.readyState = 1
       this.onopen?.()
     })
     this.#task?.onMessage((event) => this.readyState === 1 && this.onmessage?.(event))
     this.#task?.onClose(({ reason }) => this.#ended(reason))
-    // No close event need follow.
+    // An error is not always followed by a close event.
     this.#task?.onError(({ errMsg }) => this.#ended(errMsg))
   }
 
@@ -95,7 +95,7 @@ export const request = (url, { method = 'GET', headers, body, signal }) =>
     })
   })
 
-/** Cancels an upload or download: mini programs have none of their own. */
+/** Cancels an upload or download. Mini programs have no built-in `AbortController`. */
 export class AbortController {
   /** @type {Set<() => void>} */
   #listeners = new Set()

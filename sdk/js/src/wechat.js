@@ -16,7 +16,10 @@ export { AbortController }
 /** Random bytes that are fetched at a time. */
 const RANDOM_BYTES = 16_384
 
-/** One for each `wx`, since stores know each other by their storage. @type {WeakMap<object, import('./key-value-pages.js').KeyValueStorage>} */
+/**
+ * One storage adapter for each `wx` object, since stores detect a duplicate by the identity of their storage.
+ * @type {WeakMap<object, import('./key-value-pages.js').KeyValueStorage>}
+ */
 const storages = new WeakMap()
 
 /** @param {WechatMiniprogram.Wx} api */
@@ -35,7 +38,10 @@ function storageOf(api) {
   return storage
 }
 
-/** WeChat's random bytes arrive asynchronously, so they are fetched ahead. While none are there, IDs get the SDK's own. */
+/**
+ * A prefetched pool of random bytes, since WeChat's API is asynchronous. While it is empty, the SDK's generator is
+ * used.
+ */
 function randomSource() {
   let pool = new Uint8Array(0)
   let isFetching = false
@@ -61,7 +67,7 @@ function randomSource() {
   }
 }
 
-/** A clock that stands still when the user sets the time back. */
+/** A monotonic clock: it ignores backward changes of the system time. */
 function clock() {
   let [elapsed, last] = [0, Date.now()]
   return () => {

@@ -1,4 +1,4 @@
-// What applications build on, against real nodes: profiles, jumps, threads, signals and streamed replies.
+// Tests profiles, jumps to a message, threads, signals and streamed replies against real nodes.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
@@ -82,7 +82,7 @@ test('an edit changes only the field that was replaced', async (test) => {
   await roost.edit({ ...offer, data: { state: 'seen' } })
   assert.deepEqual(await now(), ['10 €', 'seen', false])
   await roost.edit({ conversation, seq: offer.seq, data: { state: 'taken' } })
-  // As before there was `data` in an edit: the old copy does not bring its data back.
+  // For compatibility, editing with an outdated message object does not restore its old `data`.
   await roost.edit({ ...offer, body: '9 €' })
   assert.deepEqual(await now(), ['9 €', 'taken', true])
 })
@@ -135,7 +135,7 @@ test('past 5,000 profiles, those asked for last are live', async (test) => {
 test('a jump pages both ways, stays live while it is away from the end, and then follows it', async (test) => {
   const { ann, bob, conversation } = await pair(test)
   const all = Array.from({ length: 90 }, (_, at) => `m${at + 1}`)
-  // The outbox would send one at a time.
+  // Bypass the outbox, which would send one at a time.
   const send = (/** @type {string} */ body) =>
     ann.roost.request('send', { conversation, body, client_id: body })
   await Promise.all(all.map(send))

@@ -26,7 +26,10 @@ let admin
 let token = ''
 /** Accepts requests and never answers, like a frozen node. */
 const silent = createServer(() => {}).listen(SILENT_PORT, '127.0.0.1')
-/** A call that meets it first. It waits while other tests run. @type {ReturnType<Backend['createToken']>} */
+/**
+ * A call that tries the silent server first. It waits while other tests run.
+ * @type {ReturnType<Backend['createToken']>}
+ */
 let delayed
 before(async () => {
   cluster = await Cluster.start()
@@ -240,7 +243,7 @@ test("a node's webhook requests are verified, and changed or old ones are not", 
   assert.throws(() => verifyWebhook(secret, body, headers), /timestamp/)
   test.mock.restoreAll()
 
-  // A follower comes first, and knows nothing of the calls.
+  // Try a follower first, which does not know the webhook's delivery status.
   const nodes = [cluster.addresses[(await cluster.leader()) % 3], ...cluster.addresses]
   const remote = new Backend({ nodes, token: cluster.token('ops', '1h', '--admin') })
   await until('the call is counted', async () => (await remote.webhooks())[0].calls.taken)
@@ -301,7 +304,7 @@ test('files are uploaded, sent and read, also when requests break', async () => 
   await assert.rejects(backend.upload(content, { ...options, signal: cancel.signal, onProgress }), {
     name: 'AbortError',
   })
-  // It was deleted, so its client ID is free.
+  // The upload was deleted, so its client ID can be reused.
   assert.equal((await backend.upload(new Blob(['other']), options)).size, 5)
 })
 

@@ -1,4 +1,4 @@
-// Sequences after which a device once showed something else than the server, on a real node.
+// Regression tests on a real node: event sequences after which a device's view once differed from the server's.
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -16,10 +16,10 @@ after(() => cluster.stop())
 
 let count = 0
 
-/** Bob's group with Ann, and what the tests do in it. @param {import('node:test').TestContext} test @param {object} [wish] */
-async function group(test, wish) {
+/** Creates Bob's group with Ann, and returns helpers to act in it. @param {import('node:test').TestContext} test @param {object} [params] */
+async function group(test, params) {
   const [ann, bob] = [`ann-${++count}`, `bob-${count}`]
-  const made = await cluster.act(bob, 'create_conversation', { kind: 'group', members: [ann], ...wish })
+  const made = await cluster.act(bob, 'create_conversation', { kind: 'group', members: [ann], ...params })
   const { conversation } = made
   /** @param {string} user @returns {(operation: string, fields?: object) => Promise<any>} */
   const as = (user) => (operation, fields) => cluster.act(user, operation, { conversation, ...fields })

@@ -1,4 +1,4 @@
-// What the tests of files ask about their contents.
+// Helpers for the file tests: content hashes and upload offsets.
 
 import { createHash } from 'node:crypto'
 

@@ -1,4 +1,5 @@
-// The chat's features, what a message cannot do, and how the script is delivered. `breadth/` has the other devices.
+// Tests the chat's features, the safe rendering of messages, and how the bundle is served. `breadth/` covers the other
+// devices.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// What the user sends in the elements is sent: through slow uploads, reloads, a full storage, and an older database.
+// Tests that messages sent from the elements survive slow uploads, reloads, a full storage and an older database.
 
 import assert from 'node:assert/strict'
 import { afterEach, test } from 'node:test'
@@ -11,7 +11,7 @@ import { Visitor } from './visitor.js'
 let ann
 afterEach(() => ann.page.unrouteAll({ behavior: 'ignoreErrors' }))
 
-/** Opens a chat whose uploads wait until the result is called. */
+/** Opens a chat whose uploads block until the returned function is called. */
 async function openWithSlowUploads() {
   ann = await Visitor.create('phone')
   await ann.open()

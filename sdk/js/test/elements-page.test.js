@@ -1,4 +1,4 @@
-// The chat inside a site that has a modal drawer and a login that ends, and the controls that protect its user.
+// Tests the chat inside a host site with a modal drawer and an expiring login, and the user's safety controls.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

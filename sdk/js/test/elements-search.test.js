@@ -1,4 +1,4 @@
-// Searching in `<roost-chat>`, in somebody else's page.
+// Tests search in `<roost-chat>`, embedded in a third-party page.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

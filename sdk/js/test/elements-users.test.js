@@ -1,4 +1,4 @@
-// What a browser keeps of a user when another one signs in to the site.
+// Tests which of a user's data the browser keeps when another user signs in to the site.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -78,7 +78,7 @@ for (const hasLocks of [true, false])
       'only the replaced one goes',
       async () => (await storedUsers(page)) === `${users[0]},${users[2]}`,
     )
-    // After a reload, the user who was beside it comes late. A stray store shows that the check has run.
+    // After a reload, the page's second user connects late. A stray store's removal shows that the cleanup has run.
     await until('they are noted together', () => page.evaluate(`localStorage['roost//${users[2]}']`))
     await page.reload()
     await page.evaluate('localStorage["roost//stray"] = ""')
@@ -138,7 +138,7 @@ test('two tabs that change their `token` in turn have not shown two users side b
     await tab.goto(`${ORIGIN}/empty`)
     await show(tab, 'chat', 'earlier')
   }
-  // A stray store that goes shows that the check has run.
+  // The stray store's removal shows that the cleanup has run.
   await tabs[0].evaluate('localStorage["roost//stray"] = ""')
   await show(tabs[0], 'chat', 'later')
   await until('the stray one goes', () => tabs[0].evaluate('!("roost//stray" in localStorage)'))

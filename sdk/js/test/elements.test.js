@@ -1,4 +1,4 @@
-// `<roost-chat>` and `<roost-conversations>` in somebody else's page. `breadth/` has more.
+// Tests `<roost-chat>` and `<roost-conversations>`, embedded in a third-party page. `breadth/` has more.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

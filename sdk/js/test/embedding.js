@@ -1,5 +1,5 @@
-// Somebody else's page for the tests of the elements: another origin, a strict Content-Security-Policy, and a style
-// sheet that gets in the way. ROOST_SCREENSHOTS names a folder that gets pictures.
+// A third-party host page for the element tests, with another origin, a strict Content-Security-Policy and a
+// conflicting style sheet. ROOST_SCREENSHOTS names a folder for screenshots.
 
 import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
@@ -61,7 +61,7 @@ after(async () => {
   await cluster.stop()
 })
 
-/** Errors and broken policies. @type {string[]} */
+/** Page errors and CSP violations. @type {string[]} */
 export const complaints = []
 /** The page's open connections. */
 export const sockets = new Set()
@@ -121,7 +121,7 @@ export async function isInView(target) {
 }
 
 const cdp = await page.context().newCDPSession(page)
-/** What an input method does. */
+/** Simulates an IME. */
 export const inputMethod = {
   /** @param {string} text */
   compose: (text) =>

@@ -1,4 +1,4 @@
-// The chat's features, as a user meets them on one kind of device.
+// End-to-end tests of the chat's features, each of which can run on a desktop or a phone.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -333,7 +333,10 @@ const FEATURES = {
   },
 }
 
-/** Declares each feature's test on one of the two devices. The other `half` has the other device. @param {0 | 1} half */
+/**
+ * Registers each feature's test for one of the two device types. The other `half` uses the opposite type.
+ * @param {0 | 1} half
+ */
 export function testFeatures(half) {
   for (const [index, [name, run]] of Object.entries(FEATURES).entries()) {
     const device = index % 2 === half ? 'phone' : 'desktop'

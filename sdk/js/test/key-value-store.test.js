@@ -1,4 +1,5 @@
-// The phones' store by itself: kills between any two writes, limits, a full storage, and damage.
+// Unit tests of the mobile key-value store: crashes between any two writes, size limits, a full storage, and
+// corruption.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -43,7 +44,7 @@ async function open(disk, { limit, name = 'roost//ann' } = {}) {
   return { store, told, loaded: await store.load() }
 }
 
-/** What the next start would find. @param {Disk} disk */
+/** Opens a copy of the disk, as after a restart. @param {Disk} disk */
 const restart = (disk) => open(disk.copy())
 
 /** @param {string} id @param {number} seq @param {number} [length] of its body */
@@ -56,7 +57,10 @@ const message = (id, seq, length = 300) => ({
 })
 const outgoing = (length = 300) => ({ ...message('a', 0, length), sender: 'ann' })
 
-/** The messages from `first` to `last` arrive. @param {string} id @param {number} first @param {number} last @param {{ length?: number, retention?: string }} [more] @returns {Changes} */
+/**
+ * The transaction that stores the messages from `first` to `last`.
+ * @param {string} id @param {number} first @param {number} last @param {{ length?: number, retention?: string }} [more] @returns {Changes}
+ */
 function arrival(id, first, last, { length, retention } = {}) {
   const messages = Array.from({ length: last - first + 1 }, (_, at) => message(id, first + at, length))
   const row = conversation(
@@ -151,7 +155,7 @@ test('past its limit it evicts the oldest history, but not the outbox, kept mess
   assert.equal((await next.store.page('a', Infinity, 1))[0].seq, 600)
   assert.equal(next.loaded.outbox.length, 1)
 
-  // Kept messages pass the limit, and a full storage refuses further ones.
+  // `until_delivered` messages may exceed the limit, until the storage itself is full.
   await store.commit(arrival('b', 21, 400, { retention: 'until_delivered' }))
   assert.equal((await (await restart(disk)).store.page('b', Infinity, Infinity)).length, 400)
   disk.capacity = disk.bytes

@@ -1,4 +1,4 @@
-// Reads at a node that is behind, and items that follow its response closely.
+// Tests reads from a lagging node, and queue items that race with its response.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

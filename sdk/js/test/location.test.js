@@ -1,4 +1,4 @@
-// A photo loses its location, and nothing else.
+// Tests that a photo's location metadata is removed, and nothing else.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// The WebSocket client for Node, against a server that is no node.
+// Tests the WebSocket client for Node against a stub server.
 
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'

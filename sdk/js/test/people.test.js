@@ -1,4 +1,4 @@
-// What conversations show, who may be there, and what people are to each other, where the nodes are scripted.
+// Tests conversation details, membership and relations between users, against a scripted node.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,10 +6,10 @@ import { MemoryStore } from '../src/node.js'
 import { until } from './cluster.js'
 import { bodies, item, message, online, ScriptedNode, withBob } from './scripted.js'
 
-/** The conversation with bob, as a node tells it. @param {ScriptedNode} node */
+/** The node's summary of the conversation with Bob. @param {ScriptedNode} node */
 const rowOf = (node) => /** @type {any} */ (node.answers.conversation({})).conversation
 
-/** A word that a conversation is to be looked at again. @param {number} seq */
+/** A queue item which reports that the conversation changed. @param {number} seq */
 const changed = (seq) => ({ seq, kind: 'conversation', conversation: 'd-bob' })
 
 test('each call asks what the protocol has, and gives what it answers', async () => {
@@ -138,7 +138,7 @@ test('a conversation shows what somebody changed, and stands where the user want
   await until('it in the list again', () => titles().length === 2)
   assert.deepEqual(told.slice(2), [{ conversation: 'g-1' }, { user: 'carol', contact: 'asks' }])
 
-  // Opening it takes the mark away, though there is nothing new to read.
+  // Reading clears `marked_unread`, although there is no new message.
   node.answers.read = () => ({ seq: 1 })
   assert.equal(roost.conversations.value[0].marked_unread, true)
   await roost.read({ conversation: 'd-bob', seq: 1 })

@@ -5,7 +5,7 @@ import { NodeWebSocket } from '../src/node-websocket.js'
 import { until } from './cluster.js'
 
 /**
- * What runs the application.
+ * The runtime that hosts the client.
  * @typedef {object} Host
  * @property {(options: import('../src/roost.js').Options) => Roost} start
  * @property {(roost: Roost) => Promise<void>} stop
@@ -17,7 +17,7 @@ const NODE = { start: (options) => new Roost(options), stop: (roost) => roost.cl
 
 export class Phone {
   store = new MemoryStore()
-  /** A stalled network delivers requests, but holds back what the node says. @type {'up' | 'stalled' | 'down'} */
+  /** A stalled network delivers requests, but holds back the node's frames. @type {'up' | 'stalled' | 'down'} */
   network = 'up'
   /** Sees each request, and when its connection began. @type {(request: Record<string, any>, since: number) => void} */
   onrequest = () => {}

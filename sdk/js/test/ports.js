@@ -3,13 +3,13 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 
-/** Below the ports of outgoing connections, since a killed node needs its own again. */
+/** Below the ephemeral port range, since a killed node must get its ports back. */
 const [FIRST, END] = [30_000, 32_700]
 const SIZE = 100
 /** The offset of the port that reserves a block. */
 const RESERVATION = 29
 
-/** Nothing if the port is in use. @param {number} port */
+/** Listens on a port. Resolves with `undefined` if the port is in use. @param {number} port */
 function listen(port) {
   const server = createServer().listen(port, '127.0.0.1')
   return once(server, 'listening').then(

@@ -1,4 +1,4 @@
-// Who is online, when a push and a response arrive together.
+// Tests presence when a push and a response arrive together.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -28,7 +28,7 @@ async function storing(messages, row) {
     page: store.page.bind(store),
     commit: async (change) => store.commit(await change()),
   })
-  /** The sequences that a purge leaves. @param {() => Promise<number>} [clock] */
+  /** Runs a purge, and returns the `seq` of each remaining message. @param {() => Promise<number>} [clock] */
   const left = async (clock) => {
     purger.use(clock)
     await purger.run()

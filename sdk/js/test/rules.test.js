@@ -1,4 +1,4 @@
-// The edges of the five rules of docs/clients.md, on a real node. tests/sdk/scripts/rules has their main flows.
+// Edge cases of the five client rules in docs/clients.md, on a real node. tests/sdk/scripts/rules has the main flows.
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'

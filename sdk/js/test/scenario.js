@@ -13,7 +13,7 @@ import { assertSame, assertSameList, listOnServer, onDevice, onServer, withKept 
  * @typedef {{ conversation: string, seq: number }} Place
  */
 
-/** What the server refuses by the state that a run has reached. */
+/** The errors that a random step may legitimately get. */
 const REFUSALS = ['not_a_member', 'not_found', 'forbidden', 'bad_request']
 /** Lifetimes that end during a run. */
 const SHORT_MS = [1, 400, 1_500]
@@ -26,7 +26,7 @@ const random = (seed) => (/** @type {number} */ end) => {
   return ((mixed ^ (mixed >>> 14)) >>> 0) % end
 }
 
-/** The message that a request names, if it changes something by it. @param {Record<string, any>} request */
+/** The message that a write request refers to, if any. @param {Record<string, any>} request */
 function target({ id: _, ...request }) {
   const [[operation, { conversation, seq, cleared_to, reply_to }]] = Object.entries(request)
   const named = seq ?? cleared_to ?? reply_to
@@ -40,11 +40,17 @@ export class Scenario {
   #tails = new Map()
   /** Conversations that have had `until_delivered`. @type {Set<string>} */
   #keeping = new Set()
-  /** Those in which a message may vanish in a way that a device cannot tell from a release. @type {Set<string>} */
+  /**
+   * The conversations in which a device cannot tell a message's removal from its deletion on delivery.
+   * @type {Set<string>}
+   */
   #ambiguous = new Set()
   /** @type {Set<string>} */
   #recalled = new Set()
-  /** When the messages were sent that the phone's actions were meant for, by request. @type {Map<string, number[]>} */
+  /**
+   * By request, the send times of the messages that the phone's actions were meant for.
+   * @type {Map<string, number[]>}
+   */
   #meant = new Map()
   /** Requests that went out for a message that a restore had removed. @type {string[]} */
   #misdirected = []
@@ -151,11 +157,11 @@ export class Scenario {
 
   #group() {
     const [owner, member] = this.below(3) ? [this.bob, this.ann] : [this.ann, this.bob]
-    const wish = { kind: 'group', name: `group ${this.done.length}`, members: [member] }
-    return this.#act(owner, 'create_conversation', { ...wish, retention: this.#retention() })
+    const params = { kind: 'group', name: `group ${this.done.length}`, members: [member] }
+    return this.#act(owner, 'create_conversation', { ...params, retention: this.#retention() })
   }
 
-  /** What happens elsewhere. @returns {Record<string, (place: Place) => unknown>} */
+  /** The steps of other users and devices. @returns {Record<string, (place: Place) => unknown>} */
   #elsewhere() {
     const { ann, bob, cat } = this
     const either = () => this.#pick([bob, bob, ann])
@@ -192,7 +198,7 @@ export class Scenario {
     }
   }
 
-  /** What happens on the phone, which waits for no answer. @returns {Record<string, (place: Place) => unknown>} */
+  /** The phone's steps, which do not wait for a response. @returns {Record<string, (place: Place) => unknown>} */
   #onPhone() {
     const { phone } = this
     const { roost } = phone

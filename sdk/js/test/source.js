@@ -1,4 +1,4 @@
-// The text of a streamed message, as a test gives it piece by piece.
+// A controllable source of text for streamed messages, which a test feeds piece by piece.
 
 import { Readable } from 'node:stream'
 

@@ -39,7 +39,7 @@ test('a reader that connects while its request fails asks again soon', async (te
   texts.changed({ reset: true })
 })
 
-// Some wait for seconds of silence.
+// Concurrent, since some of these wait through seconds of silence.
 describe('with a scripted node', { concurrency: true }, () => {
   test('a reader fills gaps, takes repeated pieces once, and asks when none comes', async (test) => {
     let text = 'é'

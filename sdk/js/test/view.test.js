@@ -1,5 +1,4 @@
-// Whatever happened, a device that has caught up shows what the server answers, and no action that
-// waited hits another message than the one it was meant for.
+// Property test: a caught-up device shows the server's state, and no queued action affects the wrong message.
 //
 // ROOST_TEST_SEED is the first seed, ROOST_TEST_VIEWS how many are run. A seed fixes the steps, not
 // their timing. Seeds run side by side on one node, which is backed up and restored once for all.

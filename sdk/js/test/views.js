@@ -1,4 +1,4 @@
-// What a device shows and what the server answers, in one form, and where the two may differ.
+// Normalizes and compares a device's view and the server's, allowing for their legitimate differences.
 
 import assert from 'node:assert/strict'
 

@@ -1,5 +1,5 @@
-// A new user in a group with Bob and Cy, who has a node's bundle open on a desktop or a phone.
-// The chat is in a modal drawer, and gets its tokens from the site's login.
+// A page object for a new user in a group with Bob and Cy, who uses the node's bundle on a desktop or a phone. The chat
+// is in a modal drawer, and gets its tokens from the site's login.
 
 import { until } from './cluster.js'
 import { audit, bob, cluster, files, NODE, newPage, ORIGIN } from './embedding.js'

@@ -1,4 +1,4 @@
-// What waits on a device, across a restart, a restore, a refusal and a logout.
+// Tests a device's pending writes across a restart, a restore from backup, a refusal and a logout.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -8,12 +8,15 @@ export type Message = import('./types.js').Message;
  * @typedef {import('./types.js').FileRef} FileRef
  * @typedef {import('./types.js').Message} Message
  */
-/** The media type of a file that names none. */
+/** The default media type. */
 export declare const ANY_TYPE = "application/octet-stream";
-/** The `data` of messages that the SDK has handed out, by which `edit` knows that it was not replaced. @type {WeakSet<object>} */
+/**
+ * The `data` objects that the SDK gave to the application. `edit` uses this to detect unchanged `data`.
+ * @type {WeakSet<object>}
+ */
 export declare const handedOut: WeakSet<object>;
 /**
- * The message, with its place in each of its files once the cluster has stored it.
+ * Copies a message's `conversation` and `seq` into its files. A pending message has no `seq`, and is unchanged.
  * @template {Omit<Message, 'conversation'> & { conversation?: string }} T
  * @param {T} message
  * @param {string} [conversation]
@@ -74,15 +77,15 @@ export declare function lastPlaced(row: import('./types.js').Conversation): {
 };
 /** Applies `placed` to all messages of a transaction. @param {Changes} changes @returns {Changes} */
 export declare const allPlaced: (changes: Changes) => Changes;
-/** A file as a pending message shows it. @param {FileRef | string} file @returns {Attachment} */
+/** Fills in default metadata for a pending message's file. @param {FileRef | string} file @returns {Attachment} */
 export declare const pending: (file: FileRef | string) => Attachment;
-/** A file as `send` names it. @param {Attachment} file */
+/** The fields that identify a file in a `send` request. @param {Attachment} file */
 export declare const sendable: ({ id, conversation, seq }: Attachment) => {
     id: string;
     conversation: string | undefined;
     seq: number | undefined;
 };
-/** A file as downloads name it. @param {FileRef} file @param {boolean} [thumbnail] */
+/** The fields that identify a file in a download request. @param {FileRef} file @param {boolean} [thumbnail] */
 export declare const readable: ({ id, conversation, seq, profile }: FileRef, thumbnail?: boolean) => {
     id: string;
     conversation: string | undefined;
@@ -90,7 +93,7 @@ export declare const readable: ({ id, conversation, seq, profile }: FileRef, thu
     profile: string | undefined;
     thumbnail: true | undefined;
 };
-/** A `picture` as the protocol has it. @param {string | { id: string } | undefined} picture */
+/** Converts a `picture` to its wire format, a string. @param {string | { id: string } | undefined} picture */
 export declare const pictureText: (picture: string | {
     id: string;
 } | undefined) => string | undefined;

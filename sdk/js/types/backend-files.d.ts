@@ -10,7 +10,7 @@ export type OnProgress = import('./backend-types.js').OnProgress;
  */
 export declare function upload(transport: Transport, source: string | import('./types.js').FileData, options: import('./backend-types.js').UploadOptions): Promise<import('./types.js').Attachment>;
 /**
- * A file's bytes in order. A file never changes under its ID.
+ * Downloads a file in chunks. Resuming is safe because files are immutable.
  * @param {Transport} transport
  * @param {FileRef} file
  * @param {ReadOptions & { start?: number, onProgress?: OnProgress }} options

@@ -7,22 +7,22 @@ export type Call = {
     query?: Query;
     headers?: Record<string, string>;
     /**
-     * how long a node may wait on purpose before it answers; it is sent as `wait`
+     * the long-poll duration, sent as `wait`
      */
     wait_ms?: number;
     signal?: AbortSignal;
 };
-/** A path of the API, from IDs that may contain anything. @param {(string | number)[]} parts */
+/** Builds an API path, percent-encoding each segment. @param {(string | number)[]} parts */
 export declare function path(...parts: (string | number)[]): string;
 /** @param {string} path @param {Query} [query] */
 export declare function withQuery(path: string, query?: Query): string;
-/** The error for a successful response that no node would give. */
+/** The error for a 2xx response that is not valid for the Roost API. */
 export declare const badResponse: () => RoostError;
 /** @param {string} text @returns {any} */
 export declare function parse(text: string): any;
-/** A response's body. Frees the connection. @param {Exchange} exchange @param {number} [limit] in bytes */
+/** Reads a response's body, and releases the connection. @param {Exchange} exchange @param {number} [limit] in bytes */
 export declare function readText({ response, within, end }: Exchange, limit?: number): Promise<string>;
-/** Like the client's `Http`, but gives up after a time. */
+/** Sends requests with failover and retries. Unlike `Http` in http.js, it stops retrying at a deadline. */
 export declare class Transport {
     #private;
     /** The nodes' URLs. */
@@ -35,31 +35,34 @@ export declare class Transport {
     /** Fails all requests, now and later. */
     close(): void;
     /**
-     * The JSON response of the first node that has one.
+     * Sends a request with retries, and returns its JSON response.
      * @param {string} method @param {string} path @param {Call} [call] @returns {Promise<any>}
      */
     call(method: string, path: string, { body, query, headers, wait_ms, signal }?: Call): Promise<any>;
     /** One node's JSON response, without retries. @param {string} node @param {string} path */
     readAt(node: string, path: string): Promise<any>;
-    /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+    /**
+     * Makes one attempt, and reads the whole response.
+     * @param {string} path @param {Init} init @param {AbortSignal} [signal]
+     */
     once(path: string, init: Init, signal?: AbortSignal): Promise<{
         headers: Headers;
         body: string;
     }>;
     /**
-     * One request, until its response begins.
+     * Makes one attempt, and resolves when the response headers arrive.
      * @param {string} path
      * @param {Init} init
      * @param {AbortSignal} [signal]
-     * @param {{ node?: string, patience_ms?: number }} [options]
+     * @param {{ node?: string, idle_ms?: number }} [options]
      * @returns {Promise<Exchange>}
      */
-    open(path: string, init: Init, signal?: AbortSignal, { node, patience_ms }?: {
+    open(path: string, init: Init, signal?: AbortSignal, { node, idle_ms }?: {
         node?: string;
-        patience_ms?: number;
+        idle_ms?: number;
     }): Promise<Exchange>;
     /**
-     * Repeats an attempt while it fails in a way that may pass, until `end_ms`.
+     * Retries `attempt` after retryable errors, with backoff, until `end_ms`.
      * @template T
      * @param {() => Promise<T>} attempt
      * @param {AbortSignal} [signal]

@@ -50,7 +50,7 @@ export type NewConversation = {
      */
     owner?: string;
     /**
-     * your own name for it. If a conversation has it, that one is the result, unchanged
+     * your own unique key. If a conversation already has it, that conversation is returned unchanged
      */
     key?: string;
     /**
@@ -58,7 +58,7 @@ export type NewConversation = {
      */
     ttl_ms?: number;
     /**
-     * within a day, the same one gives the same conversation
+     * an idempotency key, valid for a day
      */
     client_id?: string;
 };
@@ -73,7 +73,7 @@ export type Conversation = Pick<import('./types.js').Conversation, Exclude<keyof
 };
 export type MessageOptions = {
     /**
-     * within a day, a send with the same one is stored once
+     * an idempotency key, valid for a day
      */
     client_id?: string;
     content_type?: string;
@@ -158,7 +158,7 @@ export type UploadOptions = {
         id: string;
     };
     /**
-     * the same one resumes the upload: never use it for different content
+     * repeating it resumes the upload, so never reuse it for different content
      */
     client_id?: string;
     onProgress?: OnProgress;
@@ -205,25 +205,25 @@ export type FileUrl = {
  * @property {typeof globalThis.fetch} [fetch] to use instead of the platform's
  */
 /**
- * A part of a list. Pass `next` as `after` while there is `more`.
+ * One page of a list. Pass `next` as `after` while `more` is true.
  * @template Item
  * @typedef {{ items: Item[], more: boolean, next?: string }} Page
  */
 /** @typedef {{ after?: string, limit?: number }} PageOptions */
 /**
- * What a conversation shows and allows.
+ * A conversation's name, picture, custom data and permissions (`terms`).
  * @typedef {{ name?: string, picture?: string | Attachment, data?: Data, terms?: Terms }} Details
  */
 /**
  * @typedef {object} NewConversation
  * @property {ConversationKind} [kind] `group` by default
  * @property {string} [owner] the first member by default
- * @property {string} [key] your own name for it. If a conversation has it, that one is the result, unchanged
+ * @property {string} [key] your own unique key. If a conversation already has it, that conversation is returned unchanged
  * @property {number} [ttl_ms] each message's lifetime
- * @property {string} [client_id] within a day, the same one gives the same conversation
+ * @property {string} [client_id] an idempotency key, valid for a day
  */
 /**
- * A conversation in a list of all.
+ * An entry in the list of all conversations.
  * @typedef {With<Wire['ConversationEntry'], { key?: string | null }>} ConversationEntry
  */
 /**
@@ -237,7 +237,7 @@ export type FileUrl = {
 /**
  * What any message may have besides its body.
  * @typedef {object} MessageOptions
- * @property {string} [client_id] within a day, a send with the same one is stored once
+ * @property {string} [client_id] an idempotency key, valid for a day
  * @property {string} [content_type]
  * @property {number} [ttl_ms]
  * @property {number} [reply_to] the `seq` of the message that it quotes
@@ -258,11 +258,11 @@ export type FileUrl = {
 /** @typedef {Wire['Deletion']} Deletion */
 /** @typedef {With<Wire['OpenReport'], { message?: Message }>} Report */
 /**
- * A part of a user's queue. Pass the last item's `seq` as `after`, and `mark` with it.
+ * One page of a user's delivery queue. For the next, pass the last item's `seq` as `after`, and this page's `mark`.
  * @typedef {With<Omit<Wire['QueuePage'], 'applied'>, { items: import('./types.js').Item[] }>} QueuePage
  */
 /**
- * Something that happened. `kind` says which other fields it has; a `push` event has further ones.
+ * An entry in the event feed. `kind` determines its other fields; a `push` event has additional ones.
  * @typedef {Omit<import('./types.js').Item, 'seq' | 'count' | 'change'> & {
  *   id: string, change?: string, report?: Report, [field: string]: unknown,
  * }} Event
@@ -272,10 +272,7 @@ export type FileUrl = {
 /** @typedef {{ kind: string, sender?: string, body?: string, [field: string]: unknown }} FilterRequest */
 /** @typedef {With<Wire['Webhook'], { kinds: string[] }>} Webhook */
 /** @typedef {Wire['PolicyScope']} Whom */
-/**
- * What users may do.
- * @typedef {Required<Wire['Policies']>} Policies
- */
+/** The cluster-wide permissions of users. @typedef {Required<Wire['Policies']>} Policies */
 /** @typedef {(done: number, size: number) => void} OnProgress in bytes */
 /**
  * @typedef {object} UploadOptions
@@ -286,7 +283,7 @@ export type FileUrl = {
  * @property {number} [height]
  * @property {number} [duration_ms]
  * @property {{ id: string }} [thumbnail] an earlier upload
- * @property {string} [client_id] the same one resumes the upload: never use it for different content
+ * @property {string} [client_id] repeating it resumes the upload, so never reuse it for different content
  * @property {OnProgress} [onProgress]
  * @property {AbortSignal} [signal] cancels the upload, and deletes it
  */
@@ -297,7 +294,7 @@ export type FileUrl = {
  * @property {AbortSignal} [signal]
  */
 /**
- * A URL that needs no token, for `valid_ms`. `url` is at one node; `path` works at all.
+ * A signed URL that needs no token, valid for `valid_ms`. `url` points to one node; `path` works at any node.
  * @typedef {{ url: string, path: string, valid_ms: number }} FileUrl
  */
 export {};

@@ -70,7 +70,7 @@ export declare class Backend {
     /** The conversation with this key, or `null`. @param {string} key @returns {Promise<ConversationEntry | null>} */
     findConversation(key: string): Promise<ConversationEntry | null>;
     /**
-     * All conversations, or those whose ID, key or name begins so, in that order. Pages are read as they are needed.
+     * Iterates over all conversations, or those with an ID, key or name prefix, sorted by that field. Pages load lazily.
      * @param {{ prefix?: string, key_prefix?: string, name_prefix?: string }} [filter] at most one
      * @returns {AsyncGenerator<ConversationEntry, void, undefined>}
      */
@@ -97,7 +97,8 @@ export declare class Backend {
     /** Deletes a conversation for all of its members. @param {string} conversation */
     deleteConversation(conversation: string): Promise<void>;
     /**
-     * Changes the fields that are given; an empty string clears one. With `version`, only if it still has that one.
+     * Updates the given fields; an empty string clears one. With `version`, the update applies only if that version is
+     * current.
      * @param {string} conversation @param {Details & { version?: number }} changes
      * @returns {Promise<{ version: number, done: boolean }>}
      */
@@ -107,12 +108,12 @@ export declare class Backend {
         version: number;
         done: boolean;
     }>;
-    /** Adds a member, unless the user is one. @param {string} conversation @param {string} user */
+    /** Adds a member. Does nothing if the user is already a member. @param {string} conversation @param {string} user */
     addMember(conversation: string, user: string): Promise<void>;
-    /** Removes a member, if the user is one. @param {string} conversation @param {string} user */
+    /** Removes a member. Does nothing if the user is not a member. @param {string} conversation @param {string} user */
     removeMember(conversation: string, user: string): Promise<void>;
     /**
-     * Changes how long a conversation keeps its messages, including those that it has.
+     * Changes how long a conversation keeps its messages, including existing ones.
      * @param {string} conversation @param {Retention | number} retention a number is milliseconds
      */
     setRetention(conversation: string, retention: Retention | number): Promise<void>;
@@ -227,7 +228,7 @@ export declare class Backend {
      */
     act(user: string, operation: string, fields?: Record<string, unknown>): Promise<any>;
     /**
-     * What a user's devices get, above `after`. It moves no cursor.
+     * Reads a user's delivery queue above `after`, without moving any device's cursor.
      * @param {string} user @param {{ after?: number, limit?: number, mark?: string }} [options] @returns {Promise<QueuePage>}
      */
     queue(user: string, { after, limit, mark }?: {
@@ -236,8 +237,8 @@ export declare class Backend {
         mark?: string;
     }): Promise<QueuePage>;
     /**
-     * The feed of all that happens. A call without `after` gives its present end, as `next`. With `wait_s`, up to 60, the
-     * response comes as soon as there is an event.
+     * Reads the cluster-wide event feed. Without `after`, `next` is the feed's current end. With `wait_s`, up to 60, it
+     * long-polls until there is an event.
      * @param {string} [after]
      * @param {{ wait_s?: number, limit?: number, kinds?: Iterable<string>, conversation?: string, signal?: AbortSignal }} [options]
      * @returns {Promise<EventsPage>}
@@ -252,8 +253,8 @@ export declare class Backend {
     /** All webhooks. This and the calls that change them need an admin token. @returns {Promise<Webhook[]>} */
     webhooks(): Promise<Webhook[]>;
     /**
-     * Creates or changes a webhook, for the feed or for what a `user` gets. Resolves with the secret of a new one, which
-     * is returned only once; `renewWebhookSecret` gives another.
+     * Creates or updates a webhook, for the event feed or for one `user`'s queue. Resolves with a new webhook's secret,
+     * which is returned only once; `renewWebhookSecret` rotates it.
      * @param {string} webhook @param {string} url
      * @param {{ user?: string, kinds?: Iterable<string>, paused?: boolean, max_bot_chain?: number }} [options]
      * @returns {Promise<string | null>}
@@ -264,10 +265,13 @@ export declare class Backend {
         paused?: boolean;
         max_bot_chain?: number;
     }): Promise<string | null>;
-    /** A new secret. The previous one also signs, until the next rotation. @param {string} webhook @returns {Promise<string>} */
+    /**
+     * Rotates a webhook's secret. Requests are also signed with the previous secret until the next rotation.
+     * @param {string} webhook @returns {Promise<string>}
+     */
     renewWebhookSecret(webhook: string): Promise<string>;
     /**
-     * Delivers again all that is kept, or what came after a cursor of the feed.
+     * Redelivers all retained events, or those after a feed cursor.
      * @param {string} webhook @param {{ after?: string }} [options]
      */
     replayWebhook(webhook: string, { after }?: {
@@ -275,12 +279,12 @@ export declare class Backend {
     }): Promise<void>;
     /** @param {string} webhook */
     removeWebhook(webhook: string): Promise<void>;
-    /** What users may do. This and `setPolicies` need an admin token. @returns {Promise<Policies>} */
+    /** The cluster-wide permissions of users. This and `setPolicies` need an admin token. @returns {Promise<Policies>} */
     policies(): Promise<Policies>;
     /** Replaces all policies: one that is left out gets its default. @param {Partial<Policies>} policies */
     setPolicies(policies: Partial<Policies>): Promise<void>;
     /**
-     * All users, or those whose ID or name begins so, in that order. Pages are read as they are needed.
+     * Iterates over all users, or those with an ID or name prefix, sorted by that field. Pages load lazily.
      * @param {{ prefix?: string, name_prefix?: string }} [filter] at most one
      * @returns {AsyncGenerator<User, void, undefined>}
      */
@@ -325,7 +329,7 @@ export declare class Backend {
     /** Allows a deleted user's ID to be used again. None of its data comes back. @param {string} user */
     restoreUser(user: string): Promise<void>;
     /**
-     * All that a user has or wrote.
+     * Exports all of a user's data and messages.
      * @param {string} user @returns {Promise<{ kind: string, [field: string]: any }[]>}
      */
     exportUser(user: string): Promise<{
@@ -347,7 +351,7 @@ export declare class Backend {
      * @param {string} account @param {string} openid @param {string} user @returns {Promise<Follower>}
      */
     bindFollower(account: string, openid: string, user: string): Promise<Follower>;
-    /** The follower is its own user again. @param {string} account @param {string} openid */
+    /** Undoes `bindFollower`: the follower acts as its own user again. @param {string} account @param {string} openid */
     unbindFollower(account: string, openid: string): Promise<void>;
     /** All open reports, oldest first. @returns {AsyncGenerator<Report, void, undefined>} */
     reports(): AsyncGenerator<Report, void, undefined>;
@@ -379,7 +383,10 @@ export declare class Backend {
     }>;
     /** Deletes a file everywhere, including forwarded copies. @param {FileRef} file */
     removeFile(file: FileRef): Promise<void>;
-    /** What a user's files take, or those of all. @param {{ user?: string }} [options] @returns {Promise<import('./types.js').FileUsage>} */
+    /**
+     * The storage used by one user's files, or by all files.
+     * @param {{ user?: string }} [options] @returns {Promise<import('./types.js').FileUsage>}
+     */
     fileUsage({ user }?: {
         user?: string;
     }): Promise<import('./types.js').FileUsage>;

@@ -9,10 +9,14 @@ export type Message = import('./types.js').Message;
 export declare const DEFAULT_LIMIT: number;
 /** A `purge_ms` that never comes. JSON has no infinity. */
 export declare const NEVER: number;
-/** The size of those messages that can be fetched again. @param {Message[]} messages @param {Conversation} row */
+/**
+ * The total size of the evictable messages: those that the server can send again.
+ * @param {Message[]} messages @param {Conversation} row
+ */
 export declare const sizeOf: (messages: Message[], row: Conversation) => number;
 /**
- * Adds a transaction's messages to their rows. A replaced or recalled message counts until the next eviction.
+ * Updates each row's `bytes` and `purge_ms` for a transaction's messages. A replaced or recalled message stays counted
+ * until the next eviction.
  * @param {Changes} changes @param {Map<string, Conversation>} known @returns {Changes}
  */
 export declare function accounted(changes: Changes, known: Map<string, Conversation>): Changes;
@@ -38,6 +42,9 @@ export declare class Evictor {
     }, "commit" | "limit" | "page" | "state">;
     /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit' | 'limit'>} parts */
     constructor(parts: Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit' | 'limit'>);
-    /** Past the limit, evicts down to three quarters of it. Call it only when caught up: an item may change a retention. */
+    /**
+     * If the store exceeds its limit, evicts down to three quarters of the limit. Call this only when caught up, since an
+     * unapplied queue item may change a conversation's retention.
+     */
     run(): Promise<void>;
 }

@@ -18,7 +18,7 @@ export type Part = {
      */
     thread?: number | undefined;
 };
-/** A thread, or the messages around one. The queue's items keep it up to date. */
+/** A live list of a thread, or of the messages around one. Items from the user's delivery queue keep it current. */
 export declare class Excerpt extends MessageList {
     #private;
     /**
@@ -38,13 +38,16 @@ export declare class Excerpt extends MessageList {
     older(limit?: number): Promise<void>;
     /** @override @param {number} [limit] @returns {Promise<void>} */
     newer(limit?: number): Promise<void>;
-    /** For the SDK. @param {import('./types.js').Changes} changes */
+    /** Internal: applies a committed transaction. @param {import('./types.js').Changes} changes */
     changed({ reset, reloaded, items }: import('./types.js').Changes): void;
-    /** Stops updating it and frees its memory. The next `history` with these options makes a new one. @override */
+    /**
+     * Stops updates and frees the messages. The next `history` call with the same options creates a new excerpt.
+     * @override
+     */
     close(): void;
 }
 /**
- * A page of `history`, with the messages that only this device still has.
+ * Fetches a page of `history`, and merges in the stored messages that the server deleted on delivery.
  * @param {Device} device @param {string} conversation @param {Range} range
  * @returns {Promise<{ messages: Message[], more: boolean }>}
  */

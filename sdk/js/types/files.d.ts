@@ -6,12 +6,12 @@ export type FileRef = import('./types.js').FileRef;
  * @typedef {import('./types.js').DownloadOptions} DownloadOptions
  * @typedef {import('./types.js').FileRef} FileRef
  */
-/** A user's files. Transfers wait for a node and go on at another, until they are aborted or the client is closed. */
+/** A user's files. Transfers retry and fail over between nodes until they are aborted or the client is closed. */
 export declare class Files {
     #private;
-    /** For the SDK. */
+    /** Internal to the SDK. */
     http: import("./http.js").Http;
-    /** For the SDK. */
+    /** Internal to the SDK. */
     previews: import("./previews.js").Previews;
     /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
     constructor(device: import('./device.js').Device, status: import('./live.js').Live<import('./types.js').Status>);
@@ -26,7 +26,7 @@ export declare class Files {
     delete({ id }: FileRef): Promise<void>;
     /** Deletes one of the user's uploads wherever it was sent, which frees its quota. @param {FileRef} file */
     remove({ id }: FileRef): Promise<void>;
-    /** What the user's files take, and the quota. @returns {Promise<import('./types.js').FileUsage>} */
+    /** The storage used by the user's files, and the quota. @returns {Promise<import('./types.js').FileUsage>} */
     usage(): Promise<import('./types.js').FileUsage>;
     /**
      * A page of the files in the user's quota.
@@ -44,7 +44,7 @@ export declare class Files {
     /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
     stream(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<ReadableStream<Uint8Array<ArrayBuffer>>>;
     /**
-     * A file's content. Its type is the one that nodes serve it as, so that its object URL cannot run a script.
+     * Downloads a file as a `Blob`. It has the media type that nodes serve, so that its object URL cannot run a script.
      * @param {FileRef} file @param {DownloadOptions} [options]
      */
     blob(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<Blob>;

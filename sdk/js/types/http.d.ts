@@ -38,19 +38,28 @@ export declare class Http {
     constructor(device: import('./device.js').Device);
     /** A path's URL at the node that is in use. @param {string} path */
     url(path: string): string;
-    /** This node serves the device's connection: requests go there too, and waiting ones at once. @param {string} [node] */
+    /**
+     * Switches to the node that serves the WebSocket, and retries waiting requests immediately.
+     * @param {string} [node]
+     */
     follow(node?: string): void;
     /** Fails all requests, now and later. @param {RoostError} why */
     close(why: RoostError): void;
-    /** One request, until its response begins. @param {string} path @param {Init} init @param {AbortSignal} [signal] @returns {Promise<Exchange>} */
+    /**
+     * Makes one attempt, and resolves when the response headers arrive.
+     * @param {string} path @param {Init} init @param {AbortSignal} [signal] @returns {Promise<Exchange>}
+     */
     open(path: string, init: Init, signal?: AbortSignal): Promise<Exchange>;
-    /** One request, with all of its response. @param {string} path @param {Init} init @param {AbortSignal} [signal] */
+    /**
+     * Makes one attempt, and reads the whole response.
+     * @param {string} path @param {Init} init @param {AbortSignal} [signal]
+     */
     once(path: string, init: Init, signal?: AbortSignal): Promise<{
         headers: Headers;
         body: string;
     }>;
     /**
-     * Repeats an attempt for as long as it fails in a way that may pass.
+     * Retries `attempt` after retryable errors, with backoff and no deadline.
      * @template T
      * @param {() => Promise<T>} attempt
      * @param {AbortSignal} [signal]

@@ -26,11 +26,11 @@ export type Head = {
     device: string;
     position?: import('./types.js').Position;
     /**
-     * the last place that was given out in the outbox
+     * the last sequence number (`place`) assigned to an outbox entry
      */
     places: number;
     /**
-     * how often all history was dropped
+     * incremented each time all history is dropped
      */
     epoch: number;
 };
@@ -46,7 +46,7 @@ export declare class Pages {
     #private;
     /** All stored records, by key. @type {Map<string, Entry>} */
     entries: Map<string, Entry>;
-    /** Each stands for an archive page that is not read yet, and has its name as key. @type {Set<Entry>} */
+    /** One placeholder for each archive page that is not loaded yet. Its key is the page's name. @type {Set<Entry>} */
     placeholders: Set<Entry>;
     /** @param {KeyValueStorage} storage @param {string} name begins each key */
     constructor(storage: KeyValueStorage, name: string);
@@ -55,7 +55,7 @@ export declare class Pages {
     /** The size of a table's records, in bytes. @param {Table} table */
     bytes(table: Table): number;
     /**
-     * Reads everything that is intact. If the storage fails, so does this, and nothing is changed.
+     * Loads all intact pages. If the storage fails, this rejects and changes nothing.
      * @returns {Promise<{ head?: Head, damage?: import('./types.js').Damage }>} no head without an intact root
      */
     load(): Promise<{
@@ -64,17 +64,23 @@ export declare class Pages {
     }>;
     /** Reads an archive page. A damaged one stays listed until it is deleted. @param {Entry} placeholder @returns {Promise<Entry[] | undefined>} */
     read(placeholder: Entry): Promise<Entry[] | undefined>;
-    /** All or nothing. A write that only empties pages needs no free space. @param {Head} head @param {Edits} edits */
+    /**
+     * Applies the edits atomically. A write that only empties pages needs no free space.
+     * @param {Head} head @param {Edits} edits
+     */
     write(head: Head, edits: Edits): Promise<void>;
-    /** Occupies at least so many bytes, which `release` frees when the storage is full. @param {number} bytes */
+    /** Reserves space with a filler value, which `release` deletes when the storage is full. @param {number} bytes */
     reserve(bytes: number): Promise<void>;
     release(): Promise<void>;
-    /** Removes every key. @param {Head} empty holds meanwhile, so that a kill brings no page back */
+    /** Removes every key. @param {Head} empty is written first, so that a crash midway resurrects no page */
     clear(empty: Head): Promise<void>;
 }
 /** 32-bit FNV-1a over UTF-16 code units. @param {string} text */
 export declare function checksum(text: string): string;
-/** @param {unknown} value */
+/** Serializes a value as JSON, prefixed with its checksum. @param {unknown} value */
 export declare function sealed(value: unknown): string;
-/** @param {unknown} stored @returns {any} `undefined` if it is missing or damaged */
+/**
+ * Verifies and parses the output of `sealed`.
+ * @param {unknown} stored @returns {any} `undefined` if it is missing or damaged
+ */
 export declare function unsealed(stored: unknown): any;

@@ -16,7 +16,7 @@ export type Folder = {
 export declare class KeyValueStore implements Store {
     #private;
     /**
-     * Takes over from the store that has the name, since two would overwrite each other.
+     * Closes and replaces any open store of the same name, since the two would overwrite each other.
      * @param {KeyValueStorage} storage
      * @param {string} name
      * @param {object} options
@@ -86,7 +86,7 @@ export declare class KeyValueStore implements Store {
         reuploaded?: boolean;
         place: number;
     }>;
-    /** Resolves when the operations that were begun have ended. */
+    /** Resolves when all pending operations have finished. */
     close(): Promise<boolean>;
     clear(): Promise<void>;
 }

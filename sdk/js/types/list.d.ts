@@ -21,10 +21,7 @@ export type Extent = {
  * @property {number} [thread] only the replies in this thread
  * @property {number} [to] all up to here; all by default
  */
-/**
- * Messages in their order, with those on their way at the end.
- * @extends {Live<Message[]>}
- */
+/** An observable list of messages in order, followed by pending sends. @extends {Live<Message[]>} */
 export declare class MessageList extends Live<Message[]> {
     #private;
     target: Target;
@@ -32,7 +29,7 @@ export declare class MessageList extends Live<Message[]> {
     display: import("./display.js").Display;
     /** @param {Target} target @param {import('./device.js').Device} device @param {import('./display.js').Display} display */
     constructor(target: Target, device: import('./device.js').Device, display: import('./display.js').Display);
-    /** The conversation as `conversations` has it; none before the first message to somebody. */
+    /** This list's entry in `roost.conversations`. A direct conversation has none before its first message. */
     get conversation(): import("./types.js").Conversation | undefined;
     /** Whether there are newer messages than those shown: only with `around`. */
     get moreNewer(): boolean;
@@ -42,17 +39,20 @@ export declare class MessageList extends Live<Message[]> {
      * @returns {Promise<void>}
      */
     newer(_limit?: number): Promise<void>;
-    /** For the SDK. @param {Message[]} stored in order; replaced with each change @param {Extent} [extent] */
+    /**
+     * Internal: sets the messages to display.
+     * @param {Message[]} stored in order; replaced with each change @param {Extent} [extent]
+     */
     show(stored: Message[], extent?: Extent): void;
-    /** For the SDK: a message's text has grown, or one has expired. */
+    /** Internal: recomputes the list after streamed text has grown or a message has expired. */
     refresh(): void;
-    /** For the SDK: the client is closed. */
+    /** Internal: called when the client closes. */
     close(): void;
 }
-/** Where a sequence is or would be. @param {Message[]} messages @param {number} seq */
+/** Binary search: the index of `seq`, or its insertion point. @param {Message[]} messages @param {number} seq */
 export declare function find(messages: Message[], seq: number): number;
 /**
- * A copy of a list in which the `fresh` messages are, and those `taken` are not.
+ * Copies a sorted list, inserting or replacing the `fresh` messages and removing the `taken` ones.
  * @param {Message[]} messages @param {Message[]} fresh @param {{ seq: number }[]} [taken]
  */
 export declare function merged(messages: Message[], fresh: Message[], taken?: {

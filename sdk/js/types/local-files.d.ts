@@ -5,7 +5,10 @@ export type Device = import('./device.js').Device;
 export declare const isLocal: ({ id }: {
     id: string;
 }) => boolean;
-/** Whether `send` was given a file that the cluster has. Some pickers' results have an `id` too. @param {any} file */
+/**
+ * Whether a file passed to `send` is already uploaded. An `id` is no proof, since some pickers' results have one too.
+ * @param {any} file
+ */
 export declare const isUploaded: (file: any) => boolean;
 /** @param {{ files?: Attachment[] }} entry */
 export declare const localFiles: ({ files }: {

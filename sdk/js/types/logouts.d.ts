@@ -13,13 +13,22 @@ export declare class Logouts {
     fetch: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
     /** @param {import('./platform.js').Platform} platform @param {string[]} nodes @param {import('./roost.js').Options['fetch']} [fetch] */
     constructor(platform: import('./platform.js').Platform, nodes: string[], fetch?: import('./roost.js').Options['fetch']);
-    /** Protects a device that has signed in again under its old name. @param {string} device with its store's name */
+    /**
+     * Marks a device as signed in, so that `flush` skips a pending logout for the same device ID.
+     * @param {string} device with its store's name
+     */
     open(device: string): void;
     close(): void;
-    /** Records a logout, erases its user's data, and reports it. @param {string | undefined} key @param {() => Promise<void>} erase @param {number} wait_ms @param {string} [device] */
+    /**
+     * Records a logout, erases the user's data, and sends the logout to a node.
+     * @param {string | undefined} key @param {() => Promise<void>} erase @param {number} wait_ms @param {string} [device]
+     */
     add(key: string | undefined, erase: () => Promise<void>, wait_ms: number, device?: string): Promise<void>;
-    /** Replaces an earlier logout of this very device by `clearPush`. @param {() => Promise<unknown>} clearPush */
+    /**
+     * Cancels a pending logout of this device, which has signed in again, and calls `clearPush` instead.
+     * @param {() => Promise<unknown>} clearPush
+     */
     reclaim(clearPush: () => Promise<unknown>): Promise<void>;
-    /** Reports all recorded logouts, and retries with backoff. It never rejects. */
+    /** Sends all pending logouts, and retries with backoff. Never rejects. */
     flush(tries?: number): Promise<void>;
 }

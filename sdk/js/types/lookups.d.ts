@@ -20,14 +20,20 @@ export type Shown = Conversation & {
  * @typedef {import('./types.js').Item} Item
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Store['page']} Stored
- * @typedef {{ messages: Message[], from: number }} Page with `from`, as in a conversation, for a page before others
- * @typedef {Conversation & { gone_to: number }} Shown a conversation, with the newest message before those that it shows
+ * @typedef {{ messages: Message[], from: number }} Page when paging backwards, `from` is the first `seq`, or 0 if nothing is older
+ * @typedef {Conversation & { gone_to: number }} Shown a summary; the server shows no message up to `gone_to`
  */
-/** Conversations that are asked about at a time. */
+/** How many conversations are queried concurrently. */
 export declare const AT_A_TIME = 32;
-/** @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page */
+/**
+ * Fetches the whole conversation list.
+ * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page
+ */
 export declare function all(connection: Connection, user: string, each?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
-/** Those that a node gives; the list does without the others. @param {Connection} connection @param {string[]} wanted */
+/**
+ * Fetches profiles, best effort: the list can be shown without them.
+ * @param {Connection} connection @param {string[]} wanted
+ */
 export declare function profiles(connection: Connection, wanted: string[]): Promise<[string, {
     name?: string;
     picture?: string;
@@ -36,8 +42,8 @@ export declare function profiles(connection: Connection, wanted: string[]): Prom
     };
 }][]>;
 /**
- * Conversations that items name and the device lacks, and the server's list down to below them and
- * those that the user joined.
+ * Fetches the conversations that queue items refer to and the device lacks (`found`). Also returns the top of the
+ * server's list (`listed`), down to the first known conversation below all of those and all newly joined ones.
  * @param {Connection} connection @param {Item[]} items @param {import('./state.js').State} state
  * @param {Set<string>} absent conversations that the user was found to have left; kept up to date
  */
@@ -47,9 +53,15 @@ export declare function find(connection: Connection, items: Item[], state: impor
 }>;
 /** The `seq` of the queue's newest item. @param {Connection} connection @param {boolean} [linearizable] @returns {Promise<number>} */
 export declare const queueTail: (connection: Connection, linearizable?: boolean) => Promise<number>;
-/** @param {Connection} connection @param {string} id @param {string} user */
+/**
+ * Fetches one conversation's summary, or `undefined` if the server refuses.
+ * @param {Connection} connection @param {string} id @param {string} user
+ */
 export declare function one(connection: Connection, id: string, user: string): Promise<import("./types.js").Conversation | undefined>;
-/** A page of `history` as the store takes it. @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page} */
+/**
+ * Converts a `history` response to the store's format.
+ * @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page}
+ */
 export declare function paged(id: string, answer: {
     messages: object[];
     more?: boolean;
@@ -60,23 +72,23 @@ export declare function page(connection: Connection, id: string, range: {
     after?: number;
 }): Promise<Page>;
 /**
- * The messages that a device stores when it begins anew: the newest, those that its first acknowledgement
- * would release, and those that were released to it before.
+ * The messages to store for a conversation in a full resync: the newest one, those that the server would delete after
+ * this device's first acknowledgement, and the stored ones that the server has already deleted on delivery.
  * @param {Connection} connection
- * @param {Conversation} row from the server; takes what goes with the messages
- * @param {Conversation | undefined} known what the device had of it
+ * @param {Conversation} row the server's summary; its `from`, `kept_to` and `review` are updated in place
+ * @param {Conversation | undefined} known the previously stored row
  * @param {Stored} stored
  * @param {number} now
  */
 export declare function beginning(connection: Connection, row: Conversation, known: Conversation | undefined, stored: Stored, now: number): Promise<import("./types.js").Message[]>;
 /**
- * Conversations as they are now, of which items say that they changed.
+ * Fetches the current state of the conversations that these queue items report as changed.
  * @param {Connection} connection @param {Item[]} items @param {string} user
  */
 export declare function shown(connection: Connection, items: Item[], user: string): Promise<Map<string, Shown>>;
 /**
- * Drops the stored messages that conversations no longer show; all, where retention or access changed.
- * Those stay that the device may have the only copy of.
+ * Extends a transaction to delete the stored messages that are no longer visible. If a conversation's retention or
+ * history access changed, all its messages are deleted and reloaded, except those that may exist only on this device.
  * @param {Changes} changes
  * @param {Map<string, Shown>} told
  * @param {Map<string, Conversation>} before the conversations before these changes

@@ -5,7 +5,7 @@ export type Findings = {
     thumbnail?: import('./types.js').FileData;
 };
 /**
- * Finds nothing where the platform cannot decode the file.
+ * Returns a file's media metadata, or `{}` if the browser cannot decode the file.
  * @param {Blob} blob
  * @param {string} type its media type
  * @param {boolean} wantsThumbnail

@@ -3,9 +3,9 @@ export type MobileOptions = import('./roost.js').Options & {
     nodes: string[];
     storageLimit?: number;
 };
-/** @param {string} text */
+/** Encodes text as UTF-8. @param {string} text */
 export declare function encode(text: string): Uint8Array<ArrayBuffer>;
-/** An incomplete character becomes U+FFFD. @param {Uint8Array} bytes */
+/** Decodes UTF-8. An incomplete character becomes U+FFFD. @param {Uint8Array} bytes */
 export declare function decode(bytes: Uint8Array): string;
 /** @param {string} base64 */
 export declare function fromBase64(base64: string): Uint8Array<ArrayBuffer>;
@@ -15,11 +15,14 @@ export declare function toBase64(bytes: Uint8Array): string;
 export declare const atob: (base64: string) => string;
 /** @param {string} binary */
 export declare const btoa: (binary: string) => string;
-/** @param {string} node `host:port` or a URL */
+/** Converts a node's address to an HTTP base URL. @param {string} node `host:port` or a URL */
 export declare function base(node: string): string;
-/** The content of bytes in memory; `undefined` for anything else. @param {unknown} data @returns {import('./platform.js').Content | undefined} */
+/**
+ * Wraps an `ArrayBuffer` or typed array as upload content. Returns `undefined` for anything else.
+ * @param {unknown} data @returns {import('./platform.js').Content | undefined}
+ */
 export declare function inMemory(data: unknown): import('./platform.js').Content | undefined;
-/** Where a picked file is, and its name and media type. @param {import('./types.js').LocalFile} file */
+/** Extracts the path, name and media type from a file picker's result. @param {import('./types.js').LocalFile} file */
 export declare function described(file: import('./types.js').LocalFile): {
     path: string;
     name: string;

@@ -4,12 +4,18 @@ export type Profile = import('./types.js').Profile;
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Profile} Profile
  */
-/** The users whom a row shows. @param {Conversation} row */
+/**
+ * The users that a list entry shows: a direct conversation's peer, and the last message's sender.
+ * @param {Conversation} row
+ */
 export declare const usersOf: (row: Conversation) => string[];
 export declare class Names {
     #private;
     /** @param {[string, Profile][]} profiles */
     learn(profiles: [string, Profile][]): void;
-    /** The row with the newest profiles; the same object if it has them. @param {Conversation} row @returns {Conversation} */
+    /**
+     * Returns the row with current profiles, or the same object if none changed.
+     * @param {Conversation} row @returns {Conversation}
+     */
     named: (row: Conversation) => Conversation;
 }

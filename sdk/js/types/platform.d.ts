@@ -10,7 +10,7 @@ export type Content = {
 };
 export type StoreEvents = {
     /**
-     * it can no longer be used, which closes the client
+     * the store can no longer be used, which closes the client
      */
     gone: (why: import('./errors.js').RoostError) => void;
     damaged: (damage: import('./types.js').Damage) => void;
@@ -21,11 +21,11 @@ export type Platform = {
      */
     kind?: import('./roost.js').Options['kind'];
     /**
-     * the same
+     * the default of the option
      */
     WebSocket?: typeof WebSocket;
     /**
-     * the same
+     * the default of the option
      */
     fetch?: import('./roost.js').Options['fetch'];
     /**
@@ -91,16 +91,16 @@ export type Platform = {
  * @property {(start: number, end: number) => { arrayBuffer(): Promise<ArrayBuffer> }} slice
  */
 /**
- * What a store tells its client.
+ * Callbacks from a store to its client.
  * @typedef {object} StoreEvents
- * @property {(why: import('./errors.js').RoostError) => void} gone it can no longer be used, which closes the client
+ * @property {(why: import('./errors.js').RoostError) => void} gone the store can no longer be used, which closes the client
  * @property {(damage: import('./types.js').Damage) => void} damaged
  */
 /**
  * @typedef {object} Platform
  * @property {import('./roost.js').Options['kind']} [kind] the default of the option
- * @property {typeof WebSocket} [WebSocket] the same
- * @property {import('./roost.js').Options['fetch']} [fetch] the same
+ * @property {typeof WebSocket} [WebSocket] the default of the option
+ * @property {import('./roost.js').Options['fetch']} [fetch] the default of the option
  * @property {typeof import('./files.js').Files} [Files] the class of `roost.files`
  * @property {(name: string, events: StoreEvents) => Promise<Store | undefined>} open a user's store; none for memory
  * @property {(listener: (isInBackground: boolean) => void) => () => void} watch calls the listener when the
@@ -119,5 +119,8 @@ export type Platform = {
  * @property {(content: any, type: string, wantsThumbnail: boolean) => Promise<import('./media.js').Findings>} examine
  *   measures a picture or recording that `content` has opened
  */
-/** It reads no global before it is used, so it also loads where they are missing. @type {Platform} */
+/**
+ * The default platform. It accesses globals lazily, so that this module also loads where they are missing.
+ * @type {Platform}
+ */
 export declare const web: Platform;

@@ -10,9 +10,16 @@ export declare class Presence {
     online: Live<Record<string, boolean>>;
     /** @param {import('./device.js').Device} device */
     constructor(device: import('./device.js').Device);
-    /** Also for those who are watched already: the node ends a watch that is no longer allowed. @param {string[]} users */
+    /**
+     * Subscribes to users' presence. Watched users are requested again, since a node ends a watch that is no longer
+     * allowed.
+     * @param {string[]} users
+     */
     watch(users: string[]): Promise<void>;
-    /** @param {{ status?: import('./types.js').Status, presence?: Change }} notice */
+    /**
+     * Handles a connection status change or a presence push.
+     * @param {{ status?: import('./types.js').Status, presence?: Change }} notice
+     */
     noticed({ status, presence }: {
         status?: import('./types.js').Status;
         presence?: Change;

@@ -20,9 +20,9 @@ export declare class Purger {
     }, "commit" | "page" | "state" | "tokens">;
     /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'tokens' | 'page' | 'commit'>} parts */
     constructor(parts: Pick<import('./sync.js').Sync['parts'], 'state' | 'tokens' | 'page' | 'commit'>);
-    /** Starts, or stops without a clock. @param {() => Promise<number>} [clock] asks a node for its time */
+    /** Starts purging, or stops if `clock` is omitted. @param {() => Promise<number>} [clock] asks a node for its time */
     use(clock?: () => Promise<number>): void;
-    /** @param {import('./types.js').Message[]} messages that are stored */
+    /** Indexes the expiry times of messages. @param {import('./types.js').Message[]} messages that are stored */
     note(messages: import('./types.js').Message[]): void;
     /** Purges what is due, and plans the next purge. */
     run(): Promise<void>;

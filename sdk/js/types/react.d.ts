@@ -77,7 +77,7 @@ export declare function useProfile(user: string | null | undefined): import('./t
 export declare function usePresence(user: string | null | undefined): boolean | undefined;
 export declare function usePresence(users: string[]): Record<string, boolean>;
 /**
- * A conversation's messages, and what a chat does with them.
+ * A conversation's messages, with actions to page, send, signal typing and mark as read.
  * @param {Target | string | null | undefined} target a string is a conversation's ID; without one there are no messages
  * @param {import('./excerpt.js').Part} [part] the messages `around` a `seq`, or the replies in its `thread`
  * @returns {HistoryState & HistoryActions}

@@ -1,5 +1,5 @@
 /**
- * Replays one page, or ends a replay that nothing needs. No item may be applied meanwhile.
+ * Replays one page, or ends the replay if nothing needs it. The caller must not apply queue items concurrently.
  * @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit'>} parts
  * @param {import('./connection.js').Connection} connection @param {boolean} hasListeners
  */

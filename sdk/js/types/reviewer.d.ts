@@ -3,6 +3,9 @@ export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
 export type Answers = {
+    /**
+     * its summary
+     */
     told?: Conversation;
     /**
      * the oldest unread messages
@@ -37,10 +40,14 @@ export declare class Reviewer {
     constructor(parts: Pick<import('./sync.js').Sync['parts'], 'state' | 'tokens' | 'page' | 'commit'>);
     /** The server's time. */
     get now(): number;
-    /** Asks for the conversations whose review is due, or for all. No item may be taken over meanwhile. @param {Connection} connection */
+    /**
+     * Refetches the conversations whose review is due, or all if `position.review` is set. The caller must not apply
+     * queue items concurrently.
+     * @param {Connection} connection
+     */
     review(connection: Connection): Promise<void>;
     /**
-     * Calls `due` at the next review. Without a connection, only expiry is due.
+     * Schedules `due` for the next review. Until the client has caught up, only the expiry of a last message counts.
      * @param {boolean} isCaughtUp @param {() => void} due
      */
     plan(isCaughtUp: boolean, due: () => void): void;

@@ -18,12 +18,15 @@ export type Start = {
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, resumed?: boolean, restored?: boolean,
- *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`
+ *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`.
+ *   `head` and `tail` are the queue's bounds, `cursor` is this device's last acknowledged item, and
+ *   `restored` means that the cluster was restored from a backup
  */
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
 export declare function hasNewOwner({ position, conversations }: import('./state.js').State, { cursor, previous_owner_deleted_at_ms }: Start): boolean;
 /**
- * What the position records of a login. A node that issues no logout key reports no previous owner either.
+ * The fields of a `connect` response that are stored with the position. Older nodes send neither a logout key nor the
+ * previous owner's deletion time, so nothing is stored for them.
  * @param {import('./state.js').State} state @param {Start} start
  */
 export declare const loginOf: ({ position }: import('./state.js').State, { logout_key, previous_owner_deleted_at_ms }: Start) => {
@@ -31,12 +34,14 @@ export declare const loginOf: ({ position }: import('./state.js').State, { logou
     owner_since: number;
 } | undefined;
 /**
+ * Fetches all conversations, and commits them together with the new queue position. Outbox entries fail if a restore
+ * from backup or a change of user has made them unsafe to send.
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
- * @param {() => void} shown called if a part of the list is on screen while the rest is read
- * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the IDs that a restore gave to other groups, and why waiting
- *   calls that name a message must fail
+ * @param {() => void} onPreview called if a part of the list is on screen while the rest is read
+ * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the conversation IDs that belong to different
+ *   groups since a restore, and the error for pending calls that refer to a message
  */
-export declare function takeSnapshot({ state, parts, outbox, names }: import('./sync.js').Sync, connection: Connection, start: Start, shown: () => void): Promise<{
+export declare function takeSnapshot({ state, parts, outbox, names }: import('./sync.js').Sync, connection: Connection, start: Start, onPreview: () => void): Promise<{
     reused: Set<string>;
     refusal?: Error;
 }>;

@@ -27,12 +27,15 @@ export declare class Texts {
     #private;
     /** @param {import('./device.js').Device} device @param {(conversation: string) => void} grew */
     constructor(device: import('./device.js').Device, grew: (conversation: string) => void);
-    /** A message with its text so far, which is followed from now on. @param {Message} message @returns {Message} */
+    /**
+     * Returns a message with its partial text, and starts tracking that text.
+     * @param {Message} message @returns {Message}
+     */
     shown(message: Message): Message;
     /** @param {Piece} piece */
     take(piece: Piece): void;
     /** Forgets the messages that have ended. @param {import('./types.js').Changes} changes */
     changed({ reset, gone, items }: import('./types.js').Changes): void;
-    /** A new connection has missed pieces. */
+    /** Refetches all texts after a reconnect, since pieces were missed. */
     catchUp(): void;
 }

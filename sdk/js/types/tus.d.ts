@@ -4,12 +4,15 @@ export type Progress = import('./types.js').Progress;
 export declare function terminate(http: Http, id: string): Promise<void>;
 export declare class Tus {
     #private;
-    /** The file's ID, once a node has told it. */
+    /** The file's ID; empty until the upload is created. */
     id: string;
     /** @param {Http} http @param {import('./platform.js').Content} blob @param {Record<string, string | number | undefined>} metadata with a `client_id` */
     constructor(http: Http, blob: import('./platform.js').Content, metadata: Record<string, string | number | undefined>);
-    /** Uploads what the cluster lacks. @param {AbortSignal} [signal] @param {(progress: Progress) => void} [report] */
+    /**
+     * Creates or resumes the upload, and sends the remaining bytes.
+     * @param {AbortSignal} [signal] @param {(progress: Progress) => void} [report]
+     */
     run(signal?: AbortSignal, report?: (progress: Progress) => void): Promise<void>;
-    /** Deletes whatever the cluster has of it. */
+    /** Deletes the upload from the cluster. */
     remove(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** As the reason of an abort, it keeps the upload for another call with its `client_id`. */
+/** An abort reason that keeps the partial upload, so that a call with the same `client_id` can resume it. */
 export declare const PAUSED = "paused";
 export type Options = import('./types.js').UploadOptions & {
     thumbnail_type?: string;

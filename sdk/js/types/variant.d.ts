@@ -1,5 +1,5 @@
 /**
- * `base` with these fields. It is the same object until one of them changes, so that `!==` tells what to draw again.
+ * Returns `base` with `fields` overridden. The result keeps its identity until one of the fields changes.
  * @template {object} T
  * @param {T} base
  * @param {Partial<T>} fields

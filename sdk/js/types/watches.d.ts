@@ -13,10 +13,13 @@ export declare class Watches {
     #private;
     connection: import("./connection.js").Connection;
     tell: (notice: Notice) => void;
-    /** Whose profiles were pushed since the last request: the response may be older. @type {Set<string>} */
+    /**
+     * The users whose profiles were pushed during the current request, whose response may be older.
+     * @type {Set<string>}
+     */
     pushed: Set<string>;
-    /** @param {import('./connection.js').Connection} connection @param {(notice: Notice) => void} tell all tabs */
+    /** @param {import('./connection.js').Connection} connection @param {(notice: Notice) => void} tell notifies all tabs */
     constructor(connection: import('./connection.js').Connection, tell: (notice: Notice) => void);
-    /** Watches these users too, and tells their profiles. @param {string[]} users */
+    /** Adds watches for these users, and reports their current profiles. @param {string[]} users */
     add(users: string[]): Promise<void>;
 }

@@ -5,7 +5,7 @@ export type Content = import('./platform.js').Content & {
     video?: Findings;
 };
 /**
- * Calls a function of `wx` that takes callbacks.
+ * Calls a callback-style `wx` function, and returns a promise.
  * @template T
  * @param {(callbacks: { success: (result: T) => void, fail: (error: { errMsg: string }) => void }) => unknown} call
  * @param {string} [code] of its failure
@@ -19,7 +19,10 @@ export declare const called: <T>(call: (callbacks: {
 }) => unknown, code?: string) => Promise<T>;
 /** @param {any} data @returns {Promise<Content>} */
 export declare function content(data: any): Promise<Content>;
-/** Finds nothing where WeChat cannot decode the file. @param {Content} file @param {string} type @param {boolean} wantsThumbnail @returns {Promise<Findings>} */
+/**
+ * Returns a file's media metadata, or `{}` if WeChat cannot decode the file.
+ * @param {Content} file @param {string} type @param {boolean} wantsThumbnail @returns {Promise<Findings>}
+ */
 export declare function examine({ path, video }: Content, type: string, wantsThumbnail: boolean): Promise<Findings>;
 /** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./key-value-store.js').Folder} */
 export declare function folderOf(store: string): import('./key-value-store.js').Folder;

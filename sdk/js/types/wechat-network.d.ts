@@ -28,7 +28,7 @@ export declare const request: (url: string, { method, headers, body, signal }: {
     body?: string | ArrayBuffer;
     signal?: AbortSignal;
 }) => Promise<any>;
-/** Cancels an upload or download: mini programs have none of their own. */
+/** Cancels an upload or download. Mini programs have no built-in `AbortController`. */
 export declare class AbortController {
     #private;
     /** @type {AbortSignal} */

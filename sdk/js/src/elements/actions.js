@@ -1,4 +1,4 @@
-// What the user can do with a message, for the bar beside it and for its menu.
+// The actions available on a message (reply, edit, recall and so on), for its action bar and its menu.
 
 import { confirm, copy } from './controls.js'
 import { textOf } from './facts.js'
@@ -10,7 +10,7 @@ import { openReport } from './report.js'
  * @typedef {import('../types.js').Message} Message
  * @typedef {import('./context.js').Context} Context
  * @typedef {import('./menu.js').Action} Action
- * @typedef {object} Pane what a message's buttons ask of the conversation or thread that shows it
+ * @typedef {object} Pane callbacks into the conversation or thread pane that shows the message
  * @property {(message: Message) => void} answer
  * @property {(message: Message) => void} edit
  * @property {(message: Message) => void} rewrite puts a refused message back into the field
@@ -18,12 +18,12 @@ import { openReport } from './report.js'
  * @property {(seq: number) => void} jump
  * @property {(root: number) => void} thread
  * @property {(seq: number) => void} markUnread
- * @property {(action: Promise<unknown>) => void} attempt says why, if it fails
+ * @property {(action: Promise<unknown>) => void} attempt shows the error if the action fails
  * @typedef {{ message: Message, facts: import('./facts.js').Facts }} Shown a row's content, which is kept up to date
  */
 
 const REACTIONS = '👍 ❤️ 😂 🎉 😮 😢 🙏 👏 🔥 👀 ✅ 🤔 💯 👎'.split(' ')
-/** So much of a message is quoted when its recall is confirmed. */
+/** How many characters of a message the recall confirmation quotes. */
 const QUOTED = 120
 
 /** @param {Context} context @param {Pane} pane @param {Shown} shown @returns {import('./menu.js').Toggle[]} */
@@ -60,7 +60,10 @@ export function actionsFor(context, pane, shown) {
       async () => pane.attempt(client.recall(message)),
     )
   }
-  /** Whether it is offered, its label, icon and part. @type {[unknown, import('./words.js').Key, Action['icon'], string, () => void][]} */
+  /**
+   * For each action: whether it is offered, its label, icon, CSS part and handler.
+   * @type {[unknown, import('./words.js').Key, Action['icon'], string, () => void][]}
+   */
   const all = [
     [may.answer, 'answer', 'answer', 'reply', () => pane.answer(message)],
     [may.answer && facts.threads, 'openThread', 'thread', 'thread', () => pane.thread(message.thread ?? seq)],
@@ -84,7 +87,10 @@ export function actionsFor(context, pane, shown) {
     .map(([, key, icon, part, run]) => ({ label: say(key), icon, part, run, isDestructive: run === recall }))
 }
 
-/** Those that the page adds. @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]} */
+/**
+ * The custom actions from the host page's `messageActions`.
+ * @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]}
+ */
 export const pageActionsFor = ({ host }, pane, shown) =>
   (shown.facts.stored &&
     guarded(() =>

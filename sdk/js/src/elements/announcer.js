@@ -1,16 +1,17 @@
-// Tells screen readers what arrives. The rows cannot: they come and go with scrolling.
+// An ARIA live region that announces new messages to screen readers. The virtualized message list cannot be one, since
+// scrolling adds and removes its rows.
 
 import { el } from './dom.js'
 import { textOf } from './facts.js'
 
-/** Of a burst, such as after being offline, only the newest are kept. */
-const MOST = 3
+/** In a burst, such as after being offline, only this many of the newest announcements are kept. */
+const MAX_ANNOUNCEMENTS = 3
 /** How long an announcement stays in the page, in milliseconds. */
 const KEPT = 10_000
 
 /**
  * @param {import('./context.js').Context} context
- * @param {(conversation: string) => boolean} isWanted whether this element speaks for a conversation
+ * @param {(conversation: string) => boolean} isWanted whether this element announces that conversation's events
  */
 export function announcer(context, isWanted) {
   const { client, say, nameOf } = context
@@ -24,7 +25,7 @@ export function announcer(context, isWanted) {
   const announce = (conversation, text) => {
     if (context.host.attribute('quiet') !== null || !isWanted(conversation)) return
     element.append(el('p', {}, text()))
-    if (element.childElementCount > MOST) element.firstChild?.remove()
+    if (element.childElementCount > MAX_ANNOUNCEMENTS) element.firstChild?.remove()
     clearTimeout(timer)
     timer = setTimeout(() => element.replaceChildren(), KEPT)
   }

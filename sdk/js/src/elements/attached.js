@@ -1,4 +1,4 @@
-// The files in a message's row: pictures, players and links.
+// Renders a message's attachments as pictures, media players and download links.
 
 import { isLocal } from '../local-files.js'
 import { el, icon } from './dom.js'
@@ -34,7 +34,10 @@ export class Attached {
     return Boolean(this.#viewer?.open)
   }
 
-  /** The same element as long as the message has the same files. @param {import('../types.js').Message} message */
+  /**
+   * Returns the attachments' element, which is reused while the message has the same files.
+   * @param {import('../types.js').Message} message
+   */
   draw({ files = [], seq }) {
     const { tag, say } = this.#context
     const key = files.length
@@ -48,7 +51,7 @@ export class Attached {
     return this.#element
   }
 
-  /** Stops renewing its URLs. */
+  /** Closes the viewer, and stops renewing the signed URLs. */
   close() {
     this.#viewer?.close()
     for (const stop of this.#stops.splice(0)) stop()
@@ -60,14 +63,14 @@ export class Attached {
     /** @type {import('./viewer.js').Picture[]} */
     const pictures = []
     const others = []
-    // A recording plays on when its message leaves the outbox.
+    // Reuse the players, so that audio keeps playing when a pending message becomes a sent one.
     const players = [...(this.#element?.querySelectorAll('audio') ?? [])]
     for (const file of files) {
       const kind = kindOf(file)
       const { files: source, uploads } = context.client
       /** @type {Watch} */
       const watch = (show, thumbnail) => {
-        // The URL of an uploaded file that is not sent yet would end as soon as it is.
+        // Request no URL for an unsent upload, since sending the message would invalidate it.
         const stop =
           isSent || (isLocal(file) && kind === 'audio')
             ? source.watchUrl(file, show, { thumbnail })
@@ -124,7 +127,7 @@ function link(context, file, watch) {
     .filter(Boolean)
     .join(' · ')
   const detail = el('span', { class: 'file-size' }, extent)
-  // Browsers ignore `download` for another node's URL, and would leave the page for it.
+  // Use a new tab: browsers ignore `download` for another node's origin, and would navigate away.
   const node = el(
     'a',
     { class: 'file', download: '', target: '_blank', rel: 'noopener' },

@@ -1,11 +1,15 @@
-// The pictures of people and groups. Only uploaded files are shown, so no member can make a page load another address.
+// Signed URLs for user and group avatars. Only uploaded files are shown, so that no member can make the page load an
+// external URL.
 
 import { el } from './dom.js'
 
 /** @typedef {import('../types.js').FileRef} FileRef */
 
 export class Avatars {
-  /** By file; empty until it is signed, and if it cannot be read. @type {Map<string, string>} */
+  /**
+   * URLs by file reference. A URL is empty while it is being signed, or if the file is not readable.
+   * @type {Map<string, string>}
+   */
   #urls = new Map()
   /** @type {Set<() => void>} */
   #stops = new Set()
@@ -31,7 +35,7 @@ export class Avatars {
     for (const stop of this.#stops) stop()
   }
 
-  /** @param {string} key @param {FileRef} file @param {boolean} thumbnail not every picture has one */
+  /** @param {string} key @param {FileRef} file @param {boolean} thumbnail try the thumbnail first; not every picture has one */
   #follow(key, file, thumbnail) {
     const show = (/** @type {string | null} */ url) => {
       this.#urls.set(key, url ?? '')
@@ -45,7 +49,7 @@ export class Avatars {
   }
 }
 
-/** A picture beside a name, which says the same to screen readers. @param {string} url */
+/** An avatar image. It has no alt text, since the name is next to it. @param {string} url */
 export function avatar(url) {
   if (!url) return ''
   const image = el('img', { class: 'avatar', alt: '', draggable: false, src: url })

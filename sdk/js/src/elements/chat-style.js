@@ -49,7 +49,7 @@ export const CHAT_STYLE = `
   min-height: 0;
 }
 
-/* A thread stands beside its conversation where there is room, and else in its place. */
+/* A thread opens beside its conversation if there is room, and replaces it otherwise. */
 @container stage (width >= 640px) {
   .talk + .talk {
     flex: 0 0 clamp(290px, 38%, 420px);
@@ -160,7 +160,7 @@ export const CHAT_STYLE = `
   color: var(--_ink-2);
 }
 
-/* Where there is no room for list and conversation, one of them shows. */
+/* A narrow chat shows either the list or the conversation. */
 
 @container roost (max-width: 539px) {
   .panes.split {
@@ -249,7 +249,7 @@ export const CHAT_STYLE = `
   font-size: 0.87em;
 }
 
-/* Its place stays, so that nothing moves when somebody begins to type. */
+/* The hidden indicator keeps its space, so that nothing moves when somebody starts typing. */
 .typing.nobody {
   visibility: hidden;
 }

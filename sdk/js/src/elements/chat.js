@@ -19,7 +19,7 @@ import { Talk } from './talk.js'
  * @typedef {object} Annotation
  * @property {string} [label] a line above the message; consecutive messages with the same one share it
  * @property {string} [part] more part names for its bubble
- * @typedef {object} State what outlasts a view
+ * @typedef {object} State the element's state, which survives when its view is recreated
  * @property {Target} [target]
  * @property {boolean} isPending `target` was set and is not shown yet
  * @property {string} user who opened `target`
@@ -65,7 +65,7 @@ export class RoostChat extends RoostElement {
     reflect(this, 'conversation', id)
   }
 
-  /** What is open now, whether an attribute, a list or `open` chose it. */
+  /** The open conversation, whether an attribute, a list or `open` selected it. */
   get target() {
     return this.#state.target
   }
@@ -89,7 +89,7 @@ export class RoostChat extends RoostElement {
     assign(this, { renderMessage })
   }
 
-  /** Draws what stands in the header before its buttons. @returns {Extensions['renderHeader']} */
+  /** Renders the header's content, before its buttons. @returns {Extensions['renderHeader']} */
   get renderHeader() {
     return hostOf(this).properties.renderHeader
   }
@@ -189,7 +189,7 @@ export class RoostChat extends RoostElement {
   }
 }
 
-/** The list or the search, and the conversation: side by side, or one of them where there is no room. */
+/** The chat's layout: a sidebar (list or search) next to the conversation, or one at a time in a narrow chat. */
 export class ChatView {
   #slot = el('slot')
   #side = el('div', { class: 'side', part: 'sidebar' }, this.#slot)

@@ -1,4 +1,5 @@
-// The clients that elements make from their attributes. Elements with the same nodes and user share one.
+// Creates clients from the elements' attributes, and supplies their tokens. Elements with the same nodes and user share
+// a client.
 
 import { base } from '../connection.js'
 import { handOver, openSuccessor } from '../hand-over.js'
@@ -16,24 +17,24 @@ import { claims, userOf } from '../token.js'
  * @typedef {{ client?: Roost, problem?: Problem, isSignedOut?: boolean }} Source an element's client, or why it has none or cannot use it
  */
 
-/** How long a token URL may take, in milliseconds. */
-const PATIENCE = 15_000
+/** The timeout for fetching a token from the token URL. */
+const TOKEN_TIMEOUT_MS = 15_000
 
 /** @type {Set<Shared>} */
 const open = new Set()
 
 class Shared {
-  /** The fixed tokens that its elements have now. @type {Set<string>} */
+  /** The static tokens currently set on the elements that share this client. @type {Set<string>} */
   offered = new Set()
   /** @type {Set<string>} */
   #refused = new Set()
   #given = ''
-  /** Whose token came first. @type {string | undefined} */
+  /** The user of the first token. @type {string | undefined} */
   #user
   #replaced
   /** @type {Problem | undefined} */
   problem
-  /** Whether the site refuses a token to the user whom it gave one before. An outage does not change that. */
+  /** Whether the token URL now refuses a user that it served before. An outage leaves this unchanged. */
   isSignedOut = false
 
   /**
@@ -61,7 +62,11 @@ class Shared {
     this.#replaced()
   }
 
-  /** Whether an element with this token belongs here. A new token starts a new client where this one has ended. @param {string} [token] */
+  /**
+   * Whether an element with this token should use this client. Once the client is closed, a new token gets a new
+   * client.
+   * @param {string} [token]
+   */
   takes(token) {
     return (
       !token ||
@@ -86,7 +91,10 @@ class Shared {
     return token
   }
 
-  /** Another user's token means that this one has signed out of the site. @param {string} token */
+  /**
+   * Logs the current user out if the token belongs to someone else, since the site has then switched users.
+   * @param {string} token
+   */
   #checkUser(token) {
     const now = userOf(token)
     this.#user ??= now
@@ -111,9 +119,12 @@ class Shared {
   }
 }
 
-/** Takes the answer as text, or its field `token` if it is JSON. @param {string} url @param {() => void} refused */
+/**
+ * Fetches a token. The response is the token itself, or JSON with a `token` field.
+ * @param {string} url @param {() => void} refused
+ */
 async function fetchToken(url, refused) {
-  const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(PATIENCE) })
+  const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(TOKEN_TIMEOUT_MS) })
   if (response.status === 401 || response.status === 403) refused()
   if (!response.ok) throw new Error(`${url} answered with status ${response.status}`)
   const text = (await response.text()).trim()
@@ -155,7 +166,7 @@ function isAddress(node) {
   }
 }
 
-/** The user may have signed in as somebody else in another tab. */
+/** Checks each client's user again, since someone else may have signed in from another tab. */
 export function recheckUsers() {
   if (document.visibilityState === 'visible') for (const shared of open) shared.recheck().catch(() => {})
 }

@@ -1,4 +1,4 @@
-// The styles of the place to write.
+// The styles of the message composer.
 
 export const COMPOSER_STYLE = `
 .talk > .failure:not(:empty) {

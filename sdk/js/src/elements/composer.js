@@ -1,6 +1,6 @@
-// The place to write: the text, its files, and the message that it answers or edits.
+// The message composer: the text field, attachments, and the message being replied to or edited.
 //
-// Drawing never replaces what the user typed or moves the focus, since either would end an input method's composition.
+// Rendering never replaces what the user typed or moves the focus, since either would end an IME composition.
 
 import { isLocal, localFiles } from '../local-files.js'
 import { button, iconButton } from './controls.js'
@@ -38,7 +38,10 @@ export class Composer {
   #mentions
   /** @type {Place | undefined} */
   #place
-  /** `attached` resolves once it is in the tray, with whether there is one. @type {{ recording: Recording, attached: Promise<boolean> } | undefined} */
+  /**
+   * The voice recording in progress. `attached` resolves with whether it produced a file for the attachment tray.
+   * @type {{ recording: Recording, attached: Promise<boolean> } | undefined}
+   */
   #voice
   /** The text that the field was given, or had after the last input. */
   #text = ''
@@ -74,7 +77,10 @@ export class Composer {
     return Boolean(this.#written.edit)
   }
 
-  /** Shows another draft, or none. A recording ends, and stays with its own. @param {Place} [place] */
+  /**
+   * Switches to another draft, or none. A running recording stops, and is attached to the previous draft.
+   * @param {Place} [place]
+   */
   open(place) {
     const old = this.#place
     this.#place = place
@@ -126,7 +132,7 @@ export class Composer {
           'div',
           { class: 'about' },
           h('span', {}, about),
-          button(say('cancel'), () => void this.#forget(), { class: 'button quiet' }),
+          button(say('cancel'), () => void this.#cancel(), { class: 'button quiet' }),
         ),
       this.#tray.draw(draft),
       h(
@@ -150,7 +156,7 @@ export class Composer {
           : !edit &&
               canRecord() &&
               iconButton('microphone', say('record'), () => this.#record(draft), tool('record')),
-        // The field keeps the focus, and so a phone its keyboard.
+        // Cancelling `mousedown` keeps the focus in the field, so a phone's keyboard stays open.
         h(
           'button',
           {
@@ -167,12 +173,12 @@ export class Composer {
     ])
   }
 
-  /** Puts a message into the field, while the draft waits. @param {Message} [message] */
+  /** Starts editing a message. The draft's own text is kept for later. @param {Message} [message] */
   edit(message) {
     if (message && this.#isFree()) this.#begin({ edit: { seq: message.seq } })
   }
 
-  /** The next message answers this one. @param {Message} message */
+  /** Makes the next message a reply to this one. @param {Message} message */
   answer({ seq }) {
     if (this.#isFree()) this.#begin({ edit: undefined, answered: seq })
   }
@@ -234,7 +240,7 @@ export class Composer {
     this.input.focus()
   }
 
-  /** Whether something else may begin without losing a changed edit. If not, it says so. */
+  /** Whether another action may start without losing an unsaved edit. An unsaved edit causes a warning. */
   #isFree() {
     const draft = this.#place?.draft
     if (!draft || draft.isBusy) return false
@@ -244,7 +250,7 @@ export class Composer {
     return false
   }
 
-  /** Gives the field the draft's text, unless that came from the field. */
+  /** Copies the draft's text into the field, unless the text came from the field. */
   #fill() {
     const { edit, body = '' } = this.#written
     const edited = edit && this.#actions.find(edit.seq)
@@ -287,14 +293,14 @@ export class Composer {
       const sends = event.ctrlKey || event.metaKey || (!event.shiftKey && !isTouch())
       if (event.key === 'Enter' && sends) this.#submit()
       else if (event.key === 'ArrowUp' && !this.input.value) this.edit(this.#actions.lastOwn())
-      else if (event.key !== 'Escape' || !this.#forget()) return
+      else if (event.key !== 'Escape' || !this.#cancel()) return
     }
     event.preventDefault()
     event.stopPropagation()
   }
 
   /** Cancels an edit or a reply, or else leaves a thread. Returns whether there was one. */
-  #forget() {
+  #cancel() {
     const { edit, answered } = this.#written
     if (!edit && !answered) return this.#actions.leave()
     if (edit && this.#place) this.#place.draft.isBusy = false
@@ -354,7 +360,10 @@ export class Composer {
     this.#context.changed()
   }
 
-  /** A refused text stays in the field, or returns to it. @param {Draft} draft @param {{ seq: number, body?: string }} edit */
+  /**
+   * Saves an edit. If the server refuses it, the text stays in the field or is put back.
+   * @param {Draft} draft @param {{ seq: number, body?: string }} edit
+   */
   async #save(draft, { seq, body }) {
     if (body === undefined || body.trim() === this.#actions.find(seq)?.body) return
     const context = this.#context
@@ -388,7 +397,7 @@ export class Composer {
     if (verdict === false || verdict === null || this.#context.isClosed) return
     const chosen = typeof verdict === 'object' ? verdict : message
 
-    // Without a target, it would be refused where nobody sees it.
+    // Restore the target if `beforeSend` dropped it, or the send would fail where the user cannot see it.
     const addressed = chosen.to || chosen.conversation ? chosen : Object.assign({}, chosen, address)
     const accepted = this.#actions.send(addressed, draft === this.#place?.draft)
     // Unfinished uploads stay in the tray until the outbox has their files. A text leaves the field at once.
@@ -398,7 +407,7 @@ export class Composer {
       draft.failure = this.#context.why(error)
     })
     this.#tray.release(draft)
-    // The user may have typed on during the wait.
+    // Keep whatever the user typed while the send was pending.
     const now = draft.value.body ?? ''
     const rest = now.startsWith(body) ? now.slice(body.length) : now
     this.#set(

@@ -41,7 +41,7 @@ export const CONTENT_STYLE = `
   }
 }
 
-/* Where the next piece of a streamed message comes. */
+/* The cursor at the end of a streaming message. */
 .growing:is(span, :empty)::after,
 .growing > :is(p, .head):last-child::after,
 .growing > :last-child > li:last-child > p:last-child::after {
@@ -245,7 +245,7 @@ tr > .right {
   text-decoration: none;
 }
 
-/* A long name takes more lines, so that its ending is never hidden. */
+/* A long name wraps, so that its extension is never hidden. */
 .file-name {
   min-width: 0;
   overflow-wrap: anywhere;
@@ -325,7 +325,7 @@ dialog.sheet.full .viewer {
   content: attr(data-badge);
 }
 
-/* Rows of three, after as many rows of two as leave no gap. */
+/* Rows of three, preceded by enough rows of two to leave no gap. */
 .gallery {
   display: grid;
   grid-template-columns: repeat(6, minmax(0, 1fr));

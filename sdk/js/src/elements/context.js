@@ -1,4 +1,5 @@
-// What the parts of one element share while it shows one client: words, names, pictures, and what to stop at the end.
+// The context shared by all components of one element for one client: translations, user names, avatars, dialogs,
+// redraw scheduling and cleanup.
 
 import { pictureFile } from '../attachments.js'
 import { within } from '../backoff.js'
@@ -14,18 +15,24 @@ import { searchable } from './searchable.js'
 /** The names that the page's `findPeople` gave, which all elements of a client share. @type {WeakMap<object, Map<string, string>>} */
 const found = new WeakMap()
 
-/** The ID that takes a deleted user's place. */
+/** Matches the placeholder ID of a deleted user. */
 const DELETED = /^deleted-[\da-f]+$/
 
-/** How long a control waits for the refusal of a write that the outbox keeps, with and without a connection. */
+/** How long the UI waits for a queued write to be refused, when online and when offline. */
 const [ANSWER_MS, OFFLINE_MS] = [2_000, 200]
 
 export class Context {
   /** @type {(() => void)[]} */
   #stops = []
-  /** Of everybody who was named. @type {Map<string, import('../live.js').Live<import('../types.js').Profile>>} */
+  /**
+   * The profiles of all users shown so far.
+   * @type {Map<string, import('../live.js').Live<import('../types.js').Profile>>}
+   */
   #profiles = new Map()
-  /** What is drawn with the view while it is in the page. @type {Map<Element, () => void>} */
+  /**
+   * Extra elements, such as dialogs, that are redrawn with the view while they are in the document.
+   * @type {Map<Element, () => void>}
+   */
   #followers = new Map()
   #avatars
   #isStale = false
@@ -46,7 +53,10 @@ export class Context {
     this.own(this.searchable.subscribe(this.changed))
   }
 
-  /** Waits briefly for an edit or a leave. @param {Promise<void>} write @param {(error: unknown) => void} [failedLater] */
+  /**
+   * Waits briefly for an edit or a leave in the outbox. A later failure goes to `failedLater`.
+   * @param {Promise<void>} write @param {(error: unknown) => void} [failedLater]
+   */
   async queued(write, failedLater = () => {}) {
     const ended = () => true
     if (
@@ -68,15 +78,15 @@ export class Context {
     return Number.parseInt(this.host.attribute('heading-level') ?? '', 10) || 2
   }
 
-  /** @type {import('./words.js').Say} */
+  /** Returns a translated label. @type {import('./words.js').Say} */
   say = (key, values) => this.host.say(key, values)
 
-  /** A failure in words. @param {unknown} error */
+  /** The user-facing text for an error. @param {unknown} error */
   why(error) {
     return this.say('failed', { why: Object(error).message ?? String(error) })
   }
 
-  /** Has the view drawn again, once for all the calls that tell of one change. */
+  /** Schedules a redraw. Calls before the next microtask are coalesced. */
   changed = () => {
     if (this.#isStale) return
     this.#isStale = true
@@ -92,13 +102,16 @@ export class Context {
     })
   }
 
-  /** Draws something now, and with the view until it has left the page. @param {Element} element @param {() => void} draw */
+  /**
+   * Calls `draw` now, and on each redraw until the element leaves the document.
+   * @param {Element} element @param {() => void} draw
+   */
   follow(element, draw) {
     this.#followers.set(element, draw)
     draw()
   }
 
-  /** Has subscriptions end with the view. @param {(() => void)[]} stops */
+  /** Registers cleanup functions, which run when the view closes. @param {(() => void)[]} stops */
   own(...stops) {
     this.#stops.push(...stops)
   }
@@ -127,7 +140,7 @@ export class Context {
   }
 
   /**
-   * How a conversation is shown.
+   * A conversation's title and avatar.
    * @param {Conversation | undefined} row @param {string} [other] the other user, if there is no row yet
    * @returns {import('./extensions.js').AvatarSubject}
    */
@@ -158,9 +171,9 @@ export class Context {
   }
 
   /**
-   * A dialog that is drawn with the view.
+   * Opens a dialog that is redrawn with the view.
    * @param {string} title
-   * @param {(attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined} draw nothing closes it; `attempt` shows an action's failure
+   * @param {(attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined} draw returning `undefined` closes the dialog; `attempt` shows an action's failure
    * @param {(() => void)[]} [stops] called when it closes
    * @returns {HTMLDialogElement}
    */

@@ -33,7 +33,7 @@ export function ask(context, { title, action, fields, isDestructive }, act, done
   const form = el('form', {}, ...fields, failure, el('div', { class: 'actions' }, cancel, submit))
   const dialog = context.dialog(title, form)
   cancel.onclick = () => dialog.close()
-  // The second half of a double click on what opened the dialog is no answer.
+  // Ignore the second click of a double click that opened the dialog.
   submit.onclick = ({ detail }) => detail < 2
   form.onsubmit = async (event) => {
     event.preventDefault()

@@ -65,7 +65,7 @@ class ListView {
       if (row.marked_unread) this.context.client.arrange(row.id, { unread: false }).catch(() => {})
     },
   })
-  /** What was chosen last, for a list without a chat. @type {Target | undefined} */
+  /** The last selected conversation, for a list that has no chat. @type {Target | undefined} */
   #chosen
 
   /** @param {import('./context.js').Context} context @param {() => string[]} people */

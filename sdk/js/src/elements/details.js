@@ -1,4 +1,4 @@
-// The dialog about a conversation: its name, notifications and members, with what the user's role allows.
+// The conversation details dialog: name, notifications and members, with the actions that the user's role allows.
 
 import { ask, button, confirm, iconButton } from './controls.js'
 import { el, icon } from './dom.js'

@@ -1,9 +1,9 @@
-// Dialogs: the browser's own, so focus stays inside, Escape closes, and focus goes back to where it was.
+// Modal dialogs on the native `<dialog>`, which traps the focus, closes on Escape, and restores the focus.
 //
 //   const sheet = openDialog('New group', el('form', …), { close: 'Close', wide: true })
 //   sheet.close()
 //
-// It is gone from the page once it is closed. A click beside it closes it too.
+// A click on the backdrop also closes a dialog. A closed dialog is removed from the document.
 
 import { el, icon } from './dom.js'
 
@@ -23,7 +23,7 @@ export function openDialog(title, content, { close, wide = false, parent = docum
     content,
   )
   button.onclick = () => dialog.close()
-  // Neither its own padding nor a selection that is dragged beyond its edge closes it.
+  // A click on the dialog's padding, or a selection dragged past its edge, is not a backdrop click.
   const isOutside = (/** @type {MouseEvent} */ { target, x, y }) => {
     const { left, right, top, bottom } = dialog.getBoundingClientRect()
     return target === dialog && (x < left || x > right || y < top || y > bottom)
@@ -32,13 +32,13 @@ export function openDialog(title, content, { close, wide = false, parent = docum
   dialog.onpointerdown = (event) => {
     beganOutside = isOutside(event)
   }
-  // A handler that returns false would keep clicks from what is inside.
+  // This handler must not return false, which would cancel clicks inside the dialog.
   dialog.onclick = (event) => {
     if (beganOutside && isOutside(event) && event.detail < 2) dialog.close()
   }
   dialog.onclose = () => dialog.remove()
   parent.append(dialog)
-  // Else the button that closes it has the focus.
+  // Otherwise the close button would get the focus.
   dialog.querySelector('input, textarea, select')?.toggleAttribute('autofocus', true)
   dialog.showModal()
   return dialog

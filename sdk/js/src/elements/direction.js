@@ -9,7 +9,7 @@ const BREAKS = ['\n', '\r', '\x1c', '\x1d', '\x1e', '\x85', '\u2029']
 /** The right-to-left mark, and the blocks of right-to-left scripts. */
 const RIGHT_TO_LEFT = /[\u200f\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u
 
-/** The text, ending every control that it begins and no other. @param {string} text */
+/** Closes every directional control that the text opens, and drops unmatched terminators. @param {string} text */
 export function balance(text) {
   if (!CONTROLS.test(text)) return text
   /** What ends each open control, innermost last. @type {string[]} */
@@ -39,12 +39,12 @@ export function balance(text) {
   return balanced + open.reverse().join('')
 }
 
-/** The text as a part of a sentence: it has its own direction, and affects nothing else. @param {string} text */
+/** Wraps a text for use inside a sentence, so that its direction does not affect the rest. @param {string} text */
 export function isolate(text) {
   if (!CONTROLS.test(text) && !RIGHT_TO_LEFT.test(text)) return text
   const line = BREAKS.reduce((line, end) => line.replaceAll(end, ' '), text)
   return FIRST_STRONG_ISOLATE + balance(line) + POP_ISOLATE
 }
 
-/** That of a text's first letter. @param {string} text */
+/** The direction of a text's first letter. @param {string} text */
 export const directionOf = (text) => (RIGHT_TO_LEFT.test(/\p{L}/u.exec(text)?.[0] ?? '') ? 'rtl' : 'ltr')

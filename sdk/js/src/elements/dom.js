@@ -1,4 +1,4 @@
-// Builds elements. Texts become text nodes, so what users wrote stays text, and its direction ends with it.
+// DOM helpers. Strings become text nodes with balanced bidi controls, so user input is never parsed as HTML.
 //
 //   el('button', { class: 'button', type: 'button', onclick: save, ariaLabel: 'Save' }, icon('check'), 'Save')
 //
@@ -12,7 +12,7 @@ import { balance } from './direction.js'
  * @param {Element} node
  * @param {Record<string, any>} properties
  */
-function dress(node, properties) {
+function setProperties(node, properties) {
   for (const [name, value] of Object.entries(properties)) {
     if (name !== 'list' && name !== 'form' && name in node) /** @type {any} */ (node)[name] = value
     else if (value !== undefined && value !== false) node.setAttribute(name, value === true ? '' : value)
@@ -28,7 +28,7 @@ function dress(node, properties) {
  */
 export function el(tag, properties = {}, ...children) {
   const node = document.createElement(tag)
-  dress(node, properties)
+  setProperties(node, properties)
   for (const child of children)
     if (child || child === 0) node.append(typeof child === 'object' ? child : balance(String(child)))
   return node
@@ -38,7 +38,11 @@ export function el(tag, properties = {}, ...children) {
 export const hasFocus = (node) =>
   node.matches(':focus-within') || node.contains(/** @type {Document} */ (node.getRootNode()).activeElement)
 
-/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Element} node */
+/**
+ * Call this before rendering. The returned function tells whether the focused element in `node` was removed or hidden
+ * since.
+ * @param {Element} node
+ */
 export function watchFocus(node) {
   const root = /** @type {Document} */ (node.getRootNode())
   const had = hasFocus(node)
@@ -53,7 +57,10 @@ export const isShown = (node) =>
 /** Whether the device is mainly used by touch. */
 export const isTouch = () => matchMedia('(pointer: coarse)').matches
 
-/** Whether a key belongs to an input method. Safari ends the composition first, and then sends 229. @param {KeyboardEvent} event */
+/**
+ * Whether a key event is part of an IME composition. Safari ends the composition first, and then sends key code 229.
+ * @param {KeyboardEvent} event
+ */
 export const isComposing = (event) => event.isComposing || event.keyCode === 229
 
 /** Gives a button without text its name and tooltip. @param {HTMLElement} button @param {string} text */
@@ -63,7 +70,7 @@ export function label(button, text) {
 
 const SVG = 'http://www.w3.org/2000/svg'
 
-/** Lines on a grid of 20 by 20. */
+/** SVG paths on a 20 by 20 grid. */
 const ICONS = {
   answer: 'M3.5 4.5h13v9H10L6.5 16.5v-3h-3z',
   attach:
@@ -103,7 +110,7 @@ const ICONS = {
 }
 
 /**
- * A line drawing in the colour of the text around it; for screen readers it isn't there.
+ * An SVG icon in the current text colour, hidden from screen readers.
  * @param {keyof typeof ICONS} name
  * @param {number} [size] in pixels
  */

@@ -1,10 +1,10 @@
-// What the user has written in one conversation or thread, but not sent. It is stored with the client's other data.
+// The unsent draft of one conversation or thread. Drafts are persisted in the client's store, and shared between tabs.
 
 /**
  * @typedef {import('../roost.js').Roost} Roost
  * @typedef {object} Written
  * @property {string} [body]
- * @property {number} [answered] the sequence of the message that it answers; a copy would outlast a recall
+ * @property {number} [answered] the `seq` of the message being replied to; not a copy, which would survive a recall
  * @property {[user: string, name: string][]} [mentions]
  * @property {import('../types.js').Attachment[]} [files] those whose upload is complete
  * @property {{ seq: number, body?: string }} [edit] an edit, with its text once the user has changed it
@@ -14,7 +14,7 @@
 /** @type {WeakMap<Roost, Map<string, Draft>>} */
 const drafts = new WeakMap()
 
-/** Two unsent messages as one. @param {Written} first @param {Written} second @returns {Written} */
+/** Merges two drafts. @param {Written} first @param {Written} second @returns {Written} */
 export const joined = (first, second) => ({
   body: [first.body, second.body].filter(Boolean).join('\n'),
   answered: first.answered ?? second.answered,
@@ -27,7 +27,7 @@ export class Draft {
   value = {}
   /** Whether an edit or the page's `beforeSend` is being waited for. */
   isBusy = false
-  /** Why it was not sent. */
+  /** The error text to show for this draft. */
   failure = ''
   #isLoaded = false
   /** What the store had after this tab last wrote or read it, as JSON. @type {Promise<string | undefined> | undefined} */
@@ -55,11 +55,11 @@ export class Draft {
   /** @param {Written} change */
   set(change) {
     this.value = { ...this.value, ...change }
-    // Without storage it lasts as long as the client.
+    // If saving fails, the draft still lives in memory as long as the client.
     if (this.#isLoaded) this.#known = this.#save().then(this.#read, this.#read)
   }
 
-  /** Takes over what another tab has changed or sent. */
+  /** Reloads the draft if another tab has changed or sent it. */
   async refresh() {
     const { value } = this
     const [known, stored] = [await this.#known, await this.#read()]

@@ -1,4 +1,4 @@
-// The attributes and properties that both elements have.
+// The base class of `<roost-chat>` and `<roost-conversations>`, with their common attributes and properties.
 
 import { Host } from './host.js'
 import { flush, schedule } from './page.js'

@@ -1,4 +1,5 @@
-// What a message's row shows besides the message itself, and a message as one line of text.
+// Computes the view model ("facts") of a message's row, such as grouping, permissions and delivery status. Also
+// summarizes a message as one line of text.
 
 import { summaryOf } from './file-words.js'
 import { formatOf, wordsOf } from './markdown.js'
@@ -13,36 +14,36 @@ import { dayOf, sameDay } from './time.js'
  * @typedef {'waiting' | 'stored' | 'read' | 'refused' | ''} Tick
  */
 
-/** More of a quoted message is never seen. */
+/** The maximum length of a quote. More would never be visible. */
 const QUOTED = 200
 /** After this long, a message begins a new group of bubbles. */
 const PAUSE = 5 * 60_000
 
 /**
- * What a row shows besides the message: the same facts give the same row.
+ * Everything besides the message that determines how its row looks.
  * @typedef {object} Facts
- * @property {string} name of who wrote it
- * @property {string} picture the URL of that user's, if it is shown
+ * @property {string} name the sender's name
+ * @property {string} picture the URL of the sender's avatar, if it is shown
  * @property {boolean} mine
  * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop', boolean>} may what the user may do
  * @property {ReturnType<typeof formatOf>} format
  * @property {import('./links.js').Mention[]} mentions
  * @property {boolean} pinned
  * @property {boolean} firstUnread
- * @property {boolean} stored by the cluster, so that it can be answered
- * @property {{ name: string, text: string, there: boolean }} [quote] what it answers; if `there`, a click leads to it
+ * @property {boolean} stored whether the cluster has stored the message, so that it can be replied to
+ * @property {{ name: string, text: string, there: boolean }} [quote] the message that it replies to; if `there`, a click jumps to it
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
- * @property {string} day begins with this message
- * @property {number} gone messages that were recalled or have expired before it
+ * @property {string} day the date divider, if this is the day's first message
+ * @property {number} gone the number of messages that were recalled or have expired before it
  * @property {number} goneAfter and after it
- * @property {string} label the application's, if the message before has another
+ * @property {string} label the label from `annotate`, unless the previous message has the same one
  * @property {string} part the application's part names for the bubble
  * @property {boolean} highlighted
  * @property {Tick} tick
  * @property {boolean} edited
- * @property {boolean} named others write here too, so it says who wrote
- * @property {boolean} threads it leads to its thread, which is not the one shown
+ * @property {boolean} named whether the sender's name is shown, as in a group
+ * @property {boolean} threads whether the row links to its thread; false inside a thread
  */
 
 /**
@@ -66,13 +67,13 @@ export function factsOf(context, messages, index, view) {
   const message = messages[index]
   const [before, after] = [messages[index - 1], messages[index + 1]]
   const mine = message.sender === user && !message.system
-  // Sequences have no holes but where a message was recalled or has expired, and a hole does not say which.
+  // A gap in the sequence numbers means recalled or expired messages, but does not say which of the two.
   const gap = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ next) =>
     !one?.seq || one.place || isThread || (!next && moreNewer)
       ? 0
       : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - one.seq - 1)
   const day = before && sameDay(before, message) ? '' : dayOf(context, message)
-  // Who joined a group later never had its first messages.
+  // Count a leading gap only in direct conversations: a member who joined a group late never had its first messages.
   const first = !before && !more && !isThread && row?.kind === 'direct'
   const gone = first ? Math.max(0, message.seq - 1 - (row.cleared_to ?? 0)) : gap(before, message)
   const labelOf = (/** @type {Message | undefined} */ one) => (one && annotate(one)?.label) ?? ''
@@ -123,7 +124,10 @@ export function factsOf(context, messages, index, view) {
   }
 }
 
-/** What a message answers. @param {Context} context @param {Message | null | undefined} message */
+/**
+ * The quote of the message that is being replied to.
+ * @param {Context} context @param {Message | null | undefined} message
+ */
 function quoteOf(context, message) {
   const { say } = context
   if (message)
@@ -147,6 +151,6 @@ function tickOf(message, row) {
 export const textOf = (context, message) =>
   (wordsOf(context, message) ?? bodyOf(context.say, message)) || summaryOf(context.say, message.files)
 
-/** The body, or what can be said of one that is no text. @param {Say} say @param {Message} message */
+/** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */
 export const bodyOf = (say, { body, body_base64 = '' }) =>
   body ?? say('binary', { n: Math.floor((body_base64.length * 3) / 4) })

@@ -1,4 +1,4 @@
-// The ways in which files come into a chat: a button, drag and drop, and paste.
+// Three ways to attach files: the file chooser, drag and drop, and paste.
 
 import { el } from './dom.js'
 
@@ -7,12 +7,12 @@ import { el } from './dom.js'
 /** @param {DragEvent} event */
 const hasFiles = (event) => event.dataTransfer?.types.includes('Files') ?? false
 
-/** A click on it opens the browser's file chooser. @param {Take} take */
+/** A file input. Clicking it opens the browser's file chooser. @param {Take} take */
 export function fileChooser(take) {
   const chooser = el('input', { type: 'file', multiple: true })
   chooser.onchange = () => {
     take([...(chooser.files ?? [])])
-    // Otherwise choosing the same file again is no change.
+    // Otherwise choosing the same file again would fire no `change` event.
     chooser.value = ''
   }
   return chooser
@@ -43,7 +43,7 @@ export function takeDropped(element, take) {
 export function takePasted(element, take) {
   element.onpaste = (event) => {
     const { files, types } = event.clipboardData ?? new DataTransfer()
-    // Office programs add a picture of the text that was copied.
+    // Paste rich text as text, although office programs add an image of it.
     if (!files.length || (types.includes('text/plain') && types.includes('text/html'))) return
     event.preventDefault()
     take([...files])

@@ -1,4 +1,4 @@
-// What a chat says of files: their kind, their name, a message's files in one line, and why an upload failed.
+// User-facing texts for files: their kind, name and size, a one-line summary, and upload errors.
 
 import { size, visibleName } from './file.js'
 import { en } from './words-en.js'
@@ -9,7 +9,7 @@ import { zh } from './words-zh.js'
  * @typedef {import('./words.js').Say} Say
  */
 
-/** The media types that nodes serve as such; all else is a download. */
+/** The media types that nodes serve inline. Anything else is a download. */
 const KINDS = /** @type {const} */ ([
   ['picture', /^image\/(png|jpeg|gif|webp|avif)\s*(;|$)/i],
   ['audio', /^audio\/(mp4|x-m4a|mpeg|mp3|aac|wav|x-wav|flac|ogg|webm)\s*(;|$)/i],
@@ -42,7 +42,7 @@ export function summaryOf(say, files = []) {
 /** @param {Say} say @param {File} file @param {{ code?: string, message: string }} error */
 export function whyNotUploaded(say, file, { code, message }) {
   const name = fileName(say, file)
-  // Both limits have the same code.
+  // The size limit and the quota share one error code, so the message tells them apart.
   const most = code === 'too_large' && /file is longer than (\d+) bytes/.exec(message)?.[1]
   if (most) return say('tooLarge', { name, size: sizeOf(say, Number(most)) })
   if (code === 'too_large' && message.includes('quota')) return say('overQuota', { name })

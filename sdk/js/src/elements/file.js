@@ -1,9 +1,9 @@
 // A file's name and size, as they are shown.
 
-/** Control characters, line ends, and what sets a direction: with these, `a\u202egpj.exe` would read as `aexe.jpg`. */
+/** Control characters, line separators and bidi controls. With these, `a\u202egpj.exe` would read as `aexe.jpg`. */
 const INVISIBLE = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu
 
-/** A name of the same length, with a mark for each character that would change how it is shown. @param {string} name */
+/** Replaces each invisible character in a name with U+FFFD, which preserves the length. @param {string} name */
 export const exposed = (name) => name.replace(INVISIBLE, '\ufffd')
 
 /** @param {{ name: string }} file */

@@ -1,4 +1,5 @@
-// What is behind both elements: the shadow root, the client's state, and a view while there is a client to show.
+// The internals of a `<roost-chat>` or `<roost-conversations>` element: its shadow root, its connection and error
+// notices, and its view while it has a client.
 
 import { userOf } from '../token.js'
 import { Context } from './context.js'
@@ -24,7 +25,7 @@ import { languageOf, localeFor, translate } from './words.js'
 const GRACE = 1_500
 
 export class Host {
-  /** The list of a chat, or the chat of a list. @type {Host | undefined} */
+  /** The paired element's host: a chat's conversation list, or a list's chat. @type {Host | undefined} */
   partner
   /** @type {View | undefined} */
   view
@@ -39,7 +40,10 @@ export class Host {
 
   #create
   #unsubscribe = () => {}
-  /** Runs while there is no connection. @type {ReturnType<typeof setTimeout> | undefined} */
+  /**
+   * The timer of the grace period, which runs while there is no connection.
+   * @type {ReturnType<typeof setTimeout> | undefined}
+   */
   #grace
   #isLate = false
   /** The code of the last `roost-error`. */
@@ -72,7 +76,10 @@ export class Host {
     return Boolean(this.element.closest('[role=dialog], [role=alertdialog]'))
   }
 
-  /** Escape in one of its dialogs closes that, and not the page's drawer too. @param {KeyboardEvent} event */
+  /**
+   * Stops an Escape that closes one of our dialogs from also closing the host page's drawer.
+   * @param {KeyboardEvent} event
+   */
   #keepEscape = (event) => {
     if (event.key === 'Escape' && this.#isInDrawer && this.frame.querySelector('dialog[open]'))
       event.stopPropagation()
@@ -99,7 +106,7 @@ export class Host {
     return Boolean(this.properties.client || this.properties.token || this.settings.url)
   }
 
-  /** Whose it is, as far as that can be told without a request. */
+  /** The element's user or token URL, as far as it is known without a request. */
   get identity() {
     const { client, token } = this.properties
     const [user, { url }] = [client ? client.user : userOf(token), this.settings]
@@ -147,7 +154,10 @@ export class Host {
     }
   }
 
-  /** Takes over the element's attributes and place. @param {Source | undefined} source none if it has left the page */
+  /**
+   * Applies changes to the element's attributes, client and position in the document.
+   * @param {Source | undefined} source none if it has left the page
+   */
   update(source) {
     const before = this.source
     this.source = source
@@ -224,7 +234,7 @@ export class Host {
     }
     const problem = this.#problem()
     const text = problem ? this.say(problem.label ?? problem.code) : ''
-    // A chat tells of the connection for its list too.
+    // A paired list shows no connection notice, since its chat does.
     const isSecond = Boolean(this.partner) && this.element.localName === 'roost-conversations'
     this.#progress.hidden = Boolean(this.view || problem)
     this.#progress.textContent = this.say('connecting')
@@ -263,7 +273,11 @@ function inheritedLanguage(element) {
   return own || (host instanceof Element ? inheritedLanguage(host) : navigator.language)
 }
 
-/** The page cannot see that a text field has the focus, and would take typed letters for its shortcuts. @param {KeyboardEvent} event */
+/**
+ * Stops typed keys from propagating. The host page cannot see that a field in the shadow root has the focus, and would
+ * treat them as shortcuts.
+ * @param {KeyboardEvent} event
+ */
 function keepTyping(event) {
   const target = /** @type {Element} */ (event.target)
   const isField = target.matches('input, textarea') && !target.closest('[slot]')

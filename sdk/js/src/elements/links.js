@@ -1,4 +1,4 @@
-// Finds the links and mentions in a text. A link always shows where it goes.
+// Turns URLs and mentions in a text into elements. A link always shows its real destination, against spoofing.
 
 import { h } from './render.js'
 import { lookbehind } from './support.js'
@@ -34,7 +34,10 @@ function trimmed(text) {
   }
 }
 
-/** Only complete web and mail addresses, without the credentials that could pass for a host. @param {string} address */
+/**
+ * Accepts only absolute HTTP(S) and mailto URLs without credentials, which could be mistaken for a host.
+ * @param {string} address
+ */
 function safeUrl(address) {
   try {
     const url = new URL(address)
@@ -45,7 +48,8 @@ function safeUrl(address) {
 }
 
 /**
- * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is its text and its address.
+ * Renders a link, followed by its host unless the text already shows the real address. An unsafe link becomes plain
+ * text.
  * @param {string} address @param {Content[]} children
  */
 export function link(address, children) {

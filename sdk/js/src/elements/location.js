@@ -7,7 +7,7 @@ const ENTRY_BYTES = 12
 /** The length of a value of each TIFF type. */
 const TYPE_BYTES = [0, 1, 1, 2, 4, 8, 1, 1, 2, 4, 8, 4, 8]
 
-/** The file itself if it is no JPEG. @param {File} file */
+/** Returns a copy without location metadata, or the file itself if it is not a JPEG. @param {File} file */
 export async function withoutLocation(file) {
   const read = async (/** @type {number} */ at, /** @type {number} */ length) =>
     new DataView(await file.slice(at, at + length).arrayBuffer())

@@ -1,20 +1,20 @@
-// A conversation's messages: however many there are, only those on the screen are drawn.
+// A virtualized message list with variable row heights: only the rows near the viewport are rendered.
 //
-// All positions count from the newest message upwards, as the element scrolls (`column-reverse`). So older
-// messages that arrive above, and rows above that turn out taller than expected, move nothing on the screen.
+// The element scrolls with `column-reverse`, so pixel offsets and row indexes ("places") count upwards from the newest
+// message. Loading older messages, or correcting the heights of rows above, therefore moves nothing on the screen.
 
 import { el, hasFocus } from './dom.js'
 
-/** Drawn beyond each edge, in pixels, so that a fast finger sees no gap. */
-const SPARE = 900
-/** A row's height until it was drawn once. */
-const GUESS = 52
-/** This close to the end, new messages are followed. */
+/** How far to render beyond each edge, so that fast scrolling shows no gap. */
+const OVERSCAN_PX = 900
+/** A row's assumed height until it is measured. */
+const ESTIMATED_HEIGHT = 52
+/** Within this many pixels of the end, the list scrolls to follow new messages. */
 const NEAR = 48
-/** What takes the focus in a row. */
+/** The focusable elements in a row. */
 const CONTROLS = 'a, audio, button, video'
 
-/** Whether a row has a recording that plays, or is paused on its way. @param {HTMLElement} row */
+/** Whether a row has media that is playing or paused midway. @param {HTMLElement} row */
 const isPlaying = (row) =>
   [...row.querySelectorAll('audio'), ...row.querySelectorAll('video')].some(
     ({ paused, ended, currentTime }) => !ended && (!paused || currentTime > 0),
@@ -45,21 +45,21 @@ export class Log {
     if (this.#awaited) this.lead(this.#awaited.item, { toTop: this.#awaited.toTop })
     this.#isMeasuring = false
   })
-  /** A row that is observed from the observer's own callback raises an error on the window. */
+  /** True during the observer's callback, in which observing a new row would raise an error on the window. */
   #isMeasuring = false
-  /** The rows in whose cards the user has typed. @type {WeakSet<EventTarget>} */
+  /** The rows whose custom content the user has typed in. @type {WeakSet<EventTarget>} */
   #filled = new WeakSet()
-  /** The row that Tab leads to. */
+  /** The key of the row that is the list's tab stop. */
   #current = ''
   /** Whether the last item is the newest there is. */
   #isComplete = true
-  /** The distance from the end when it was last drawn. */
+  /** The scroll distance from the end at the last render. */
   #position = 0
-  /** What `lead` was given while the log was hidden. @type {{ item: Item, toTop: boolean } | undefined} */
+  /** A `lead` call that is deferred until the list is visible. @type {{ item: Item, toTop: boolean } | undefined} */
   #awaited
-  /** The row that `lead` went to: until the user scrolls, that one keeps its place. */
+  /** The row that `lead` scrolled to. It is the scroll anchor until the user scrolls. */
   #led = ''
-  /** A hidden element cannot be scrolled, so `#position` holds until it is shown again. */
+  /** A hidden element cannot be scrolled, so `#position` is restored when it is shown again. */
   #wasHidden = false
 
   /**
@@ -123,13 +123,13 @@ export class Log {
 
   /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
   show(items, isComplete = true) {
-    this.#keep(() => {
+    this.#withScrollAnchor(() => {
       this.#replace(items)
       this.#isComplete = isComplete
     })
   }
 
-  /** Another conversation: begins at its newest message. */
+  /** Resets the list for another conversation, scrolled to the end. */
   clear() {
     this.#heights.clear()
     this.#current = ''
@@ -143,7 +143,7 @@ export class Log {
     this.#distance = 0
   }
 
-  /** Scrolls back to where it was: an element forgets that when it is moved. */
+  /** Restores the scroll position, which an element loses when it is moved in the DOM. */
   restore() {
     this.element.scrollTop = -this.#position
   }
@@ -162,7 +162,10 @@ export class Log {
     return Boolean(node)
   }
 
-  /** Brings an item to the middle or the top, without scrolling the page around the log. @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how */
+  /**
+   * Scrolls an item to the middle or the top, without scrolling the surrounding page.
+   * @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how
+   */
   lead(item, { takesFocus, toTop = false }) {
     const { element } = this
     this.#awaited = element.clientHeight ? undefined : { item, toTop }
@@ -184,15 +187,18 @@ export class Log {
     if (takesFocus) this.focus(item)
   }
 
-  /** Does something to the rows. Away from the end, the top of the row that is being read stays where it is. @param {() => void} change */
-  #keep(change) {
+  /**
+   * Applies a change with scroll anchoring: unless the list is at the end, the row being read does not move.
+   * @param {() => void} change
+   */
+  #withScrollAnchor(change) {
     const distance = this.#distance
     if (Math.abs(distance - this.#position) > 1) this.#led = ''
     const [items, middle] = [
       this.#items,
       this.#drawn.get(this.#led)?.place ?? this.#find(distance + this.element.clientHeight / 2),
     ]
-    // A neighbour stands in for a row that goes.
+    // The adjacent rows are fallback anchors, in case the middle one is removed.
     const anchors = (this.#isComplete && distance < NEAR ? [] : [middle, middle + 1, middle - 1]).map(
       (place) => ({ place, item: items[items.length - 1 - place], top: this.#sums[place + 1] }),
     )
@@ -208,8 +214,8 @@ export class Log {
   }
 
   /**
-   * Where an item is by now, counted from the newest; -1 if it is gone.
-   * @param {Item} item @param {number} before where it was: older messages that come above change nothing
+   * An item's current index, counted from the newest; -1 if it is gone.
+   * @param {Item} item @param {number} before its previous index, which is tried first: loading older messages does not change it
    */
   #place(item, before) {
     const { length } = this.#items
@@ -228,16 +234,21 @@ export class Log {
     return index
   }
 
-  /** Adds up the rows' heights. Most items are where they were, so few are looked up. @param {Item[]} items */
+  /**
+   * Replaces the items, and recomputes the prefix sums of their heights. Most items have not moved, so few need a
+   * lookup.
+   * @param {Item[]} items
+   */
   #replace(items) {
     const { key } = this.options
-    const [old, told] = [this.#items, this.#sums]
+    const [old, oldSums] = [this.#items, this.#sums]
     const sums = new Float64Array(items.length + 1)
-    const height = (/** @type {number} */ index) => told[old.length - index] - told[old.length - 1 - index]
-    // Where older messages came above, that is all but those.
+    const height = (/** @type {number} */ index) =>
+      oldSums[old.length - index] - oldSums[old.length - 1 - index]
+    // Reuse the sums of the unchanged newest items. After loading older messages, that is every previous item.
     let same = 0
     while (same < old.length && items[items.length - 1 - same] === old[old.length - 1 - same]) same++
-    sums.set(told.subarray(0, same + 1))
+    sums.set(oldSums.subarray(0, same + 1))
     let next = old.length - 1 - same
     for (let place = same; place < items.length; place++) {
       const item = items[items.length - 1 - place]
@@ -247,7 +258,7 @@ export class Log {
         size = height(next - 1)
         next -= 2
       } else {
-        size = this.#heights.get(key(item)) ?? GUESS
+        size = this.#heights.get(key(item)) ?? ESTIMATED_HEIGHT
         if (next >= 0 && key(old[next]) === key(item)) next -= 1
       }
       sums[place + 1] = sums[place] + size
@@ -272,8 +283,8 @@ export class Log {
     const distance = this.#distance
     if (Math.abs(distance - this.#position) > 1) this.#led = ''
     this.#position = distance
-    const lowest = this.#find(distance - SPARE)
-    const highest = length ? this.#find(distance + this.element.clientHeight + SPARE) : -1
+    const lowest = this.#find(distance - OVERSCAN_PX)
+    const highest = length ? this.#find(distance + this.element.clientHeight + OVERSCAN_PX) : -1
     const places = Array.from({ length: highest - lowest + 1 }, (_, index) => lowest + index)
     const within = hasFocus(this.#canvas)
     places.push(...this.#inUse(new Set(places.map((place) => this.#id(place)))))
@@ -292,15 +303,18 @@ export class Log {
     /** @type {HTMLElement | null} */
     let below = null
     for (const [index, place] of places.entries()) below = this.#drawRow(ids[index], place, below)
-    // What had the focus may be gone, such as a message that was taken back.
+    // The focused row may be gone, such as after a recall.
     if (within && !hasFocus(this.#canvas)) this.#drawn.get(this.#current)?.node.focus({ preventScroll: true })
     if (length - 1 - highest < 60) this.options.top()
     if (lowest < 60) this.options.bottom()
-    // To ask the element again would have it laid out once more.
+    // Reuse `distance`, since reading the scroll position again would force a layout.
     this.options.moved(this.#isComplete && distance < NEAR)
   }
 
-  /** The places of rows that stay however far they are scrolled away: focused, selected, playing or filled in. @param {Set<string>} near */
+  /**
+   * The indexes of off-screen rows that must stay rendered: focused, selected, playing or typed in.
+   * @param {Set<string>} near
+   */
   #inUse(near) {
     const far = [...this.#drawn].filter(([id]) => !near.has(id))
     if (!far.length) return []
@@ -352,7 +366,7 @@ export class Log {
     const tab = id === this.#current ? 0 : -1
     if (stale || row.node.tabIndex !== tab) {
       row.node.tabIndex = tab
-      // Tab leads to the buttons of one row, not of all.
+      // Only the current row's controls are in the tab order.
       for (const control of row.node.querySelectorAll(CONTROLS)) control.setAttribute('tabindex', String(tab))
     }
     row.node.ariaPosInSet = String(index + 1)
@@ -366,7 +380,7 @@ export class Log {
     const row = { node: el('article', { class: 'row' }), item, state: '', place: 0 }
     this.#keys.set(row.node, id)
     this.#drawn.set(id, row)
-    // Its padding counts too.
+    // Observe the border box, to include the row's padding.
     const observe = () =>
       this.#drawn.get(id) === row && this.#observer.observe(row.node, { box: 'border-box' })
     if (this.#isMeasuring) requestAnimationFrame(observe)
@@ -374,13 +388,13 @@ export class Log {
     return row
   }
 
-  /** Real heights take the place of guesses, before anybody sees it. @param {[Element, number][]} entries */
+  /** Replaces estimated heights with measured ones, before the next paint. @param {[Element, number][]} entries */
   #measured(entries) {
-    this.#keep(() => {
+    this.#withScrollAnchor(() => {
       /** @type {Map<number, number>} */
       const grown = new Map()
       for (const [target, exact] of entries) {
-        // Scroll positions are whole pixels, and what is rounded off would add up.
+        // Round, since scroll positions are whole pixels and the errors would accumulate.
         const height = Math.round(exact)
         const id = this.#keys.get(target) ?? ''
         const place = this.#drawn.get(id)?.place
@@ -399,7 +413,7 @@ export class Log {
 
   /** Arrow keys go from message to message. @param {KeyboardEvent} event */
   #key(event) {
-    // In a player they set the volume, and the page's own content may have fields.
+    // Leave the keys to media players, where they set the volume, and to custom content, which may have fields.
     if (/** @type {Element} */ (event.target).closest('audio, video, [slot]')) return
     const move = { ArrowUp: 1, ArrowDown: -1 }[event.key]
     const place = this.#focused()

@@ -1,4 +1,4 @@
-// `text/markdown`: the parser's tokens become a fixed set of elements. HTML stays text, and a picture becomes a link.
+// Renders `text/markdown` messages with a fixed set of safe elements. Raw HTML stays text, and an image becomes a link.
 
 import { button, copy } from './controls.js'
 import { link, linked } from './links.js'
@@ -12,7 +12,7 @@ import { lookbehind } from './support.js'
 /** @import { Message } from '../types.js' */
 
 /** Markdown with more tokens or deeper nesting is shown as text, since drawing it would stall the page. */
-const [MOST_TOKENS, DEEPEST] = [20_000, 30]
+const [MAX_TOKENS, MAX_DEPTH] = [20_000, 30]
 /** The pause before the parser is requested again, and how long a button says "Copied", in milliseconds. */
 const [RETRY_MS, COPIED_MS] = [5_000, 2_000]
 const TAGS = new Set(['p', 'ul', 'li', 'blockquote', 'thead', 'tbody', 'tr', 'strong', 'em', 's'])
@@ -21,7 +21,7 @@ const IN_ADDRESS = lookbehind(
   String.raw`(?=_)(?<=(?:https?://|www\.)[\w./:?#&=%+~@-]{1,300})_{1,3}(?=[a-z\d])`,
   'iy',
 )
-/** Code, a bullet and arithmetic open no emphasis. */
+/** Asterisks in code, bullets and arithmetic, which do not start emphasis. */
 const NO_EMPHASIS = lookbehind(
   String.raw`\x60[^\x60]*\x60|\s\*+\s|^\* |(?<=\w)\*(?=\w)|(?<=\d)\*\*(?=\d)`,
   'g',
@@ -32,12 +32,15 @@ const SINGLE_STAR = lookbehind(String.raw`(?<!\*)\*(?!\*)`)
 let parser
 let isRequested = false
 let hasFailed = false
-/** What draws again when the parser has loaded. @type {Set<() => void>} */
+/** The redraw callbacks to call when the parser has loaded. @type {Set<() => void>} */
 const waiting = new Set()
 /** @type {WeakMap<Message, Token[] | undefined>} */
 const parsed = new WeakMap()
 
-/** As emphasis, those underscores would cut the link short. @param {InlineState} state @param {boolean} silent */
+/**
+ * A parser rule that keeps underscores in a URL literal. As emphasis, they would cut the link short.
+ * @param {InlineState} state @param {boolean} silent
+ */
 function keepInAddress(state, silent) {
   IN_ADDRESS.lastIndex = state.pos
   const marks = IN_ADDRESS.exec(state.src)?.[0] ?? ''
@@ -50,8 +53,8 @@ async function load() {
   isRequested = true
   try {
     const { default: Parser, cjk } = await import('../vendor/markdown-it.js')
-    // The parser drops what is nested deeper than its limit, so that is above ours.
-    parser = new Parser({ html: false, maxNesting: DEEPEST + 2 })
+    // The parser silently drops content beyond its nesting limit, so set that above ours.
+    parser = new Parser({ html: false, maxNesting: MAX_DEPTH + 2 })
     cjk(parser)
     parser.inline.ruler.before('emphasis', 'address', keepInAddress)
   } catch {
@@ -62,7 +65,10 @@ async function load() {
   waiting.clear()
 }
 
-/** How a message can be shown now. The first one in Markdown loads the parser. @param {Context} context @param {Message} message */
+/**
+ * The format in which a message can be rendered now. The first Markdown message starts loading the parser.
+ * @param {Context} context @param {Message} message
+ */
 export function formatOf(context, { content_type, body }) {
   if (body === undefined || !/^text\/markdown\s*(;|$)/i.test(content_type ?? '')) return 'text'
   if (parser) return 'markdown'
@@ -71,7 +77,10 @@ export function formatOf(context, { content_type, body }) {
   return hasFailed ? 'text' : 'pending'
 }
 
-/** Closes or holds back what is unfinished at the end of a streaming text, so that no raw marks flash. @param {string} text @param {boolean} [goesOn] */
+/**
+ * Closes or hides unfinished syntax at the end of a streaming text, so that no raw markup flashes.
+ * @param {string} text @param {boolean} [goesOn]
+ */
 function completed(text, goesOn) {
   const isOdd = (/** @type {string} */ within, /** @type {RegExp} */ mark) =>
     within.split(mark).length % 2 === 0
@@ -93,7 +102,10 @@ function completed(text, goesOn) {
   return [...lines, last].join('\n')
 }
 
-/** The blocks' and their lines' tokens in one list; none for a message that is shown as text. @param {Context} context @param {Message} message */
+/**
+ * A message's block and inline tokens in one flat list; `undefined` if it is shown as plain text.
+ * @param {Context} context @param {Message} message
+ */
 function tokensOf(context, message) {
   if (formatOf(context, message) !== 'markdown' || !parser) return undefined
   if (!parsed.has(message)) {
@@ -104,14 +116,14 @@ function tokensOf(context, message) {
     let depth = 0
     const isShallow = (/** @type {Token} */ { nesting }) => {
       depth += nesting
-      return depth <= DEEPEST
+      return depth <= MAX_DEPTH
     }
-    parsed.set(message, tokens.length <= MOST_TOKENS && tokens.every(isShallow) ? tokens : undefined)
+    parsed.set(message, tokens.length <= MAX_TOKENS && tokens.every(isShallow) ? tokens : undefined)
   }
   return parsed.get(message)
 }
 
-/** The words of a message in Markdown, on one line. @param {Context} context @param {Message} message */
+/** A Markdown message as one line of plain text. @param {Context} context @param {Message} message */
 export const wordsOf = (context, message) =>
   tokensOf(context, message)
     ?.map(({ type, content }) => (/^(text|strong|em|s|link)(_|$)/.test(type) ? content : content || ' '))

@@ -1,4 +1,4 @@
-// A text with what a search has matched in it, as text nodes and `<mark>` elements.
+// Highlights search matches in a text excerpt with `<mark>` elements.
 
 import { el } from './dom.js'
 import { exposed } from './file.js'
@@ -27,7 +27,7 @@ function startOf(text, match, lead) {
  * The part of a text around its first match, with ellipses where it is cut.
  * @param {string} text
  * @param {Range[]} ranges
- * @param {number} lead how much may stand before the first match, in widths of a Latin letter
+ * @param {number} lead the amount of context before the first match, in widths of a Latin letter
  * @returns {(string | HTMLElement)[]} children for `el`
  */
 export function marked(text, ranges, lead) {
@@ -44,5 +44,8 @@ export function marked(text, ranges, lead) {
   return [...pieces, text.slice(done, end), end < text.length ? '…' : '']
 }
 
-/** The same for a file's name, which must not hide its ending. @param {{ name: string }} file @param {Range[]} ranges @param {number} lead */
+/**
+ * Like `marked`, for a file name. Invisible characters are replaced, so that they cannot disguise the extension.
+ * @param {{ name: string }} file @param {Range[]} ranges @param {number} lead
+ */
 export const markedName = ({ name }, ranges, lead) => marked(exposed(name), ranges, lead)

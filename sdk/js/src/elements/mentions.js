@@ -6,7 +6,7 @@ import { person } from './portrait.js'
 import { h } from './render.js'
 import { lookbehind } from './support.js'
 
-/** Members whose names are searched here. In a larger group, the page's `findPeople` finds the others. */
+/** How many members are loaded for local matching. In a larger group, the page's `findPeople` finds the others. */
 const SEARCHED = 200
 const SUGGESTED = 6
 /** An `@` that is not part of an address, and the text from there to the caret. */
@@ -14,7 +14,7 @@ const TYPED = lookbehind('(?<![\\w./])[@＠]((?:[^\\s@＠][^\\n@＠]{0,39})?)$')
 
 let count = 0
 
-/** Without case and accents. @param {string} text */
+/** Removes case and accents, for matching. @param {string} text */
 const folded = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase()
 
 export class Mentions {
@@ -25,7 +25,7 @@ export class Mentions {
   #members
   /** @type {string[]} */
   #suggested = []
-  /** The user that the arrow keys led to. */
+  /** The suggestion selected with the arrow keys. */
   #active = ''
   #finder
   #context
@@ -131,7 +131,7 @@ export class Mentions {
     if (this.#text === undefined || !this.#members || !hasFocus(this.#input)) return []
     const { client, nameOf } = this.#context
     const [text, { users, more }] = [folded(this.#text), this.#members]
-    // Scripts without spaces have no word to begin.
+    // Match Latin text at word starts, and other text anywhere, since some scripts have no spaces.
     const start = /^[a-z]/.test(text) ? ' ' : ''
     const matches = (/** @type {string} */ user) =>
       folded(` ${nameOf(user)}\n ${user}`).includes(start + text)

@@ -1,4 +1,4 @@
-// A menu of actions: beside its button, or at the bottom of a touch screen. And the long press that opens one.
+// A popup menu, shown beside its button or docked at the bottom of a touch screen, and long-press detection.
 
 import { el, icon, isTouch } from './dom.js'
 import { h, render } from './render.js'
@@ -20,7 +20,7 @@ const [SLACK, MARGIN] = [10, 8]
 /**
  * @param {import('./context.js').Context} context
  * @param {Element} anchor
- * @param {{ title: string, caption?: string, actions: Action[], toggles?: Toggle[] }} menu `caption` says what it is about where it may cover that
+ * @param {{ title: string, caption?: string, actions: Action[], toggles?: Toggle[] }} menu `caption` names the subject on a touch screen, where the menu may cover it
  */
 export function openMenu(context, anchor, { title, caption = title, actions, toggles = [] }) {
   const dialog = el('dialog', { class: isTouch() ? 'menu docked' : 'menu', part: 'menu', ariaLabel: title })
@@ -96,7 +96,7 @@ function listen(dialog) {
 }
 
 /**
- * Tells of long presses, and gives the element the class `touch` while it is used by touch.
+ * Calls `pressed` on a long press, and sets the class `touch` while the element is used by touch.
  * @param {HTMLElement} element @param {(path: EventTarget[]) => void} pressed
  */
 export function watchTouch(element, pressed) {
@@ -127,7 +127,7 @@ export function watchTouch(element, pressed) {
     if (press && Math.hypot(event.x - press.x, event.y - press.y) > SLACK) cancel()
   })
   for (const type of ['pointerup', 'pointercancel']) element.addEventListener(type, cancel)
-  // The system's long press may be the shorter one.
+  // The system may recognize a long press before our timer does.
   element.addEventListener('contextmenu', (event) => {
     if (!press) return
     event.preventDefault()

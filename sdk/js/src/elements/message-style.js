@@ -61,7 +61,7 @@ export const MESSAGE_STYLE = `
   display: flow-root;
   text-align: start;
   white-space: pre-wrap;
-  /* Each line begins where its language does. */
+  /* Each line takes its direction from its own text. */
   unicode-bidi: plaintext;
 }
 
@@ -164,13 +164,13 @@ export const MESSAGE_STYLE = `
   opacity: 0.92;
 }
 
-/* The place of the tick, so that a message has the same lines on both sides. */
+/* Reserves the width of the delivery tick, so that a message wraps alike for sender and recipient. */
 .theirs .meta {
   padding-inline-start: 18px;
   opacity: 0.75;
 }
 
-/* The action bar stands beside its bubble, and covers no text. What does not fit is left to the menu. */
+/* The action bar is beside its bubble, and covers no text. Actions that do not fit are only in the menu. */
 .spot {
   container: spot / inline-size;
   z-index: 1;
@@ -198,7 +198,7 @@ export const MESSAGE_STYLE = `
   visibility: visible;
 }
 
-/* A finger opens the menu with a long press. Only screen readers keep its button. */
+/* On touch screens a long press opens the menu, and its button remains only for screen readers. */
 .touch .acts {
   visibility: visible;
   clip-path: inset(50%);
@@ -334,7 +334,7 @@ export const MESSAGE_STYLE = `
   font-variant-numeric: tabular-nums;
 }
 
-/* One's own is marked by its frame as well, for those who see no colours. */
+/* The user's own reaction also has a border, so that colour is not the only cue. */
 .reaction[aria-pressed="true"] {
   border-color: var(--_accent);
   background: var(--_accent-soft);

@@ -1,4 +1,4 @@
-// One message as a row: what stands above it (a day, what was taken back, who writes), its bubble, its ticks.
+// Renders one message's row: dividers (date, removed messages), the sender, the bubble, delivery ticks and actions.
 
 import { localFiles } from '../local-files.js'
 import { actionsFor, pageActionsFor, reactionsFor } from './actions.js'
@@ -27,7 +27,7 @@ const TICKS = {
   read: 'M1 5.7l2.5 2.8L9 2.5M7.7 8.1l.4.4L13.6 2.5',
   refused: 'M8 1.5v5M8 9h.01',
 }
-/** The actions beside one's own message and beside another's, by their parts. The menu has all. */
+/** The action bar's buttons for own and for others' messages, by CSS part name. The menu has all actions. */
 const [OWN_ACTIONS, OTHER_ACTIONS] = [
   ['reply', 'thread', 'edit', 'recall'],
   ['reply', 'thread', 'report'],
@@ -36,17 +36,20 @@ const QUICK_REACTIONS = 5
 /** The error codes that have their own text. @type {import('./words.js').Key[]} */
 const REFUSALS = ['blocked', 'forbidden', 'too_large', 'not_a_member', 'not_found', 'bad_request', 'restored']
 
-/** Leaves the focus where it is: else the buttons would stay on the screen after a click. @param {Event} event */
+/** Keeps a click from focusing a button, which would leave the action bar visible. @param {Event} event */
 const keepFocus = (event) => event.preventDefault()
 
-/** Why the cluster did not take a message. A filter may give its reason with any code. @param {Say} say @param {Message} message */
+/**
+ * The texts that explain a refused send. The content filter may give a reason with any error code.
+ * @param {Say} say @param {Message} message
+ */
 function whyNot(say, { error: code, error_message: why }) {
   if (!code) return []
   if (code === 'forbidden' && why) return [say('notSent', { why })]
   return [say(REFUSALS.find((known) => known === code) ?? 'refused', { code }), why]
 }
 
-/** What leads from a message to its thread; empty if it has none. @param {Say} say @param {Message} message */
+/** The label of the link to a message's thread; empty if it has none. @param {Say} say @param {Message} message */
 function threadOf(say, { thread, reply_count: n }) {
   if (thread) return say('inThread')
   return n ? say(n === 1 ? 'oneReply' : 'replies', { n }) : ''
@@ -57,8 +60,8 @@ const divider = (text, kind = '', part = '') =>
   h('p', { class: `divider ${kind}`, part: `divider ${part}`.trim() }, h('span', {}, text))
 
 export class MessageRow {
-  /** Most rows scroll by: the buttons are made for those that somebody points at or goes to. */
-  #isEquipped = false
+  /** The action buttons are created lazily, on hover or focus, since most rows only scroll by. */
+  #hasActionBar = false
   /** @type {HTMLDialogElement | undefined} */
   #menu
   #context
@@ -78,8 +81,8 @@ export class MessageRow {
     this.message = message
     this.facts = facts
     const equip = () => {
-      if (this.#isEquipped) return
-      this.#isEquipped = true
+      if (this.#hasActionBar) return
+      this.#hasActionBar = true
       this.draw(this.message, this.facts)
     }
     for (const type of ['pointerenter', 'focusin']) node.addEventListener(type, equip)
@@ -101,7 +104,7 @@ export class MessageRow {
     const [context, pane] = [this.#context, this.#pane]
     const actions = [...pageActionsFor(context, pane, this), ...actionsFor(context, pane, this)]
     if (!actions.length) return
-    // The focus returns to it, and the buttons are hidden meanwhile.
+    // Focus the row, so that the focus returns there: the buttons are hidden while the menu is open.
     this.#node.focus({ preventScroll: true })
     this.#menu = openMenu(context, anchor, {
       title: context.say('messageActions'),
@@ -136,7 +139,7 @@ export class MessageRow {
       node.classList.toggle(name, Boolean(isOn))
     node.part.value = `message ${kind}${highlighted ? ' highlighted' : ''}`
     node.ariaBusy = message.streaming ? 'true' : null
-    node.ariaLabel = this.#told(thread)
+    node.ariaLabel = this.#accessibleName(thread)
     const gone = (/** @type {number} */ n) =>
       n > 0 && divider(n === 1 ? say('gone') : say('goneMany', { n }), 'gone')
     const stop = () => pane.attempt(client.stop(message))
@@ -182,8 +185,12 @@ export class MessageRow {
     if (hadFocus && !hasFocus(node)) node.focus({ preventScroll: true })
   }
 
-  /** Who goes from row to row hears this; who reads on hears the row's own texts. @param {string | false} thread */
-  #told(thread) {
+  /**
+   * The row's accessible name, which screen readers speak when moving between rows. Continuous reading uses the row's
+   * content.
+   * @param {string | false} thread
+   */
+  #accessibleName(thread) {
     const [context, { message, facts }] = [this.#context, this]
     const { say } = context
     const told = [
@@ -210,7 +217,7 @@ export class MessageRow {
     const [context, { message, facts }] = [this.#context, this]
     const { say, host, outlets } = context
     const { quote, mentions, tick } = facts
-    // A reaction or a reply is no reason to replace the page's content.
+    // Leave out reactions and replies, so that they do not render the custom content again.
     const own = outlets.draw(this, host.extension('renderMessage'), message, {
       ...message,
       reactions: 0,
@@ -265,7 +272,7 @@ export class MessageRow {
   #bar() {
     const [context, pane] = [this.#context, this.#pane]
     const quick = this.facts.mine ? OWN_ACTIONS : OTHER_ACTIONS
-    const [reactions, actions] = this.#isEquipped
+    const [reactions, actions] = this.#hasActionBar
       ? [reactionsFor(context, pane, this), actionsFor(context, pane, this)]
       : [[], []]
     const more = (/** @type {Event} */ event) => this.openMenu(/** @type {Element} */ (event.currentTarget))

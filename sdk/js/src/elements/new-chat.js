@@ -9,12 +9,12 @@ import { peoplePicker } from './people.js'
  * @typedef {import('../roost.js').Target} Target
  */
 
-/** Most people who are offered with a checkbox. */
+/** The maximum number of people offered as checkboxes. */
 const OFFERED = 50
 
 /** @param {Record<string, unknown>} properties */
 const field = (properties) => el('input', { class: 'field', autocomplete: 'off', dir: 'auto', ...properties })
-/** What a field for user IDs needs. */
+/** The properties of a field for user IDs. */
 const IDS = { autocapitalize: 'none', spellcheck: false }
 
 export const nameField = (value = '') => field({ required: true, maxLength: 60, pattern: '.*\\S.*', value })
@@ -40,7 +40,7 @@ export function openNewChat(context, started) {
   )
 }
 
-/** @param {Context} context @param {string[]} people the application's, which are checked @param {(target: Target) => void} started */
+/** @param {Context} context @param {string[]} people the users that the application suggests, which are preselected @param {(target: Target) => void} started */
 export function openNewGroup(context, people, started) {
   const { client, say } = context
   const [name, members] = [nameField(), membersField(context, people)]

@@ -1,4 +1,5 @@
-// The places where a page draws its own content. That content is slotted, so the page's styles and events apply to it.
+// Outlets are slots for the content of the host page's custom renderers. That content stays in the light DOM, so the
+// page's styles and events apply to it.
 
 import { el } from './dom.js'
 
@@ -13,7 +14,7 @@ import { el } from './dom.js'
 
 let count = 0
 
-/** Calls a function of the page. Its failure is reported, and stops nothing. @template T @param {() => T} call */
+/** Calls a callback of the host page. An exception is reported and not propagated. @template T @param {() => T} call */
 export function guarded(call) {
   try {
     return call()
@@ -35,7 +36,7 @@ export class Outlets {
   }
 
   /**
-   * The slot with the page's content for a place; `undefined` if it has none.
+   * Returns the slot with the renderer's content for the key `place`, or `undefined` if there is no such content.
    * @template Subject
    * @param {unknown} place
    * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
@@ -58,7 +59,7 @@ export class Outlets {
     return outlet.slot
   }
 
-  /** Soon removes the content whose place is no longer drawn. */
+  /** Schedules the removal of content whose slot is no longer rendered. */
   sweep() {
     if (this.#isSweeping || !this.#outlets.size) return
     this.#isSweeping = true

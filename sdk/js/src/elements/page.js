@@ -1,4 +1,4 @@
-// All elements of a page: which list belongs to which chat, and which client each uses.
+// Coordinates all Roost elements in the document: pairs each conversation list with a chat, and assigns clients.
 //
 // Changes are collected and applied together in a microtask. So an element that is moved, or gets several attributes in
 // a row, keeps its connection and what it shows.
@@ -7,14 +7,14 @@ import { closeOthers, recheckUsers, sourcesFor } from './clients.js'
 
 /** @typedef {import('./host.js').Host} Host */
 
-/** Those in the document, and those that have left it since the last update. @type {Set<Host>} */
+/** The hosts of the elements that are in the document, or have left it since the last update. @type {Set<Host>} */
 const hosts = new Set()
 let isScheduled = false
 let isUpdating = false
 /** @type {MutationObserver | undefined} */
 let languages
 
-/** Something about an element has changed. @param {Host} [host] */
+/** Schedules an update after an element has changed. @param {Host} [host] */
 export function schedule(host) {
   if (host?.element.isConnected) hosts.add(host)
   if (isScheduled) return
@@ -22,7 +22,7 @@ export function schedule(host) {
   queueMicrotask(flush)
 }
 
-/** Applies the scheduled changes now, unless a listener of an update's own event asks for that. */
+/** Applies the scheduled changes now. Does nothing if an event listener calls it during an update. */
 export function flush() {
   if (!isScheduled || isUpdating) return
   isScheduled = false
@@ -79,11 +79,14 @@ function pair(present) {
     ),
   )
   round((list, chats) => (list.element.hasAttribute('for') ? undefined : nearest(list, chats)))
-  // A chat's built-in list comes last, so that it gives way to one of the page.
+  // Built-in lists are paired last, so that the page's own list takes precedence.
   round(({ element }, chats) => chats.find((chat) => chat.element.shadowRoot === element.getRootNode()))
 }
 
-/** The chat of the same user in the smallest common ancestor; there, one without a conversation of its own first. @param {Host} list @param {Host[]} chats */
+/**
+ * The same user's chat under the closest common ancestor, preferring one without a fixed conversation.
+ * @param {Host} list @param {Host[]} chats
+ */
 function nearest(list, chats) {
   const mine = list.identity
   const fitting = chats.filter(

@@ -1,11 +1,11 @@
-// A list of people that a node gives page by page, for a dialog.
+// A paginated list of people with a "Show more" button, for dialogs.
 
 import { button } from './controls.js'
 import { h } from './render.js'
 
 const PAGE = 50
-/** Changes within this time share one new request, in milliseconds. */
-const SETTLING = 300
+/** Refreshes within this time are coalesced into one. */
+const REFRESH_DELAY_MS = 300
 
 /** @template Item */
 export class Paged {
@@ -31,12 +31,12 @@ export class Paged {
     this.#load([], undefined, 0)
   }
 
-  /** Soon reads the listed items again. */
+  /** Schedules a reload of the listed items. */
   refresh = () => {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined
       this.#load([], undefined, this.#items?.length ?? 0)
-    }, SETTLING)
+    }, REFRESH_DELAY_MS)
   }
 
   /** @param {string} name of the list @param {(item: Item) => import('./render.js').Content} row */

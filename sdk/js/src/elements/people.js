@@ -6,12 +6,12 @@ import { h, render } from './render.js'
 
 /** @typedef {import('./context.js').Context} Context */
 
-/** The pause in typing after which the page is asked, in milliseconds. */
+/** The debounce delay before calling `findPeople`, in milliseconds. */
 const PAUSE = 150
-/** Most people who are listed. */
+/** The maximum number of people listed. */
 const LISTED = 50
 
-/** Asks the page as the user types. Only the answer to the newest text counts. */
+/** Calls `findPeople` as the user types, and ignores outdated results. */
 export class Finder {
   /** @type {string[]} */
   users = []
@@ -63,7 +63,7 @@ export const distinction = ({ nameOf }, user, users) =>
   users.some((other) => other !== user && nameOf(other) === nameOf(user)) && user
 
 /**
- * A search field with its results. Put it into the page at once.
+ * A search field with its results. The caller must insert it into the document immediately.
  * @param {Context} context
  * @param {Set<string> | ((user: string) => void)} choice collects several people, or takes one
  */

@@ -1,4 +1,4 @@
-// A picture in a message: its thumbnail, in a space that is there before it loads.
+// Renders an image attachment as a thumbnail, and reserves its space before it loads.
 
 import { el } from './dom.js'
 import { fileName } from './file-words.js'
@@ -11,12 +11,15 @@ import { fileName } from './file-words.js'
 
 /** The longest and the shortest side of a picture in a message, in pixels. */
 const [LONGEST, SHORTEST] = [280, 48]
-/** Pauses before a picture is requested again, in milliseconds: a node limits a user's transfers. */
+/** Retry delays for a failed image, in milliseconds. A load may fail because nodes limit each user's transfers. */
 const PAUSES = [300, 1_500]
-/** A larger GIF moves only when it is opened. */
+/** A larger GIF is animated only in the viewer. */
 const ANIMATED_BYTES = 5 * 2 ** 20
 
-/** Sizes an element by what the uploader says of a file, which may be anything. @param {HTMLElement} node @param {Attachment} file */
+/**
+ * Sizes an element from the uploader's dimensions, which are untrusted and so are clamped.
+ * @param {HTMLElement} node @param {Attachment} file
+ */
 export function reserve(node, { width = 0, height = 0 }) {
   const sides = width && height ? [width, height] : [LONGEST, (LONGEST * 3) / 4]
   const scale = Math.min(1, LONGEST / Math.max(...sides))
@@ -80,7 +83,7 @@ export function localPicture(content) {
 }
 
 /**
- * Gives an image the newest URL until one has loaded.
+ * Loads an image with retries, following renewed URLs until one has loaded.
  * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled
  */
 export function load(image, watch, settled) {

@@ -12,7 +12,7 @@ import { may } from './rights.js'
  * @typedef {import('./talk.js').Talk} Talk
  */
 
-/** Newest first, without those that are gone or not read yet. @param {Talk} talk */
+/** The pinned messages, newest first, without those that are deleted or not loaded yet. @param {Talk} talk */
 const pinsOf = (talk) =>
   [...(talk.row?.pins ?? [])].sort((one, other) => other - one).flatMap((seq) => talk.find(seq) ?? [])
 

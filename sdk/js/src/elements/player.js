@@ -1,4 +1,4 @@
-// The browser's own player for a recording. It keeps its position when its URL is replaced.
+// A native audio or video player that keeps its position when its signed URL is renewed.
 
 import { el } from './dom.js'
 import { fileName } from './file-words.js'
@@ -28,7 +28,7 @@ export function player({ say }, kind, file, watch, playing) {
   let [newest, failures, position, isPlaying] = [node.src, 0, 0, !node.paused]
 
   const load = () => {
-    // Until it has loaded again, it would say that it is at the start.
+    // While reloading, the player reports position 0, so keep the saved one.
     if (node.readyState) position = node.currentTime
     node.defaultPlaybackRate = node.playbackRate
     node.src = newest
@@ -51,7 +51,7 @@ export function player({ say }, kind, file, watch, playing) {
     if (!url) return
     newest = url
     failures = 0
-    // One that plays is not interrupted while its old URL serves.
+    // Do not interrupt playback while the old URL still works.
     if (!isPlaying || node.error) load()
   })
   return node

@@ -1,4 +1,4 @@
-// A user's or group's picture, an initial while there is none, or what the page draws instead.
+// Renders an avatar: the user's or group's picture, an initial as the fallback, or the host page's custom content.
 
 import { h } from './render.js'
 
@@ -8,7 +8,7 @@ const hide = (/** @type {Event} */ { target }) =>
   void (/** @type {Element} */ (target).setAttribute('hidden', ''))
 
 /**
- * @param {Context} context @param {unknown} place differs from that of every other portrait on the screen
+ * @param {Context} context @param {unknown} place a key that is unique among the avatars on the screen
  * @param {import('./extensions.js').AvatarSubject} subject @param {string} [part]
  */
 export function portrait(context, place, subject, part = 'avatar') {

@@ -1,10 +1,10 @@
-// Which message another one answers, and how far messages count as read.
+// Message lookups for a pane: finds quoted messages, and the newest message that may be marked as read.
 
 /** @typedef {import('../types.js').Message} Message */
 
-/** The message with this sequence. @param {Message[]} messages @param {number} seq */
+/** Finds a message by `seq`, with a binary search. @param {Message[]} messages @param {number} seq */
 export function find(messages, seq) {
-  // Those on their way are the last ones, whatever their sequence.
+  // Pending messages, which have a `place` in the outbox, sort last whatever their `seq`.
   const at = (/** @type {Message} */ message) => (message.place ? Infinity : message.seq)
   let [from, to] = [0, messages.length]
   while (from < to) {
@@ -32,11 +32,11 @@ export function readable(messages, user, read) {
   return newest
 }
 
-/** Messages that are quoted or start a thread, but are not among those loaded. */
+/** Fetches and caches the quoted messages and thread roots that are outside the loaded range. */
 export class Quoted {
-  /** `null` for one that is gone, `undefined` while it is read. @type {Map<string, Message | null | undefined>} */
+  /** `null` for a deleted message, and `undefined` while loading. @type {Map<string, Message | null | undefined>} */
   #messages = new Map()
-  /** For those that expire. @type {Map<string, ReturnType<typeof setTimeout>>} */
+  /** Timers that redraw when a cached message expires. @type {Map<string, ReturnType<typeof setTimeout>>} */
   #timers = new Map()
 
   /** @param {(conversation: string, seq: number) => Promise<Message | undefined>} read @param {() => void} changed */
@@ -60,7 +60,7 @@ export class Quoted {
     return message
   }
 
-  /** Reads a message again, if it is one of these. @param {{ conversation: string, seq: number }} place */
+  /** Refetches a message if it is cached here. @param {{ conversation: string, seq: number }} place */
   async renew({ conversation, seq }) {
     const key = `${conversation} ${seq}`
     if (!this.#messages.has(key)) return

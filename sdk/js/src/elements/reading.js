@@ -1,4 +1,4 @@
-// Which messages of a conversation the user has missed, and when they count as read.
+// Read tracking for a pane: positions the "New messages" divider, and marks messages as read once they were visible.
 
 import { counts } from '../items.js'
 import { find } from '../list.js'
@@ -10,10 +10,13 @@ import { readable } from './quote.js'
  * @typedef {import('../history.js').History} History
  */
 
-/** A message counts as read once it was on the screen for so long, in milliseconds. */
-const GLANCE = 500
+/** How long a message must be visible to count as read. */
+const READ_DELAY_MS = 500
 
-/** The stored messages after a sequence. @param {Message[]} messages @param {number} seq */
+/**
+ * The messages after `seq`, without the pending ones (which have a `place` in the outbox).
+ * @param {Message[]} messages @param {number} seq
+ */
 export function after(messages, seq) {
   let end = messages.length
   while (messages[end - 1]?.place) end--
@@ -32,9 +35,9 @@ export class Reading {
   isHeld = false
   /** The conversation's tail when it was last drawn. @type {number | undefined} */
   #tail
-  /** Since when the log is connected and on the screen, by this machine's clock. */
+  /** Since when the client has been online with the message list visible, by the local clock. */
   #presentSince = Infinity
-  /** Whether the end of the log is inside the window. */
+  /** Whether the end of the message list is in the viewport. */
   #isInView = false
   /** Whether the conversation was marked as unread when it was opened. */
   #wasMarked = false
@@ -76,8 +79,8 @@ export class Reading {
   }
 
   /**
-   * Call it before new messages are drawn. It places the divider, and returns whether the log should go there: following
-   * the newest message would pass over those that came while the user was away.
+   * Call this before rendering new messages. It positions the divider, and returns whether to scroll there: following
+   * the newest message would skip those that arrived while the user was away.
    * @param {History} history @param {boolean} isAtEnd
    */
   update({ conversation: row, value, device }, isAtEnd) {
@@ -92,12 +95,12 @@ export class Reading {
     return isAtEnd && isMissed
   }
 
-  /** Marks the newest message as read once somebody could have seen all of it. */
+  /** Marks the newest complete message as read after it has been visible for a moment. */
   glance = () => {
     const isPresent = this.#isVisible && this.#client.status.value.state === 'online'
     this.#presentSince = isPresent ? Math.min(this.#presentSince, Date.now()) : Infinity
     const next = this.#next()
-    // The pieces of a later message do not start the wait again.
+    // Keep the timer running while the candidate is unchanged, such as while a later message streams.
     if (next?.seq === this.#glanced) return
     clearTimeout(this.#timer)
     this.#glanced = next?.seq
@@ -108,7 +111,7 @@ export class Reading {
       if (!isShown(this.#end.parentElement ?? this.#end) || !this.#next()) return this.glance()
       this.#wasMarked = false
       this.#client.read(next).catch(() => {})
-    }, GLANCE)
+    }, READ_DELAY_MS)
   }
 
   get #isVisible() {
@@ -126,7 +129,8 @@ export class Reading {
       return (
         newest ?? (this.#wasMarked && row.marked_unread ? { conversation: row.id, seq: row.read } : undefined)
       )
-    // A conversation has one read mark, so a thread moves it only up to the first unread message outside.
+    // A conversation has a single read position, so a thread advances it only up to the first unread message outside
+    // the thread.
     if (!newest || row.marked_unread || !reaches(view.history, row.read)) return undefined
     const unread = after(view.history.value, row.read)
     const outside = unread.findIndex(

@@ -8,7 +8,10 @@ const LONGEST = 15 * 60_000
 /** Browsers offer a microphone only to pages on HTTPS or localhost. */
 export const canRecord = () => Boolean(navigator.mediaDevices && globalThis.MediaRecorder)
 
-/** Firefox writes a WebM header whose `Duration` element, a float of eight bytes, is zero. @param {Blob} data @param {number} ms */
+/**
+ * Fills in the duration of a WebM recording. Firefox leaves the header's `Duration` element, an 8-byte float, at zero.
+ * @param {Blob} data @param {number} ms
+ */
 async function withDuration(data, ms) {
   const head = await data.slice(0, 256).arrayBuffer()
   const at = String.fromCharCode(...new Uint8Array(head)).indexOf(`\x44\x89\x88${'\0'.repeat(8)}`)
@@ -23,9 +26,9 @@ export class Recording {
   #began = 0
   #isWanted = true
 
-  /** @param {string} name of the file, without its ending @param {() => void} tick called while it runs */
+  /** @param {string} name the file name, without an extension @param {() => void} tick called while it runs */
   constructor(name, tick) {
-    /** Resolves when it has ended; with nothing if it was discarded or is empty. */
+    /** Resolves when the recording ends, with `undefined` if it was discarded or is empty. */
     this.result = this.#record(name, tick)
   }
 

@@ -1,4 +1,4 @@
-// Updates elements in place from a description, so that focus, selection and playback survive.
+// A minimal virtual DOM. It updates elements in place, so that focus, selection and playback survive.
 //
 //   render(parent, [isNew && h('b', { class: 'new', onclick: open }, 'New'), player])
 //
@@ -68,7 +68,10 @@ function update(content, old) {
   return node
 }
 
-/** Replaces only the end that differs: setting the whole text would end a selection in it. @param {Text} node @param {string} text */
+/**
+ * Replaces only the differing suffix, since setting the whole text would clear a selection in it.
+ * @param {Text} node @param {string} text
+ */
 function rewrite(node, text) {
   const { data } = node
   let same = 0

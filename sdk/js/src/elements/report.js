@@ -2,7 +2,7 @@
 
 import { el } from './dom.js'
 
-/** So many characters always fit in the 1,024 bytes of a reason. */
+/** This many characters always fit in the 1,024-byte limit of a reason. */
 const LONGEST = 340
 
 /** @param {import('./context.js').Context} context @param {(reason: string) => Promise<void>} report */

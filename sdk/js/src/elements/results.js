@@ -1,4 +1,4 @@
-// The hits of one search, page by page. They follow what happens to their messages, so that none keeps an old text.
+// The paginated results of one search. Hits track edits, recalls and expiry, so that none shows outdated text.
 
 /**
  * @typedef {import('../search.js').SearchHit} Hit
@@ -6,12 +6,14 @@
  * @typedef {Omit<import('../search.js').SearchOptions, 'after' | 'limit'> & { text: string }} Query
  */
 
-/** Hits of a page, and of one that replaces listed hits. */
+/** The normal page size, and the largest one for a refresh. */
 const [PAGE, LARGE_PAGE] = [20, 100]
-/** A node may answer with empty pages. After this many the user decides, since searches are rate limited. */
+/**
+ * A node may return empty pages. After this many, wait for the user to ask for more, since searches are rate limited.
+ */
 const EMPTY_PAGES = 5
-/** Changes within this time share one new search, in milliseconds. */
-const SETTLING = 500
+/** Changes within this time are coalesced into one new search. */
+const REFRESH_DELAY_MS = 500
 const LONGEST_TIMEOUT = 2 ** 31 - 1
 
 /** @param {{ conversation: string, seq: number }} message */
@@ -27,7 +29,10 @@ export class Results {
   error
   /** @type {string | undefined} */
   #next
-  /** The request under way, with the messages that were edited or recalled (`null`) meanwhile. @type {Map<string, Message | null> | undefined} */
+  /**
+   * Set while a request is in flight: the messages that were edited or recalled (`null`) meanwhile.
+   * @type {Map<string, Message | null> | undefined}
+   */
   #loading
   /** Whether to search again after that request. */
   #isStale = false
@@ -53,11 +58,11 @@ export class Results {
     this.#stops = [
       on('edit', (message) => this.#replace(keyOf(message), message)),
       on('recall', (message) => this.#replace(keyOf(message), null)),
-      // A new retention and the deletion of a user remove messages without naming them.
+      // A retention change or a user's deletion removes messages without an event for each.
       on('conversation', doubt),
       on('member', (event) => event.change === 'joined' || doubt(event)),
       client.status.subscribe(({ state }) => {
-        // A device that was away for long is not told of each change.
+        // Refresh on reconnecting, since a device that was offline for long skips events.
         if (state === 'online' && !wasOnline) this.refresh()
         wasOnline = state === 'online'
       }),
@@ -78,7 +83,7 @@ export class Results {
     if (this.more && !this.#loading) await this.#load(this.hits, this.#next, this.hits.length + 1)
   }
 
-  /** Searches again for as many hits as are listed, which stay until then. */
+  /** Repeats the search for as many hits as are listed. The old hits stay until it finishes. */
   refresh() {
     clearTimeout(this.#settling)
     this.#settling = undefined
@@ -94,7 +99,7 @@ export class Results {
   }
 
   #refreshSoon() {
-    this.#settling ??= setTimeout(() => this.refresh(), SETTLING)
+    this.#settling ??= setTimeout(() => this.refresh(), REFRESH_DELAY_MS)
   }
 
   /** @param {Hit[]} kept @param {string | undefined} after @param {number} wanted the least number of hits in all */

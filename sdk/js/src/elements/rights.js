@@ -1,4 +1,5 @@
-// What a member may do, so that nothing else is offered. The server decides, in `storage/src/members/rights.rs`.
+// Client-side permission checks, so that the UI offers only allowed actions. The server enforces them, in
+// `storage/src/members/rights.rs`.
 
 /**
  * @typedef {import('../types.js').Conversation} Conversation
@@ -11,15 +12,18 @@ export const isMuted = (member) => (member?.muted_until_ms ?? 0) > Date.now()
 /** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} row */
 export const moderates = (row) => row !== undefined && row.kind !== 'direct' && row.role !== 'member'
 
-/** @param {Conversation} row @param {'write' | 'add' | 'change'} term */
+/**
+ * Whether the conversation's permissions (`terms`) allow the user this action.
+ * @param {Conversation} row @param {'write' | 'add' | 'change'} term
+ */
 export const may = (row, term) =>
   moderates(row) ||
   (!isMuted(row) && (row.terms?.[term] ?? (row.kind === 'channel' ? 'admins' : 'members')) === 'members')
 
-/** @param {Message} message */
+/** Whether a message is confirmed and has left the outbox. @param {Message} message */
 export const isStored = ({ seq, place }) => seq > 0 && !place
 
-/** Whether somebody may edit a message, and take it back. @param {Message} message @param {string} user */
+/** Whether a user may edit and recall a message. @param {Message} message @param {string} user */
 export const mayChange = (message, user) =>
   message.sender === user &&
   isStored(message) &&
@@ -50,7 +54,7 @@ export function whyReadOnly({ say, tag }, row) {
   if (!row || may(row, 'write')) return ''
   if (!isMuted(row)) return say('readOnly')
   const until = new Date(row.muted_until_ms ?? 0)
-  // A mute without an end has a time that is no date.
+  // An indefinite mute has an end time beyond any real date.
   if (!(until.getFullYear() < 9_999)) return say('youAreMuted')
   return say('youAreMutedUntil', {
     time: until.toLocaleString(tag, { dateStyle: 'medium', timeStyle: 'short' }),

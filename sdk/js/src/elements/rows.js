@@ -1,4 +1,4 @@
-// A long list of rows of one height: only those on the screen are drawn.
+// A virtualized list with a fixed row height: only the rows near the viewport are rendered.
 //
 //   const rows = new Rows(element, { height: 64, key: (row) => row.id, draw: (row, node) => { … } })
 //   rows.show(items)
@@ -9,17 +9,17 @@
 
 import { el, hasFocus } from './dom.js'
 
-/** Rows that are drawn beyond the edge, so that a fast finger sees no gap. */
-const SPARE = 6
+/** How many rows to render beyond each edge, so that fast scrolling shows no gap. */
+const OVERSCAN_ROWS = 6
 
 /** @template Item */
 export class Rows {
   /** @type {Item[]} */
   #items = []
-  /** What is on the screen, by key. @type {Map<string, { node: HTMLElement, item: Item | undefined, index: number }>} */
+  /** The rendered rows, by key. @type {Map<string, { node: HTMLElement, item: Item | undefined, index: number }>} */
   #drawn = new Map()
   #canvas = el('div', { role: 'presentation' })
-  /** The row that Tab leads to. */
+  /** The key of the row that is the list's tab stop. */
   #current = ''
 
   /**
@@ -38,7 +38,7 @@ export class Rows {
     element.append(this.#canvas)
     element.addEventListener('scroll', () => this.#draw(), { passive: true })
     element.addEventListener('keydown', (event) => this.#key(event))
-    // A screen reader gives a row the focus by itself.
+    // A screen reader can focus a row directly.
     element.addEventListener('focusin', ({ target }) => {
       for (const [id, { node }] of this.#drawn) if (node === target) this.#current = id
     })
@@ -53,13 +53,13 @@ export class Rows {
     this.#draw()
   }
 
-  /** Draws the rows on the screen anew, such as in another language. */
+  /** Redraws the rendered rows, such as after a language change. */
   refresh() {
     for (const row of this.#drawn.values()) row.item = undefined
     this.#draw()
   }
 
-  /** Gives the focus to a row, by default the one that Tab leads to. Returns whether a row has it. @param {number} [index] */
+  /** Focuses a row, by default the tab stop. Returns whether a row has the focus. @param {number} [index] */
   focus(index = Math.max(0, this.#index(this.#current))) {
     this.#focus(index)
     return hasFocus(this.element)
@@ -68,12 +68,12 @@ export class Rows {
   #draw() {
     const { height, key, draw, press, role = 'option' } = this.options
     const { scrollTop, clientHeight } = this.element
-    const first = Math.max(0, Math.floor(scrollTop / height) - SPARE)
-    const last = Math.min(this.#items.length, Math.ceil((scrollTop + clientHeight) / height) + SPARE)
+    const first = Math.max(0, Math.floor(scrollTop / height) - OVERSCAN_ROWS)
+    const last = Math.min(this.#items.length, Math.ceil((scrollTop + clientHeight) / height) + OVERSCAN_ROWS)
     const visible = new Map(this.#items.slice(first, last).map((item, index) => [key(item), first + index]))
     for (const [id, { node }] of this.#drawn) {
       if (visible.has(id)) continue
-      // The row with the focus stays, wherever it is by now.
+      // Keep the focused row, even off screen.
       const index = hasFocus(node) ? this.#index(id) : -1
       if (index >= 0) visible.set(id, index)
       else {
@@ -81,7 +81,7 @@ export class Rows {
         this.#drawn.delete(id)
       }
     }
-    // Tab must lead to a row that exists. A hidden list keeps its place.
+    // The tab stop must be a rendered row. A hidden list keeps its tab stop.
     if (clientHeight && visible.size && !visible.has(this.#current))
       this.#current = key(this.#items[Math.min(last - 1, Math.ceil(scrollTop / height))])
     for (const [id, index] of visible) {
@@ -109,7 +109,10 @@ export class Rows {
     this.#sort()
   }
 
-  /** Who reads the page aloud goes by the elements' order. The one with the focus would lose it by a move. */
+  /**
+   * Puts the rows in DOM order, which screen readers follow. The focused row is not moved, since it would lose the
+   * focus.
+   */
   #sort() {
     const rows = [...this.#drawn.values()].sort((one, other) => other.index - one.index)
     /** @type {HTMLElement | null} */

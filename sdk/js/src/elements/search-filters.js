@@ -1,11 +1,11 @@
-// The fields that narrow a search: its conversation, its sender and its days.
+// The search filters: conversation, sender and date range.
 
 import { el } from './dom.js'
 
-/** Most direct conversations, and most members of a group, whose users are suggested as senders. */
+/** The maximum number of direct conversations, and of a group's members, used to suggest senders. */
 const SUGGESTED = 200
 
-/** The start of a local day, or of a later one. @param {string} date as a date field gives it @param {number} [days] */
+/** Local midnight of a date, plus `days` days. @param {string} date as a date field gives it @param {number} [days] */
 function startOf(date, days = 0) {
   const day = new Date(`${date}T00:00`)
   return day.setDate(day.getDate() + days)
@@ -13,7 +13,10 @@ function startOf(date, days = 0) {
 
 const dateField = () => el('input', { class: 'field', type: 'date', max: '9999-12-31' })
 
-/** Replaces a field's options, but not by equal ones: that would close its open list. @param {HTMLElement} field @param {string[][]} options values and texts */
+/**
+ * Sets a field's options only if they changed, since replacing them closes an open dropdown.
+ * @param {HTMLElement} field @param {string[][]} options values and texts
+ */
 function offer(field, options) {
   const key = JSON.stringify(options)
   if (field.dataset.options === key) return
@@ -130,7 +133,10 @@ export class SearchFilters {
     )
   }
 
-  /** Who is meant by a text: a known ID, a known name, or else any ID. @param {string} text */
+  /**
+   * Resolves the sender field to a user ID: by known ID, then by known name, and otherwise as typed.
+   * @param {string} text
+   */
   #userOf(text) {
     const people = this.#people()
     if (people.has(text)) return text

@@ -1,6 +1,6 @@
-// A chat's search: the field, the filters, the hits, and what there is to say about them.
+// A chat's search panel: the query field, filters, results and status messages.
 //
-// Drawing never writes the field's value, since that would end an input method's composition.
+// Rendering never sets the field's value, since that would end an IME composition.
 
 import { el, hasFocus, icon, isComposing, label } from './dom.js'
 import { textOf } from './facts.js'
@@ -15,9 +15,9 @@ import { whenOf } from './time.js'
  * @typedef {import('./words.js').Say} Say
  */
 
-/** The pause in typing after which it searches, in milliseconds. */
+/** The debounce delay before searching, in milliseconds. */
 const PAUSE = 300
-/** How much may stand before a match in an excerpt of two lines, and of one, in widths of a Latin letter. */
+/** The context before a match in a two-line and a one-line excerpt, in widths of a Latin letter. */
 const [LEAD, SHORT_LEAD] = [32, 12]
 
 /** @type {Record<string, import('./words.js').Key>} */
@@ -33,14 +33,17 @@ const REFUSALS = {
 /** @param {Say} say @param {import('../errors.js').RoostError} error */
 function whyRefused(say, { code, message }) {
   if (code !== 'bad_request') return code in REFUSALS ? say(REFUSALS[code]) : say('failed', { why: message })
-  // These have the same code.
+  // These errors share one code, so the message tells them apart.
   if (message.includes('prefix')) return say('searchPrefix')
   if (message.includes('`text`')) return say('searchNoWord')
   if (message.includes('`from_ms`')) return say('searchDates')
   return message.includes('sender') ? say('searchNoSender') : say('failed', { why: message })
 }
 
-/** Screen readers repeat a live region whenever it is written. @param {HTMLElement} node @param {string} text */
+/**
+ * Sets a text only if it changed, since screen readers repeat a live region on every write.
+ * @param {HTMLElement} node @param {string} text
+ */
 function write(node, text) {
   if (node.textContent !== text) node.textContent = text
 }
@@ -49,7 +52,7 @@ export class SearchPanel {
   #input = el('input', {
     class: 'field',
     part: 'search-input',
-    // With `type: 'search'`, an input method's Escape would empty it.
+    // Not `type: 'search'`, with which the Escape that cancels an IME composition would clear the field.
     role: 'searchbox',
     inputMode: 'search',
     dir: 'auto',
@@ -117,7 +120,7 @@ export class SearchPanel {
     this.#search()
   }
 
-  /** Hides it, and forgets the query. */
+  /** Hides the panel, and clears the query. */
   close() {
     this.element.hidden = true
     this.#input.value = ''
@@ -183,7 +186,7 @@ export class SearchPanel {
     const input = this.#input
     const searchSoon = () => {
       clearTimeout(this.#timer)
-      // An input method's letters are not the query.
+      // Do not search for an unfinished IME composition.
       if (!this.#isComposing) this.#timer = setTimeout(() => this.#search(), PAUSE)
     }
     input.oninput = searchSoon
@@ -208,7 +211,7 @@ export class SearchPanel {
       await results?.older()
       if (results !== this.#results || this.#context.isClosed) return
       this.#context.host.view?.draw()
-      // The user may be typing by now.
+      // Do not take the focus if the user has started typing meanwhile.
       if (!this.#context.host.frame.querySelector(':is(input, select, textarea):focus'))
         this.#rows.focus(first)
     }

@@ -1,4 +1,4 @@
-// The line above a conversation: who it is with, whether they are online, and its buttons.
+// A conversation pane's header: the title, the peer's presence or the member count, and buttons.
 
 import { iconButton } from './controls.js'
 import { el, icon } from './dom.js'
@@ -14,7 +14,7 @@ import { showUnread, unreadBadge, unreadOf } from './unread.js'
 export class TalkHeader {
   title = el('p', { class: 'heading', role: 'heading', part: 'title', dir: 'auto', tabIndex: -1 })
   #elsewhere = unreadBadge()
-  /** Whose presence it asked for last. */
+  /** The user whose presence was last requested. */
   #watched = ''
   #context
   #actions

@@ -1,4 +1,4 @@
-// One pane of a chat, for a conversation or for one of its threads: the messages, who types, and the place to write.
+// One pane of a chat, for a conversation or a thread: its header, messages, typing indicator and composer.
 
 import { Composer } from './composer.js'
 import { button } from './controls.js'
@@ -19,7 +19,7 @@ import { showUnread, unreadBadge } from './unread.js'
 /**
  * @typedef {import('../types.js').Message} Message
  * @typedef {import('../roost.js').Target} Target
- * @typedef {object} Chat what a pane asks of the chat around it
+ * @typedef {object} Chat callbacks into the chat that contains the pane
  * @property {() => void} back shows the list
  * @property {(conversation: string) => void} hidden the conversation has left the list
  * @property {() => void} search
@@ -34,15 +34,18 @@ const LONGEST_TIMEOUT = 2 ** 31 - 1
 
 export class Talk {
   element = el('section', { class: 'talk' })
-  /** The message that starts the thread that it shows. @type {number | undefined} */
+  /** The `seq` of the thread's root, if this pane shows a thread. @type {number | undefined} */
   thread
   /** @type {Target | undefined} */
   #target
   /** @type {Draft | undefined} */
   #draft
-  /** Whether a node was asked about a conversation that the list lacks. @type {'asked' | 'refused' | undefined} */
+  /**
+   * The state of the access check for a conversation that is not in the user's list.
+   * @type {'asked' | 'refused' | undefined}
+   */
   #access
-  /** Whether the user has scrolled on from the first unread message. A jump past it reads nothing. */
+  /** Whether the user has scrolled down from the first unread message. Jumping past it marks nothing as read. */
   #isReadingOn = false
   #sawFirstUnread = false
   /** Jumps that wait for the conversation to be known. @type {(() => void)[]} */
@@ -140,10 +143,11 @@ export class Talk {
     }
     for (const type of ['pointerdown', 'wheel', 'keydown'])
       this.#transcript.element.addEventListener(type, scrolls, { passive: true })
-    // Before the action's own handler, which may highlight or fail again.
+    // Use the capture phase, to run before an action's own handler sets a new highlight or error.
     for (const type of ['click', 'keydown'])
       element.addEventListener(type, () => this.#dismiss(), { capture: true })
-    // What is written takes other lines in another width. A microphone is never on out of sight.
+    // Refit the composer when the width changes. Stop recording when the pane is hidden, so the microphone is never on
+    // unseen.
     const size = new ResizeObserver(() =>
       element.clientWidth ? this.#composer.fit() : this.#composer.stopRecording(),
     )
@@ -185,17 +189,26 @@ export class Talk {
     }
   }
 
-  /** The conversation as the list has it; none before the first message to somebody. @returns {import('../types.js').Conversation | undefined} */
+  /**
+   * The conversation's entry in the list. A direct conversation has none before its first message.
+   * @returns {import('../types.js').Conversation | undefined}
+   */
   get row() {
     return this.#transcript.list?.conversation
   }
 
-  /** A message of this conversation: `null` if it is gone, `undefined` until it is read. @param {number} seq @returns {Message | null | undefined} */
+  /**
+   * A message of this conversation: `null` if it is gone, `undefined` while loading.
+   * @param {number} seq @returns {Message | null | undefined}
+   */
   find(seq) {
     return this.#transcript.find(seq)
   }
 
-  /** Returns whether that is something else than before. @param {Target | undefined} target @param {number} [thread] */
+  /**
+   * Opens a conversation or thread. Returns whether it differs from the one that was open.
+   * @param {Target | undefined} target @param {number} [thread]
+   */
   open(target, thread) {
     const { row } = this
     const isSame = target?.to
@@ -215,7 +228,10 @@ export class Talk {
     return true
   }
 
-  /** On a touch screen the field is left alone, since its keyboard would cover the messages. @param {FocusOptions} [options] */
+  /**
+   * Focuses the pane. On a touch screen it avoids the text field, whose keyboard would cover the messages.
+   * @param {FocusOptions} [options]
+   */
   focus(options) {
     const { element, input } = this.#composer
     const { title } = this.#header
@@ -251,7 +267,7 @@ export class Talk {
     const { client, say } = this.#context
     const target = this.#target
     if (!target) return false
-    const isWanted = this.#transcript.wish('jump')
+    const isWanted = this.#transcript.navigate('jump')
     this.#isReadingOn = this.#sawFirstUnread = false
     const isUnknown = () =>
       !this.row && (target.to ? client.status.value.state !== 'online' : this.#access !== 'refused')
@@ -259,7 +275,7 @@ export class Talk {
     if (!isWanted()) return false
     const isShown = Boolean(this.row) && (await this.#transcript.jumpTo(seq, takesFocus, isWanted))
     if (!isWanted()) return false
-    this.#transcript.wish()
+    this.#transcript.navigate()
     this.#reading.glance()
     if (!isShown && this.row) this.#failure.textContent = say('absent')
     return isShown
@@ -305,7 +321,7 @@ export class Talk {
     this.#resume()
   }
 
-  /** An edit, recall or reaction of an earlier page view that the cluster has refused. */
+  /** Shows a refused edit, recall or reaction that was queued before this page load. */
   #drawRefused() {
     const { client, say } = this.#context
     const entry = client.outbox?.value.find(
@@ -338,14 +354,17 @@ export class Talk {
     const typists = (row?.typing ?? []).map(nameOf).map(isolate).join(', ')
     this.#typing.classList.toggle('nobody', !typists)
     if (typists) this.#typist.textContent = say('typing', { name: typists })
-    // A feed must have articles.
+    // The ARIA role `feed` requires at least one article.
     log.role = messages.length ? 'feed' : 'group'
     log.ariaLabel = say(thread ? 'threadMessages' : 'messages', names)
     this.#toNewest.textContent = say('newest')
     showUnread(say, this.#below, thread ? 0 : (row?.unread ?? 0))
   }
 
-  /** A direct conversation's draft goes by its user, who may become known only later. @param {Target} target */
+  /**
+   * Opens the draft. A direct conversation's draft is keyed by the peer, and moves there once the peer is known.
+   * @param {Target} target
+   */
   #openDraft(target) {
     const [to, old, { thread }] = [this.row?.with, this.#draft, this]
     const draft = Draft.of(this.#context.client, to ? { to } : target, thread)
@@ -366,7 +385,7 @@ export class Talk {
       transcript.seeking === 'jump'
     )
       return
-    // The cluster knows only that it was marked as unread, and this device also at which message.
+    // The server knows only that the conversation was marked as unread. The local draft records at which message.
     const placeMark = () => {
       if (target !== this.#target || !row) return
       reading.divider = Math.min(
@@ -393,7 +412,10 @@ export class Talk {
     for (const resume of this.#waiting.splice(0)) resume()
   }
 
-  /** A conversation that the list lacks may be on its way, or not the user's. */
+  /**
+   * Asks the server about a conversation that is not in the list: it may not be synced yet, or the user may not be a
+   * member.
+   */
   #checkAccess() {
     const { client, changed } = this.#context
     const target = this.#target
@@ -407,7 +429,10 @@ export class Talk {
     })
   }
 
-  /** What tells the chat that this conversation has left the list, unless another is open by then. @param {string} id */
+  /**
+   * Returns a callback that tells the chat that this conversation has left the list, unless another is open by then.
+   * @param {string} id
+   */
   #leaving(id) {
     const target = this.#target
     return () => {
@@ -421,7 +446,7 @@ export class Talk {
     let onAccepted = () => {}
     const accepted = new Promise((resolve) => (onAccepted = () => resolve(undefined)))
     const sent = client.send(message, { onAccepted })
-    // The client of an older release does not report it.
+    // A client of an older release never calls `onAccepted`.
     if (!client.outbox) onAccepted()
     if (isOpen) {
       this.#reading.isHeld = false
@@ -432,13 +457,19 @@ export class Talk {
     return Promise.race([accepted, sent])
   }
 
-  /** Where a refused message is edited. A thread takes no replies once its first message is gone. @param {Message} message @returns {Talk} */
+  /**
+   * The pane in which to rewrite a refused message. A thread accepts no replies once its root is gone.
+   * @param {Message} message @returns {Talk}
+   */
   #paneFor({ thread }) {
     if (!thread) return this
     return this.find(thread) === null ? this.#chat.showConversation() : this.#chat.openThread(thread)
   }
 
-  /** Removes a refused message once its content is elsewhere. @param {Message} message @param {() => Promise<boolean>} move */
+  /**
+   * Discards a refused message once `move` has resent it or put it back in the composer.
+   * @param {Message} message @param {() => Promise<boolean>} move
+   */
   async #retry(message, move) {
     if (this.#retried.has(message)) return
     this.#retried.add(message)
@@ -448,7 +479,7 @@ export class Talk {
     else this.#retried.delete(message)
   }
 
-  /** Says why, if an action fails. @param {Promise<unknown>} action */
+  /** Shows the error if an action fails. @param {Promise<unknown>} action */
   #attempt(action) {
     action.catch((error) => {
       this.#failure.textContent = this.#context.why(error)

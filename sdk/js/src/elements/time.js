@@ -5,7 +5,7 @@
  * @typedef {{ at_ms: number }} Dated
  */
 
-/** No day is longer. */
+/** The longest possible day, with a daylight saving change. */
 const DAY = 25 * 3_600_000
 
 /** @param {Dated} one @param {Dated} other */
@@ -21,7 +21,10 @@ export function dayOf({ say, tag }, { at_ms }) {
   return date.toLocaleDateString(tag, { dateStyle: 'long' })
 }
 
-/** One for each locale: to make one takes longer than all else in a row. @type {Map<string, Intl.DateTimeFormat>} */
+/**
+ * Formatters cached by locale, since creating one costs more than rendering the rest of a row.
+ * @type {Map<string, Intl.DateTimeFormat>}
+ */
 const clocks = new Map()
 
 /** @param {Context} context @param {Dated} message */

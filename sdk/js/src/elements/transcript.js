@@ -1,4 +1,5 @@
-// The messages that one pane shows: a conversation's newest, those around one, or a thread's. And the way between them.
+// Connects a pane's virtualized list (log.js) to its message source: the newest messages, those around a given one, or
+// a thread. It handles paging, and switches sources for jumps.
 
 import { counts } from '../items.js'
 import { el } from './dom.js'
@@ -17,14 +18,14 @@ import { isStored } from './rights.js'
  * @typedef {{ list: List, stop: () => void }} Followed
  */
 
-/** Messages that are fetched at once for who scrolls up. */
+/** The page size when scrolling. */
 const PAGE = 200
 
 export class Transcript {
   element = el('div', { class: 'log', part: 'log' })
-  /** Those of the log. @type {Message[]} */
+  /** The messages in the list. @type {Message[]} */
   messages = []
-  /** The sequence that was jumped to, until the user does something. */
+  /** The `seq` of the last jump's target, which is highlighted until the next user action. */
   highlighted = 0
   /** @type {Target | undefined} */
   #target
@@ -32,15 +33,21 @@ export class Transcript {
   #thread
   /** @type {Followed | undefined} */
   #followed
-  /** Counts what was asked to be shown: a jump that took longer than the next wish is dropped. */
-  #wishes = 0
-  /** What the newest wish is still loading: a message to jump to, or the first unread one. @type {'jump' | 'unread' | undefined} */
+  /** Counts navigations, so that a slow jump is dropped when a newer one starts. */
+  #navigations = 0
+  /**
+   * What the latest navigation is still loading: a jump's target, or the first unread message.
+   * @type {'jump' | 'unread' | undefined}
+   */
   seeking
   /** The sequence below the "New messages" divider, or 0. */
   #firstUnread = 0
   /** Whether a page that the rows waited for has failed. */
   #hasFailed = false
-  /** Outgoing messages keep their row when they get their place in the conversation. @type {Set<string>} */
+  /**
+   * The client IDs of messages shown while pending, so that they keep their row once they get a `seq`.
+   * @type {Set<string>}
+   */
   #sentHere = new Set()
   /** @type {WeakMap<EventTarget, MessageRow>} */
   #rows = new WeakMap()
@@ -96,7 +103,7 @@ export class Transcript {
     const left = this.#target && this.#context.client.history(this.#target)
     this.#target = target
     this.#thread = thread
-    this.wish()
+    this.navigate()
     this.#quoted.clear()
     this.#sentHere.clear()
     this.#show(target && this.#follow(target, { thread }))
@@ -104,15 +111,18 @@ export class Transcript {
     if (!left?.isObserved) left?.trim?.(PAGE)
   }
 
-  /** Supersedes the jumps under way. The result tells whether nothing has superseded this one. @param {'jump' | 'unread'} [seeking] */
-  wish(seeking) {
+  /**
+   * Starts a navigation, which supersedes earlier ones. The returned function tells whether it is still the latest.
+   * @param {'jump' | 'unread'} [seeking]
+   */
+  navigate(seeking) {
     this.seeking = seeking
-    const wish = ++this.#wishes
-    return () => wish === this.#wishes
+    const navigation = ++this.#navigations
+    return () => navigation === this.#navigations
   }
 
   showNewest() {
-    this.wish()
+    this.navigate()
     if (this.#target && this.list?.moreNewer) this.#show(this.#follow(this.#target))
     this.log.end()
     this.#context.changed()
@@ -133,11 +143,12 @@ export class Transcript {
 
   /** Brings the "New messages" divider to the top, or as far as it goes. @param {Promise<unknown>} [placed] when its place is known */
   async seekUnread(placed) {
-    const isWanted = this.wish('unread')
+    const isWanted = this.navigate('unread')
     await placed
     const [list, divider] = [this.list, this.#talk.divider()]
     if (list && divider !== undefined) {
-      // The newest messages may be stored, and need no connection. A page under way may be a short one.
+      // Page back first, since recent messages may be stored and need no connection. Try twice: an in-flight page may
+      // be short.
       const pages = (list.conversation?.tail ?? 0) - divider <= PAGE ? 2 : 0
       for (let page = 0; page < pages && isWanted() && !reaches(list, divider); page++)
         await list.older(PAGE).catch(() => {})
@@ -148,11 +159,11 @@ export class Transcript {
     this.draw()
     const first = find(this.messages, this.#firstUnread)
     if (first) this.log.lead(first, { toTop: true })
-    this.wish()
+    this.navigate()
     this.#context.changed()
   }
 
-  /** A message of this conversation: `null` if it is gone, `undefined` until it is read. @param {number} seq */
+  /** A message of this conversation: `null` if it is gone, `undefined` while loading. @param {number} seq */
   find(seq) {
     const row = this.list?.conversation
     if (!this.#target || !row) return undefined
@@ -175,7 +186,10 @@ export class Transcript {
     this.log.show(this.messages, !list?.moreNewer)
   }
 
-  /** Some changes of a conversation empty its list. The rows stay, and with them the reader's place, until it has them again. */
+  /**
+   * Whether to postpone rendering while the visible range reloads. Some conversation changes empty the source, and
+   * keeping the old rows preserves the scroll position.
+   */
   #awaitsRows() {
     const { list } = this
     const { client, changed } = this.#context
@@ -206,7 +220,7 @@ export class Transcript {
     const unsubscribe = list.subscribe(this.#context.changed)
     const stop = () => {
       unsubscribe()
-      // Another element may show the same one.
+      // Another element may be showing the same list.
       if ((part.around || part.thread) && !list.isObserved) list.close()
     }
     return { list, stop }

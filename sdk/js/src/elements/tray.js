@@ -1,4 +1,5 @@
-// The files of the messages that are being written. They are uploaded ahead, and the outbox continues what is unfinished at Send.
+// The composer's attachment tray. Files start uploading when they are attached, and on Send the outbox takes over any
+// unfinished uploads.
 
 import { randomId } from '../random.js'
 import { PAUSED } from '../upload.js'
@@ -23,16 +24,16 @@ import { h } from './render.js'
  * @property {Promise<void>} [done]
  * @property {number} [progress]
  * @property {boolean} [waits]
- * @typedef {{ uploads: Set<Upload>, problems: ((say: Say) => string)[] }} Pending each problem is put into words when it is shown
+ * @typedef {{ uploads: Set<Upload>, problems: ((say: Say) => string)[] }} Pending problems are translated when they are shown
  */
 
-/** The protocol's limit for a message. */
-const MOST = 10
+/** The protocol's limit on the files of one message. */
+const MAX_FILES = 10
 
-const tooMany = (/** @type {Say} */ say) => say('tooMany', { n: MOST })
+const tooMany = (/** @type {Say} */ say) => say('tooMany', { n: MAX_FILES })
 
 export class Tray {
-  /** Uploads go on while another draft is shown. @type {Map<Draft, Pending>} */
+  /** Uploads by draft. They continue while another draft is shown. @type {Map<Draft, Pending>} */
   #pending = new Map()
   /** Files keep the order in which they were chosen. @type {WeakMap<Attachment, number>} */
   #turns = new WeakMap()
@@ -42,7 +43,7 @@ export class Tray {
   #context
   #leave
 
-  /** @param {import('./context.js').Context} context @param {() => void} leave takes the focus from a row that goes */
+  /** @param {import('./context.js').Context} context @param {() => void} leave moves the focus away from a row that is being removed */
   constructor(context, leave) {
     this.#context = context
     this.#leave = leave
@@ -59,9 +60,9 @@ export class Tray {
     this.#keepPreviews([])
   }
 
-  /** Whether so many more files fit. If not, it says so. @param {Draft} draft @param {number} more */
+  /** Whether `more` additional files fit. If not, shows an error. @param {Draft} draft @param {number} more */
   hasRoom(draft, more) {
-    const fits = this.count(draft) + more <= MOST
+    const fits = this.count(draft) + more <= MAX_FILES
     this.#of(draft).problems = fits ? [] : [tooMany]
     this.#context.changed()
     return fits
@@ -71,7 +72,7 @@ export class Tray {
   add(draft, files) {
     const fitting = this.hasRoom(draft, files.length)
       ? files
-      : files.slice(0, Math.max(0, MOST - this.count(draft)))
+      : files.slice(0, Math.max(0, MAX_FILES - this.count(draft)))
     for (const file of fitting) this.upload(draft, file)
   }
 
@@ -125,7 +126,7 @@ export class Tray {
       signal.throwIfAborted()
       pending.uploads.delete(upload)
       latest.set(uploaded.id, file)
-      for (const id of [...latest.keys()].slice(0, -MOST)) latest.delete(id)
+      for (const id of [...latest.keys()].slice(0, -MAX_FILES)) latest.delete(id)
       this.#turns.set(uploaded, upload.turn)
       draft.set({
         files: [...(draft.value.files ?? []), uploaded].sort(
@@ -135,7 +136,7 @@ export class Tray {
     } catch (error) {
       if (signal.aborted) return
       pending.problems.push((say) => whyNotUploaded(say, file, /** @type {Error} */ (error)))
-      // There is no other copy of a voice message, and Send tries again.
+      // Keep a failed voice message, since there is no other copy. Send retries it.
       if (options.duration_ms) upload.progress = 0
       else pending.uploads.delete(upload)
     } finally {
@@ -165,7 +166,7 @@ export class Tray {
     const { client, say } = this.#context
     const name = fileName(say, file)
     const remove = () => {
-      // What is not deleted now is deleted after a day.
+      // If this fails, the server deletes the unused upload after a day.
       client.files.delete(file).catch(() => {})
       draft.set({ files: draft.value.files?.filter((other) => other !== file) })
     }

@@ -1,4 +1,4 @@
-// How many messages somebody has not read: a figure to see, and words to hear.
+// The unread badge: a visible count, with a text for screen readers.
 
 import { el } from './dom.js'
 

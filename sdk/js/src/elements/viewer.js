@@ -11,7 +11,7 @@ import { h, render } from './render.js'
  * @typedef {{ file: import('../types.js').Attachment, small: HTMLImageElement, local?: Blob | Promise<Blob>, watch: Watch, link: (watch: Watch) => HTMLElement }} Picture
  */
 
-/** A finger that moves this far turns to the next picture, in pixels. */
+/** The swipe distance that changes the picture, in pixels. */
 const SWIPE = 50
 
 /** @param {import('./context.js').Context} context @param {Picture[]} pictures @param {number} first */
@@ -36,7 +36,7 @@ export function openViewer(context, pictures, first) {
       stops.push(stop)
       return stop
     }
-    // The thumbnail is drawn, since its URL may have expired.
+    // Copy the loaded thumbnail to a canvas, since its URL may have expired.
     const preview = el('canvas', { width: small.naturalWidth, height: small.naturalHeight })
     if (small.naturalWidth) preview.getContext('2d')?.drawImage(small, 0, 0)
     const image = el('img', { alt: fileName(say, file), hidden: true, draggable: false })
@@ -66,7 +66,7 @@ export function openViewer(context, pictures, first) {
   let start = 0
   dialog.onkeydown = ({ key, target }) => {
     const step = { ArrowLeft: -right, ArrowRight: right }[key]
-    // The link is replaced, and would lose the focus.
+    // Ignore the keys on the link, which would be replaced and lose the focus.
     if (step && !(target instanceof HTMLAnchorElement)) turn(step)
   }
   content.onpointerdown = ({ x }) => (start = x)

@@ -1,4 +1,4 @@
-// What the elements say: the page's labels, or else their own in English or Chinese.
+// Localization: uses the host page's custom labels, or else the built-in English or Chinese ones.
 
 import { isolate } from './direction.js'
 import { guarded } from './outlets.js'

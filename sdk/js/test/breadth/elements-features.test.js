@@ -1,4 +1,4 @@
-// The chat's features on the other devices, in every look, and with a long history.
+// Runs the chat's feature tests on the device types that CI omits, in every visual variant, and with a long history.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

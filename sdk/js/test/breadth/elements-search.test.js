@@ -38,7 +38,7 @@ test('it says when searches are too many, and searches once there is a connectio
   await bob.send({ to: 'dee', body: 'patience' })
   await open(`<roost-chat ${as('dee')}></roost-chat>`)
   await page.getByRole('option').waitFor()
-  // The allowance comes back at two searches a second, so others go on using it up.
+  // The rate limit refills at two searches a second, so keep exhausting it.
   await page.evaluate('window.flood = setInterval(() => chat.client.search("a").catch(() => {}), 20)')
   await page.evaluate('chat.search("patience")')
   await until('the refusal', async () => {

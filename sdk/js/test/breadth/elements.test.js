@@ -1,4 +1,4 @@
-// The elements when their page or their node does not keep still: moves, wrong attributes, jumps and outages.
+// Tests the elements under disruption: DOM moves, invalid attributes, jumps and node outages.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -95,7 +95,7 @@ test('it jumps to a message far back, and returns to the newest', async () => {
   await Promise.all(Array.from({ length: 700 }, (_, at) => bob.send({ conversation, body: body(at + 1) })))
   await bob.recall({ conversation, seq: 20 })
   await open('')
-  // Before it is in the page, has a connection or knows the conversation.
+  // Jump before the element is in the document, is connected or knows the conversation.
   const jumped = await page.evaluate(`
     window.chat = Object.assign(document.createElement('roost-chat'), { nodes: '${NODE}', token: '${cluster.token('kim')}' })
     const jump = chat.jumpTo({ conversation: '${conversation}', seq: 100 })

@@ -1,4 +1,4 @@
-// Messages that `until_delivered` has released, of which the device holds the only copy.
+// Tests `until_delivered` messages that the server has deleted on delivery, so that the device holds the only copy.
 
 import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
@@ -57,7 +57,7 @@ async function begin(test, retention, isReused) {
 const bodies = async (roost) =>
   (await onDevice(roost)).flatMap(({ messages }) => messages.map(({ body }) => body))
 
-/** Makes it a store of an SDK that recorded no owner. @param {MemoryStore} store */
+/** Makes the store look like that of an older SDK, which recorded no owner. @param {MemoryStore} store */
 async function forgetOwner(store) {
   const { position } = await store.load()
   await store.commit({ position: position && { ...position, owner_since: undefined } })

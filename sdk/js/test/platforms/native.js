@@ -1,4 +1,4 @@
-// What is outside a phone's JavaScript engine: its storage, files, network and timers.
+// Simulates the native side of a phone: its storage, files, network and timers.
 
 import { request } from 'node:http'
 import { buffer } from 'node:stream/consumers'
@@ -19,7 +19,7 @@ export class Disk {
   capacity = 10 * 2 ** 20
   /** How often a value was stored or removed. */
   writes = 0
-  /** Called after each of those. */
+  /** Called after each write. */
   onwrite = () => {}
 
   get bytes() {
@@ -66,9 +66,12 @@ export class Native {
   isAlive = true
   isInBackground = false
 
-  /** Those that are open or opening. @type {Set<NodeWebSocket>} */
+  /** The sockets that are open or opening. @type {Set<NodeWebSocket>} */
   sockets = new Set()
-  /** Stands between the application and the nodes. @type {(sent: Sent, pass: () => Promise<Received>) => Promise<Received>} */
+  /**
+   * Intercepts the application's HTTP requests.
+   * @type {(sent: Sent, pass: () => Promise<Received>) => Promise<Received>}
+   */
   via = (_, pass) => pass()
   /** @type {Record<'foreground' | 'background' | 'network', Set<(event?: any) => void>>} */
   listeners = { foreground: new Set(), background: new Set(), network: new Set() }

@@ -1,5 +1,6 @@
-// React Native's globals and modules, with the gaps that its sources (0.86) have: a `Blob` without bytes, a
-// `WebSocket` without `bufferedAmount`. Its `fetch` and `AbortController` are the real packages; see runtime.js.
+// Simulates React Native's globals and modules with the limitations of version 0.86: a `Blob` without access to its
+// bytes, and a `WebSocket` without `bufferedAmount`. `fetch` and `AbortController` are the real packages; see
+// runtime.js.
 
 /** @param {import('./native.js').Native} native */
 export function reactNativeOn(native) {

@@ -1,4 +1,4 @@
-// An application on a phone: the SDK in a context that has only the language and what that platform provides.
+// A simulated phone app: runs the SDK in a VM context with only the language's built-ins and that platform's APIs.
 
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

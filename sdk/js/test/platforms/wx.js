@@ -1,4 +1,4 @@
-// A mini program's `wx`. Its parameters and results have the types of WeChat's typings, and it refuses what they forbid.
+// A mock of a mini program's `wx` API. It follows WeChat's typings, and rejects what they forbid.
 
 /// <reference path="../../wx.d.ts" />
 
@@ -126,7 +126,7 @@ export function wxOn(native) {
     /** @param {WechatMiniprogram.GetImageInfoOption} options */
     getImageInfo: (options) =>
       answer(options, () => native.file(options.src) && { ...PICTURE, path: options.src }),
-    /** The "picture" that it makes tells its width. @param {WechatMiniprogram.CompressImageOption} options */
+    /** The fake output records the requested width. @param {WechatMiniprogram.CompressImageOption} options */
     compressImage: (options) =>
       answer(options, () => {
         const tempFilePath = `wxfile://tmp_small_${files.size}.jpg`

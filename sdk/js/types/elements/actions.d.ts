@@ -13,7 +13,7 @@ export type Pane = {
     thread: (root: number) => void;
     markUnread: (seq: number) => void;
     /**
-     * says why, if it fails
+     * shows the error if the action fails
      */
     attempt: (action: Promise<unknown>) => void;
 };
@@ -25,5 +25,8 @@ export type Shown = {
 export declare function reactionsFor({ client, host, say }: Context, pane: Pane, { message, facts }: Shown): import('./menu.js').Toggle[];
 /** @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]} */
 export declare function actionsFor(context: Context, pane: Pane, shown: Shown): Action[];
-/** Those that the page adds. @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]} */
+/**
+ * The custom actions from the host page's `messageActions`.
+ * @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]}
+ */
 export declare const pageActionsFor: ({ host }: Context, pane: Pane, shown: Shown) => Action[];

@@ -12,8 +12,11 @@ export declare class Attached {
     constructor(context: Context);
     /** Whether one of its pictures is shown at full size. */
     get isOpen(): boolean;
-    /** The same element as long as the message has the same files. @param {import('../types.js').Message} message */
+    /**
+     * Returns the attachments' element, which is reused while the message has the same files.
+     * @param {import('../types.js').Message} message
+     */
     draw({ files, seq }: import('../types.js').Message): HTMLElement | undefined;
-    /** Stops renewing its URLs. */
+    /** Closes the viewer, and stops renewing the signed URLs. */
     close(): void;
 }

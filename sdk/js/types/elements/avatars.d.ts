@@ -10,5 +10,5 @@ export declare class Avatars {
     url(file: FileRef | undefined): string;
     close(): void;
 }
-/** A picture beside a name, which says the same to screen readers. @param {string} url */
+/** An avatar image. It has no alt text, since the name is next to it. @param {string} url */
 export declare function avatar(url: string): "" | HTMLImageElement;

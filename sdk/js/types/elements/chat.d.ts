@@ -36,7 +36,7 @@ export declare class RoostChat extends RoostElement {
     /** The ID of the conversation that it opens. */
     get conversation(): string;
     set conversation(id: string);
-    /** What is open now, whether an attribute, a list or `open` chose it. */
+    /** The open conversation, whether an attribute, a list or `open` selected it. */
     get target(): import("../roost.js").Target | undefined;
     /** Adds a label or part names to messages. It is called whenever one is drawn. */
     get annotate(): ((message: Message) => Annotation | undefined) | undefined;
@@ -44,7 +44,7 @@ export declare class RoostChat extends RoostElement {
     /** Draws the content of the page's own kinds of messages. @returns {Extensions['renderMessage']} */
     get renderMessage(): Extensions['renderMessage'];
     set renderMessage(renderMessage: Extensions['renderMessage']);
-    /** Draws what stands in the header before its buttons. @returns {Extensions['renderHeader']} */
+    /** Renders the header's content, before its buttons. @returns {Extensions['renderHeader']} */
     get renderHeader(): Extensions['renderHeader'];
     set renderHeader(renderHeader: Extensions['renderHeader']);
     /** Adds entries to a message's menu. @returns {Extensions['messageActions']} */
@@ -84,7 +84,7 @@ export declare class RoostChat extends RoostElement {
     /** @override @param {string} name @param {string | null} before @param {string | null} value */
     attributeChangedCallback(name: string, before: string | null, value: string | null): void;
 }
-/** The list or the search, and the conversation: side by side, or one of them where there is no room. */
+/** The chat's layout: a sidebar (list or search) next to the conversation, or one at a time in a narrow chat. */
 export declare class ChatView {
     #private;
     context: import("./context.js").Context;

@@ -22,7 +22,7 @@ export type Source = {
     problem?: Problem;
     isSignedOut?: boolean;
 };
-/** The user may have signed in as somebody else in another tab. */
+/** Checks each client's user again, since someone else may have signed in from another tab. */
 export declare function recheckUsers(): void;
 /**
  * Finds or makes a client for each of these settings.

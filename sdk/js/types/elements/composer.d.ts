@@ -45,14 +45,17 @@ export declare class Composer {
     /** @param {import('./context.js').Context} context @param {Actions} actions */
     constructor(context: import('./context.js').Context, actions: Actions);
     get isEditing(): boolean;
-    /** Shows another draft, or none. A recording ends, and stays with its own. @param {Place} [place] */
+    /**
+     * Switches to another draft, or none. A running recording stops, and is attached to the previous draft.
+     * @param {Place} [place]
+     */
     open(place?: Place): void;
     close(): void;
     /** @param {string} placeholder @param {string} name of the field, for screen readers */
     draw(placeholder: string, name: string): void;
-    /** Puts a message into the field, while the draft waits. @param {Message} [message] */
+    /** Starts editing a message. The draft's own text is kept for later. @param {Message} [message] */
     edit(message?: Message): void;
-    /** The next message answers this one. @param {Message} message */
+    /** Makes the next message a reply to this one. @param {Message} message */
     answer({ seq }: Message): void;
     /** Adds a refused message to the draft. Resolves with whether it did. @param {Message} message */
     restore(message: Message): Promise<boolean>;

@@ -13,20 +13,26 @@ export declare class Context {
     uploaded: Map<string, Blob>;
     /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
     constructor(host: import('./host.js').Host, client: import('../roost.js').Roost);
-    /** Waits briefly for an edit or a leave. @param {Promise<void>} write @param {(error: unknown) => void} [failedLater] */
+    /**
+     * Waits briefly for an edit or a leave in the outbox. A later failure goes to `failedLater`.
+     * @param {Promise<void>} write @param {(error: unknown) => void} [failedLater]
+     */
     queued(write: Promise<void>, failedLater?: (error: unknown) => void): Promise<void>;
     /** The locale, for dates and numbers. */
     get tag(): string;
     get headingLevel(): number;
-    /** @type {import('./words.js').Say} */
+    /** Returns a translated label. @type {import('./words.js').Say} */
     say: import('./words.js').Say;
-    /** A failure in words. @param {unknown} error */
+    /** The user-facing text for an error. @param {unknown} error */
     why(error: unknown): string;
-    /** Has the view drawn again, once for all the calls that tell of one change. */
+    /** Schedules a redraw. Calls before the next microtask are coalesced. */
     changed: () => void;
-    /** Draws something now, and with the view until it has left the page. @param {Element} element @param {() => void} draw */
+    /**
+     * Calls `draw` now, and on each redraw until the element leaves the document.
+     * @param {Element} element @param {() => void} draw
+     */
     follow(element: Element, draw: () => void): void;
-    /** Has subscriptions end with the view. @param {(() => void)[]} stops */
+    /** Registers cleanup functions, which run when the view closes. @param {(() => void)[]} stops */
     own(...stops: (() => void)[]): void;
     /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
     nameOf: (user: string) => string;
@@ -37,7 +43,7 @@ export declare class Context {
     /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
     rowOf(id: string): import("../types.js").Conversation | undefined;
     /**
-     * How a conversation is shown.
+     * A conversation's title and avatar.
      * @param {Conversation | undefined} row @param {string} [other] the other user, if there is no row yet
      * @returns {import('./extensions.js').AvatarSubject}
      */
@@ -47,9 +53,9 @@ export declare class Context {
         wide?: boolean;
     }): HTMLDialogElement;
     /**
-     * A dialog that is drawn with the view.
+     * Opens a dialog that is redrawn with the view.
      * @param {string} title
-     * @param {(attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined} draw nothing closes it; `attempt` shows an action's failure
+     * @param {(attempt: (action: Promise<unknown>) => void) => import('./render.js').Content[] | undefined} draw returning `undefined` closes the dialog; `attempt` shows an action's failure
      * @param {(() => void)[]} [stops] called when it closes
      * @returns {HTMLDialogElement}
      */

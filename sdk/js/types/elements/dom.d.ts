@@ -9,17 +9,24 @@ export type Child = Node | string | number | false | null | undefined;
 export declare function el<Tag extends keyof HTMLElementTagNameMap>(tag: Tag, properties?: Record<string, any>, ...children: Child[]): HTMLElementTagNameMap[Tag];
 /** Whether the focus is on or in a node, also inside a shadow root or a slot. @param {Element} node */
 export declare const hasFocus: (node: Element) => boolean;
-/** Call it before drawing. The result tells whether what had the focus in a node was removed or hidden since. @param {Element} node */
+/**
+ * Call this before rendering. The returned function tells whether the focused element in `node` was removed or hidden
+ * since.
+ * @param {Element} node
+ */
 export declare function watchFocus(node: Element): () => boolean;
 /** Whether a node is rendered and not hidden by a style. @param {Element} node */
 export declare const isShown: (node: Element) => boolean;
 /** Whether the device is mainly used by touch. */
 export declare const isTouch: () => boolean;
-/** Whether a key belongs to an input method. Safari ends the composition first, and then sends 229. @param {KeyboardEvent} event */
+/**
+ * Whether a key event is part of an IME composition. Safari ends the composition first, and then sends key code 229.
+ * @param {KeyboardEvent} event
+ */
 export declare const isComposing: (event: KeyboardEvent) => boolean;
 /** Gives a button without text its name and tooltip. @param {HTMLElement} button @param {string} text */
 export declare function label(button: HTMLElement, text: string): void;
-/** Lines on a grid of 20 by 20. */
+/** SVG paths on a 20 by 20 grid. */
 declare const ICONS: {
     answer: string;
     attach: string;
@@ -56,7 +63,7 @@ declare const ICONS: {
     warning: string;
 };
 /**
- * A line drawing in the colour of the text around it; for screen readers it isn't there.
+ * An SVG icon in the current text colour, hidden from screen readers.
  * @param {keyof typeof ICONS} name
  * @param {number} [size] in pixels
  */

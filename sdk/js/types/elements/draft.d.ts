@@ -2,7 +2,7 @@ export type Roost = import('../roost.js').Roost;
 export type Written = {
     body?: string;
     /**
-     * the sequence of the message that it answers; a copy would outlast a recall
+     * the `seq` of the message being replied to; not a copy, which would survive a recall
      */
     answered?: number;
     mentions?: [user: string, name: string][];
@@ -22,7 +22,7 @@ export type Written = {
      */
     unreadFrom?: number;
 };
-/** Two unsent messages as one. @param {Written} first @param {Written} second @returns {Written} */
+/** Merges two drafts. @param {Written} first @param {Written} second @returns {Written} */
 export declare const joined: (first: Written, second: Written) => Written;
 export declare class Draft {
     #private;
@@ -31,7 +31,7 @@ export declare class Draft {
     value: Written;
     /** Whether an edit or the page's `beforeSend` is being waited for. */
     isBusy: boolean;
-    /** Why it was not sent. */
+    /** The error text to show for this draft. */
     failure: string;
     /** @param {Roost} client @param {import('../roost.js').Target} target @param {number} [thread] */
     static of(client: Roost, { conversation, to }: import('../roost.js').Target, thread?: number): Draft;
@@ -39,6 +39,6 @@ export declare class Draft {
     constructor(client: Roost, key: string);
     /** @param {Written} change */
     set(change: Written): void;
-    /** Takes over what another tab has changed or sent. */
+    /** Reloads the draft if another tab has changed or sent it. */
     refresh(): Promise<void>;
 }

@@ -18,22 +18,22 @@ export interface MessageAction {
 }
 export interface HeaderSubject {
     title: string;
-    /** There is none before the first message to somebody. */
+    /** Undefined for a direct conversation before its first message. */
     conversation: Conversation | undefined;
     /** The other user of a direct conversation. */
     user: string | undefined;
 }
 export interface AvatarSubject {
-    /** A user's or a conversation's. */
+    /** The user's or conversation's ID. */
     id: string;
     kind: 'user' | 'conversation';
     title: string;
-    /** Of the uploaded picture; empty for none. */
+    /** The URL of the uploaded picture; empty if there is none. */
     url: string;
 }
 /**
- * Returns what is shown, or nothing for the default. A string is text. `previous` is the node that it returned last
- * for this place, which it may update and return. `signal` aborts when that place is gone.
+ * Returns custom content, or nothing for the default. A string is shown as text. `previous` is the node last returned
+ * for the same slot, which the renderer may update and return. `signal` aborts when the slot is removed.
  */
 export type Renderer<Subject> = (subject: Subject, place: {
     previous: Node | undefined;
@@ -56,7 +56,7 @@ export interface Extensions {
     messageActions?: ((message: Message) => MessageAction[] | undefined) | undefined;
     /** Returns the message to send. `false`, `null` or an error cancels, and leaves the text in the field. */
     beforeSend?: ((message: Outgoing) => Verdict | Promise<Verdict>) | undefined;
-    /** The reactions to choose from. The first five are beside a message. */
+    /** The reactions to choose from. The first five appear in a message's action bar. */
     reactions?: string[] | undefined;
 }
 export {};

@@ -6,11 +6,11 @@ export type Say = import('./words.js').Say;
 export type Tick = 'waiting' | 'stored' | 'read' | 'refused' | '';
 export type Facts = {
     /**
-     * of who wrote it
+     * the sender's name
      */
     name: string;
     /**
-     * the URL of that user's, if it is shown
+     * the URL of the sender's avatar, if it is shown
      */
     picture: string;
     mine: boolean;
@@ -23,11 +23,11 @@ export type Facts = {
     pinned: boolean;
     firstUnread: boolean;
     /**
-     * by the cluster, so that it can be answered
+     * whether the cluster has stored the message, so that it can be replied to
      */
     stored: boolean;
     /**
-     * what it answers; if `there`, a click leads to it
+     * the message that it replies to; if `there`, a click jumps to it
      */
     quote?: {
         name: string;
@@ -40,11 +40,11 @@ export type Facts = {
     first: boolean;
     last: boolean;
     /**
-     * begins with this message
+     * the date divider, if this is the day's first message
      */
     day: string;
     /**
-     * messages that were recalled or have expired before it
+     * the number of messages that were recalled or have expired before it
      */
     gone: number;
     /**
@@ -52,7 +52,7 @@ export type Facts = {
      */
     goneAfter: number;
     /**
-     * the application's, if the message before has another
+     * the label from `annotate`, unless the previous message has the same one
      */
     label: string;
     /**
@@ -63,39 +63,39 @@ export type Facts = {
     tick: Tick;
     edited: boolean;
     /**
-     * others write here too, so it says who wrote
+     * whether the sender's name is shown, as in a group
      */
     named: boolean;
     /**
-     * it leads to its thread, which is not the one shown
+     * whether the row links to its thread; false inside a thread
      */
     threads: boolean;
 };
 /**
- * What a row shows besides the message: the same facts give the same row.
+ * Everything besides the message that determines how its row looks.
  * @typedef {object} Facts
- * @property {string} name of who wrote it
- * @property {string} picture the URL of that user's, if it is shown
+ * @property {string} name the sender's name
+ * @property {string} picture the URL of the sender's avatar, if it is shown
  * @property {boolean} mine
  * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop', boolean>} may what the user may do
  * @property {ReturnType<typeof formatOf>} format
  * @property {import('./links.js').Mention[]} mentions
  * @property {boolean} pinned
  * @property {boolean} firstUnread
- * @property {boolean} stored by the cluster, so that it can be answered
- * @property {{ name: string, text: string, there: boolean }} [quote] what it answers; if `there`, a click leads to it
+ * @property {boolean} stored whether the cluster has stored the message, so that it can be replied to
+ * @property {{ name: string, text: string, there: boolean }} [quote] the message that it replies to; if `there`, a click jumps to it
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
- * @property {string} day begins with this message
- * @property {number} gone messages that were recalled or have expired before it
+ * @property {string} day the date divider, if this is the day's first message
+ * @property {number} gone the number of messages that were recalled or have expired before it
  * @property {number} goneAfter and after it
- * @property {string} label the application's, if the message before has another
+ * @property {string} label the label from `annotate`, unless the previous message has the same one
  * @property {string} part the application's part names for the bubble
  * @property {boolean} highlighted
  * @property {Tick} tick
  * @property {boolean} edited
- * @property {boolean} named others write here too, so it says who wrote
- * @property {boolean} threads it leads to its thread, which is not the one shown
+ * @property {boolean} named whether the sender's name is shown, as in a group
+ * @property {boolean} threads whether the row links to its thread; false inside a thread
  */
 /**
  * @param {Context} context
@@ -124,5 +124,5 @@ export declare function factsOf(context: Context, messages: Message[], index: nu
 }): Facts;
 /** A message in one line: its body, or its files if it has only those. @param {Context} context @param {Message} message */
 export declare const textOf: (context: Context, message: Message) => string;
-/** The body, or what can be said of one that is no text. @param {Say} say @param {Message} message */
+/** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */
 export declare const bodyOf: (say: Say, { body, body_base64 }: Message) => string;

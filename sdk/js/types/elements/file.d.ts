@@ -1,4 +1,4 @@
-/** A name of the same length, with a mark for each character that would change how it is shown. @param {string} name */
+/** Replaces each invisible character in a name with U+FFFD, which preserves the length. @param {string} name */
 export declare const exposed: (name: string) => string;
 /** @param {{ name: string }} file */
 export declare const visibleName: ({ name }: {

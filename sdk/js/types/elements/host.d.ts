@@ -16,7 +16,7 @@ export type View = {
 export declare class Host {
     #private;
     element: HTMLElement;
-    /** The list of a chat, or the chat of a list. @type {Host | undefined} */
+    /** The paired element's host: a chat's conversation list, or a list's chat. @type {Host | undefined} */
     partner: Host | undefined;
     /** @type {View | undefined} */
     view: View | undefined;
@@ -39,7 +39,7 @@ export declare class Host {
     /** @returns {import('./clients.js').Settings} */
     get settings(): import('./clients.js').Settings;
     get hasCredentials(): boolean;
-    /** Whose it is, as far as that can be told without a request. */
+    /** The element's user or token URL, as far as it is known without a request. */
     get identity(): {
         kind: string;
         id: string;
@@ -57,6 +57,9 @@ export declare class Host {
     /** Resolves once there is a view, or a reason why there is none. @returns {Promise<void>} */
     settled(): Promise<void>;
     closeDialogs(): void;
-    /** Takes over the element's attributes and place. @param {Source | undefined} source none if it has left the page */
+    /**
+     * Applies changes to the element's attributes, client and position in the document.
+     * @param {Source | undefined} source none if it has left the page
+     */
     update(source: Source | undefined): void;
 }

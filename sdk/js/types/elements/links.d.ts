@@ -4,7 +4,8 @@ export type Mention = {
     isMe?: boolean;
 };
 /**
- * A link, followed by its host unless its text is the address as a browser reads it. An unsafe one is its text and its address.
+ * Renders a link, followed by its host unless the text already shows the real address. An unsafe link becomes plain
+ * text.
  * @param {string} address @param {Content[]} children
  */
 export declare function link(address: string, children: Content[]): import("./render.js").Description;

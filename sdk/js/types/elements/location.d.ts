@@ -1,2 +1,2 @@
-/** The file itself if it is no JPEG. @param {File} file */
+/** Returns a copy without location metadata, or the file itself if it is not a JPEG. @param {File} file */
 export declare function withoutLocation(file: File): Promise<File>;

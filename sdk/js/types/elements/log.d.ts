@@ -55,15 +55,18 @@ export declare class Log<Item> {
     get inSight(): (Item | undefined)[];
     /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
     show(items: Item[], isComplete?: boolean): void;
-    /** Another conversation: begins at its newest message. */
+    /** Resets the list for another conversation, scrolled to the end. */
     clear(): void;
     end(): void;
-    /** Scrolls back to where it was: an element forgets that when it is moved. */
+    /** Restores the scroll position, which an element loses when it is moved in the DOM. */
     restore(): void;
     close(): void;
     /** Focuses an item's row if it is drawn, and returns whether it is. @param {Item} item */
     focus(item: Item): boolean;
-    /** Brings an item to the middle or the top, without scrolling the page around the log. @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how */
+    /**
+     * Scrolls an item to the middle or the top, without scrolling the surrounding page.
+     * @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how
+     */
     lead(item: Item, { takesFocus, toTop }: {
         takesFocus?: boolean;
         toTop?: boolean;

@@ -2,9 +2,12 @@ import type { Context } from './context.js';
 import type { Mention } from './links.js';
 import type { Content } from './render.js';
 import type { Message } from '../types.js';
-/** How a message can be shown now. The first one in Markdown loads the parser. @param {Context} context @param {Message} message */
+/**
+ * The format in which a message can be rendered now. The first Markdown message starts loading the parser.
+ * @param {Context} context @param {Message} message
+ */
 export declare function formatOf(context: Context, { content_type, body }: Message): "markdown" | "pending" | "text";
-/** The words of a message in Markdown, on one line. @param {Context} context @param {Message} message */
+/** A Markdown message as one line of plain text. @param {Context} context @param {Message} message */
 export declare const wordsOf: (context: Context, message: Message) => string | undefined;
 /** @param {Context} context @param {Message} message @param {Mention[]} mentions @returns {Content[] | undefined} */
 export declare function drawMarkdown(context: Context, message: Message, mentions: Mention[]): Content[] | undefined;

@@ -15,7 +15,7 @@ export type Toggle = {
 /**
  * @param {import('./context.js').Context} context
  * @param {Element} anchor
- * @param {{ title: string, caption?: string, actions: Action[], toggles?: Toggle[] }} menu `caption` says what it is about where it may cover that
+ * @param {{ title: string, caption?: string, actions: Action[], toggles?: Toggle[] }} menu `caption` names the subject on a touch screen, where the menu may cover it
  */
 export declare function openMenu(context: import('./context.js').Context, anchor: Element, { title, caption, actions, toggles }: {
     title: string;
@@ -24,7 +24,7 @@ export declare function openMenu(context: import('./context.js').Context, anchor
     toggles?: Toggle[];
 }): HTMLDialogElement;
 /**
- * Tells of long presses, and gives the element the class `touch` while it is used by touch.
+ * Calls `pressed` on a long press, and sets the class `touch` while the element is used by touch.
  * @param {HTMLElement} element @param {(path: EventTarget[]) => void} pressed
  */
 export declare function watchTouch(element: HTMLElement, pressed: (path: EventTarget[]) => void): void;

@@ -8,14 +8,14 @@ export type Outlet = {
     renderer?: unknown;
     state?: string;
 };
-/** Calls a function of the page. Its failure is reported, and stops nothing. @template T @param {() => T} call */
+/** Calls a callback of the host page. An exception is reported and not propagated. @template T @param {() => T} call */
 export declare function guarded<T>(call: () => T): T | undefined;
 export declare class Outlets {
     #private;
     /** @param {import('./host.js').Host} host */
     constructor(host: import('./host.js').Host);
     /**
-     * The slot with the page's content for a place; `undefined` if it has none.
+     * Returns the slot with the renderer's content for the key `place`, or `undefined` if there is no such content.
      * @template Subject
      * @param {unknown} place
      * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
@@ -23,6 +23,6 @@ export declare class Outlets {
      * @param {unknown} [facts] the renderer is called again when these change
      */
     draw<Subject>(place: unknown, renderer: import('./extensions.js').Renderer<Subject> | undefined, subject: Subject, facts?: unknown): HTMLSlotElement | undefined;
-    /** Soon removes the content whose place is no longer drawn. */
+    /** Schedules the removal of content whose slot is no longer rendered. */
     sweep(): void;
 }

@@ -12,7 +12,7 @@ export declare class Paged<Item> {
         items: Item[];
         next?: string | null;
     }>);
-    /** Soon reads the listed items again. */
+    /** Schedules a reload of the listed items. */
     refresh: () => void;
     /** @param {string} name of the list @param {(item: Item) => import('./render.js').Content} row */
     draw(name: string, row: (item: Item) => import('./render.js').Content): import("./render.js").Description;

@@ -1,5 +1,5 @@
 export type Context = import('./context.js').Context;
-/** Asks the page as the user types. Only the answer to the newest text counts. */
+/** Calls `findPeople` as the user types, and ignores outdated results. */
 export declare class Finder {
     #private;
     /** @type {string[]} */
@@ -15,7 +15,7 @@ export declare class Finder {
 /** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
 export declare const distinction: ({ nameOf }: Context, user: string, users: string[]) => string | false;
 /**
- * A search field with its results. Put it into the page at once.
+ * A search field with its results. The caller must insert it into the document immediately.
  * @param {Context} context
  * @param {Set<string> | ((user: string) => void)} choice collects several people, or takes one
  */

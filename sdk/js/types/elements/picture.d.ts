@@ -1,7 +1,10 @@
 export type Attachment = import('../types.js').Attachment;
 export type Context = import('./context.js').Context;
 export type Watch = import('./attached.js').Watch;
-/** Sizes an element by what the uploader says of a file, which may be anything. @param {HTMLElement} node @param {Attachment} file */
+/**
+ * Sizes an element from the uploader's dimensions, which are untrusted and so are clamped.
+ * @param {HTMLElement} node @param {Attachment} file
+ */
 export declare function reserve(node: HTMLElement, { width, height }: Attachment): void;
 /**
  * @param {Context} context
@@ -13,7 +16,7 @@ export declare function picture(context: Context, { file, small: image, watch, l
 /** Draws a picture that is on this device. An object URL would need an exception in the page's Content-Security-Policy. @param {Blob | Promise<Blob>} content */
 export declare function localPicture(content: Blob | Promise<Blob>): HTMLCanvasElement;
 /**
- * Gives an image the newest URL until one has loaded.
+ * Loads an image with retries, following renewed URLs until one has loaded.
  * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled
  */
 export declare function load(image: HTMLImageElement, watch: Watch, settled: (isLoaded: boolean) => void): void;

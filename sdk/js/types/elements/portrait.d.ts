@@ -1,6 +1,6 @@
 export type Context = import('./context.js').Context;
 /**
- * @param {Context} context @param {unknown} place differs from that of every other portrait on the screen
+ * @param {Context} context @param {unknown} place a key that is unique among the avatars on the screen
  * @param {import('./extensions.js').AvatarSubject} subject @param {string} [part]
  */
 export declare function portrait(context: Context, place: unknown, subject: import('./extensions.js').AvatarSubject, part?: string): import("./render.js").Description;

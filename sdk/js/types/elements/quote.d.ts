@@ -1,13 +1,13 @@
 export type Message = import('../types.js').Message;
 /** @typedef {import('../types.js').Message} Message */
-/** The message with this sequence. @param {Message[]} messages @param {number} seq */
+/** Finds a message by `seq`, with a binary search. @param {Message[]} messages @param {number} seq */
 export declare function find(messages: Message[], seq: number): import("../types.js").Message | undefined;
 /**
  * The newest message that may be marked as read: the one before the first that somebody else still streams.
  * @param {Message[]} messages @param {string} user @param {number} read how far the user has read
  */
 export declare function readable(messages: Message[], user: string, read: number): import("../types.js").Message | undefined;
-/** Messages that are quoted or start a thread, but are not among those loaded. */
+/** Fetches and caches the quoted messages and thread roots that are outside the loaded range. */
 export declare class Quoted {
     #private;
     read: (conversation: string, seq: number) => Promise<Message | undefined>;
@@ -16,7 +16,7 @@ export declare class Quoted {
     constructor(read: (conversation: string, seq: number) => Promise<Message | undefined>, changed: () => void);
     /** @param {string} conversation @param {number} seq */
     get(conversation: string, seq: number): import("../types.js").Message | null | undefined;
-    /** Reads a message again, if it is one of these. @param {{ conversation: string, seq: number }} place */
+    /** Refetches a message if it is cached here. @param {{ conversation: string, seq: number }} place */
     renew({ conversation, seq }: {
         conversation: string;
         seq: number;

@@ -1,6 +1,9 @@
 export type Message = import('../types.js').Message;
 export type History = import('../history.js').History;
-/** The stored messages after a sequence. @param {Message[]} messages @param {number} seq */
+/**
+ * The messages after `seq`, without the pending ones (which have a `place` in the outbox).
+ * @param {Message[]} messages @param {number} seq
+ */
 export declare function after(messages: Message[], seq: number): import("../types.js").Message[];
 /** Whether a list has everything from the message after `seq` on. @param {Pick<History, 'value' | 'more'>} list @param {number} seq */
 export declare const reaches: ({ value: [first], more }: Pick<History, 'value' | 'more'>, seq: number) => boolean;
@@ -23,11 +26,11 @@ export declare class Reading {
     /** A conversation is opened. */
     reset(): void;
     /**
-     * Call it before new messages are drawn. It places the divider, and returns whether the log should go there: following
-     * the newest message would pass over those that came while the user was away.
+     * Call this before rendering new messages. It positions the divider, and returns whether to scroll there: following
+     * the newest message would skip those that arrived while the user was away.
      * @param {History} history @param {boolean} isAtEnd
      */
     update({ conversation: row, value, device }: History, isAtEnd: boolean): boolean;
-    /** Marks the newest message as read once somebody could have seen all of it. */
+    /** Marks the newest complete message as read after it has been visible for a moment. */
     glance: () => void;
 }

@@ -2,12 +2,12 @@
 export declare const canRecord: () => boolean;
 export declare class Recording {
     #private;
-    /** Resolves when it has ended; with nothing if it was discarded or is empty. */
+    /** Resolves when the recording ends, with `undefined` if it was discarded or is empty. */
     result: Promise<{
         file: File;
         duration_ms: number;
     } | undefined>;
-    /** @param {string} name of the file, without its ending @param {() => void} tick called while it runs */
+    /** @param {string} name the file name, without an extension @param {() => void} tick called while it runs */
     constructor(name: string, tick: () => void);
     get elapsed(): number;
     stop(): void;

@@ -25,7 +25,7 @@ export declare class Results {
     get isLoading(): boolean;
     /** Adds older hits. */
     older(): Promise<void>;
-    /** Searches again for as many hits as are listed, which stay until then. */
+    /** Repeats the search for as many hits as are listed. The old hits stay until it finishes. */
     refresh(): void;
     close(): void;
 }

@@ -10,11 +10,14 @@ export declare const isMuted: (member: {
 } | undefined) => boolean;
 /** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} row */
 export declare const moderates: (row: Conversation | undefined) => boolean;
-/** @param {Conversation} row @param {'write' | 'add' | 'change'} term */
+/**
+ * Whether the conversation's permissions (`terms`) allow the user this action.
+ * @param {Conversation} row @param {'write' | 'add' | 'change'} term
+ */
 export declare const may: (row: Conversation, term: 'write' | 'add' | 'change') => boolean;
-/** @param {Message} message */
+/** Whether a message is confirmed and has left the outbox. @param {Message} message */
 export declare const isStored: ({ seq, place }: Message) => boolean;
-/** Whether somebody may edit a message, and take it back. @param {Message} message @param {string} user */
+/** Whether a user may edit and recall a message. @param {Message} message @param {string} user */
 export declare const mayChange: (message: Message, user: string) => boolean;
 /**
  * Whether a user may stop a streaming reply.

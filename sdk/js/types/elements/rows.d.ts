@@ -27,8 +27,8 @@ export declare class Rows<Item> {
     });
     /** @param {Item[]} items in their order */
     show(items: Item[]): void;
-    /** Draws the rows on the screen anew, such as in another language. */
+    /** Redraws the rendered rows, such as after a language change. */
     refresh(): void;
-    /** Gives the focus to a row, by default the one that Tab leads to. Returns whether a row has it. @param {number} [index] */
+    /** Focuses a row, by default the tab stop. Returns whether a row has the focus. @param {number} [index] */
     focus(index?: number): boolean;
 }

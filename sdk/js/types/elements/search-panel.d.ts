@@ -14,7 +14,7 @@ export declare class SearchPanel {
     get isOpen(): boolean;
     /** @param {string} conversation empty for all @param {string} [text] by default the field keeps its own */
     open(conversation: string, text?: string): void;
-    /** Hides it, and forgets the query. */
+    /** Hides the panel, and clears the query. */
     close(): void;
     /** @param {'field' | 'hit'} wanted the field takes it if there is no hit */
     focus(wanted: 'field' | 'hit'): void;

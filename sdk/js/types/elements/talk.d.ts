@@ -28,17 +28,29 @@ export type Chat = {
 export declare class Talk {
     #private;
     element: HTMLElement;
-    /** The message that starts the thread that it shows. @type {number | undefined} */
+    /** The `seq` of the thread's root, if this pane shows a thread. @type {number | undefined} */
     thread: number | undefined;
     /** @param {import('./context.js').Context} context @param {Chat} chat */
     constructor(context: import('./context.js').Context, chat: Chat);
-    /** The conversation as the list has it; none before the first message to somebody. @returns {import('../types.js').Conversation | undefined} */
+    /**
+     * The conversation's entry in the list. A direct conversation has none before its first message.
+     * @returns {import('../types.js').Conversation | undefined}
+     */
     get row(): import('../types.js').Conversation | undefined;
-    /** A message of this conversation: `null` if it is gone, `undefined` until it is read. @param {number} seq @returns {Message | null | undefined} */
+    /**
+     * A message of this conversation: `null` if it is gone, `undefined` while loading.
+     * @param {number} seq @returns {Message | null | undefined}
+     */
     find(seq: number): Message | null | undefined;
-    /** Returns whether that is something else than before. @param {Target | undefined} target @param {number} [thread] */
+    /**
+     * Opens a conversation or thread. Returns whether it differs from the one that was open.
+     * @param {Target | undefined} target @param {number} [thread]
+     */
     open(target: Target | undefined, thread?: number): boolean;
-    /** On a touch screen the field is left alone, since its keyboard would cover the messages. @param {FocusOptions} [options] */
+    /**
+     * Focuses the pane. On a touch screen it avoids the text field, whose keyboard would cover the messages.
+     * @param {FocusOptions} [options]
+     */
     focus(options?: FocusOptions): void;
     /** Focuses a message if it is on the screen, or else the pane. @param {number} seq */
     focusMessage(seq: number): void;

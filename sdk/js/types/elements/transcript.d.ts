@@ -10,11 +10,14 @@ export declare class Transcript {
     #private;
     log: Log<import("../types.js").Message>;
     element: HTMLDivElement;
-    /** Those of the log. @type {Message[]} */
+    /** The messages in the list. @type {Message[]} */
     messages: Message[];
-    /** The sequence that was jumped to, until the user does something. */
+    /** The `seq` of the last jump's target, which is highlighted until the next user action. */
     highlighted: number;
-    /** What the newest wish is still loading: a message to jump to, or the first unread one. @type {'jump' | 'unread' | undefined} */
+    /**
+     * What the latest navigation is still loading: a jump's target, or the first unread message.
+     * @type {'jump' | 'unread' | undefined}
+     */
     seeking: 'jump' | 'unread' | undefined;
     /**
      * @param {import('./context.js').Context} context
@@ -34,14 +37,17 @@ export declare class Transcript {
     get list(): List | undefined;
     /** @param {Target | undefined} target @param {number} [thread] */
     open(target: Target | undefined, thread?: number): void;
-    /** Supersedes the jumps under way. The result tells whether nothing has superseded this one. @param {'jump' | 'unread'} [seeking] */
-    wish(seeking?: 'jump' | 'unread'): () => boolean;
+    /**
+     * Starts a navigation, which supersedes earlier ones. The returned function tells whether it is still the latest.
+     * @param {'jump' | 'unread'} [seeking]
+     */
+    navigate(seeking?: 'jump' | 'unread'): () => boolean;
     showNewest(): void;
     /** @param {number} seq @param {boolean} takesFocus @param {() => boolean} isWanted */
     jumpTo(seq: number, takesFocus: boolean, isWanted: () => boolean): Promise<boolean>;
     /** Brings the "New messages" divider to the top, or as far as it goes. @param {Promise<unknown>} [placed] when its place is known */
     seekUnread(placed?: Promise<unknown>): Promise<void>;
-    /** A message of this conversation: `null` if it is gone, `undefined` until it is read. @param {number} seq */
+    /** A message of this conversation: `null` if it is gone, `undefined` while loading. @param {number} seq */
     find(seq: number): import("../types.js").Message | null | undefined;
     draw(): void;
 }

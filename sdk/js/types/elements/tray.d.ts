@@ -23,13 +23,13 @@ export type Pending = {
 };
 export declare class Tray {
     #private;
-    /** @param {import('./context.js').Context} context @param {() => void} leave takes the focus from a row that goes */
+    /** @param {import('./context.js').Context} context @param {() => void} leave moves the focus away from a row that is being removed */
     constructor(context: import('./context.js').Context, leave: () => void);
     /** @param {Draft} draft */
     count(draft: Draft): number;
     /** Cancels the uploads of all conversations. */
     close(): void;
-    /** Whether so many more files fit. If not, it says so. @param {Draft} draft @param {number} more */
+    /** Whether `more` additional files fit. If not, shows an error. @param {Draft} draft @param {number} more */
     hasRoom(draft: Draft, more: number): boolean;
     /** @param {Draft} draft @param {File[]} files */
     add(draft: Draft, files: File[]): void;
