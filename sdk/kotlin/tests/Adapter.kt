@@ -1,4 +1,5 @@
-// The adapter of tests/sdk/README.md. It is compiled apart from the SDK, so it has only the public API.
+// The Kotlin SDK's test adapter: runs requests from stdin, and prints results and events. See tests/sdk/README.md.
+// It is compiled separately from the SDK, so it can use only the public API.
 package im.roost
 
 import kotlinx.coroutines.CoroutineScope

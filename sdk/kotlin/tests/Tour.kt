@@ -137,7 +137,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
         check(!offline("kob").logout() && !Roost.finishLogouts(File(".")) && Roost.finishLogouts(File("."), https))
     }
 
-    /** The application learns there that its own session has ended. */
+    /** Logs out from the token callback, which is where an application learns that its own session has ended. */
     suspend fun logoutFromToken() {
         val (roost, done) = CompletableDeferred<Roost>() to CompletableDeferred<Boolean>()
         val opened = Roost.open(nodes, "kay", SqlStore(File("kay.db"))) {

@@ -104,7 +104,7 @@ public class Backend @JvmOverloads constructor(
 
     override fun close(): Unit = http.close()
 
-    /** A node closes the connection during a much longer request, which looks like an outage. */
+    /** Rejects an oversized request locally. A node would close the connection midway, which looks like an outage. */
     private fun checkedFields(operation: String, fields: Map<String, Any?>) =
         requestFields(operation, fields).also { checkFrame(it, Limits.fromJson(JSONObject())) }
 
@@ -134,7 +134,7 @@ public class Backend @JvmOverloads constructor(
             if (time.toLongOrNull() !in now - toleranceSeconds..now + toleranceSeconds) refuse("the webhook timestamp is too far from now")
             val mac = Mac.getInstance("HmacSHA256").apply { init(SecretKeySpec(key, algorithm)) }
             val expected = "v1,${Base64.encode(mac.doFinal("$id.$time.".toByteArray() + body))}".toByteArray()
-            // After a rotation there is one for each secret.
+            // After a secret rotation, the header has one signature for each secret.
             if (signatures.split(' ').none { MessageDigest.isEqual(it.toByteArray(), expected) }) refuse("the webhook signature does not match")
             return JSONObject(body.decodeToString())
         }

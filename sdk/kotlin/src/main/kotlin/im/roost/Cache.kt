@@ -9,7 +9,12 @@ internal const val CORRUPT = "store_corrupt"
 
 internal fun randomId() = UUID.randomUUID().toString()
 
-/** The store's content, of which all but the messages is also in memory. Like all internal state, it belongs to the client's thread. */
+/**
+ * The client's local state, as a transactional layer over a [Store]: the sync metadata ([Meta]), one [Row] for each conversation, the outbox of
+ * pending writes, and the cached messages. Messages are read on demand; everything else is also held in memory.
+ *
+ * Like all internal state, it is confined to the client's thread. "The store" in docs/clients.md describes the records.
+ */
 internal class Cache(private val store: Store, val user: String, device: String?, val maxBytes: Long) {
     @Volatile var meta = Meta(json("user" to user, "device" to (device ?: randomId())))
         private set
@@ -19,34 +24,39 @@ internal class Cache(private val store: Store, val user: String, device: String?
     val now get() = System.currentTimeMillis() + meta.clockOffset
     val copies = Copies(store.path)
 
-    /** Null for a user who has none. Each row is saved with those of its people. */
+    /** Profiles by user ID; null for a user without a profile. Each row is saved with the profiles that it displays. */
     val profiles = HashMap<String, JSONObject?>()
     var haveProfilesChanged = true
 
-    /** Gets the IDs of the conversations that a commit changed. */
+    /** Called after each commit, with the IDs of the conversations that changed. */
     var onCommit: (Set<String>) -> Unit = {}
 
-    /** Rows and entries are about to be loaded again, so whatever holds one must end. */
+    /** Called before recovery reloads all rows and outbox entries. Any task that references the old objects must stop. */
     var onFailure: (RoostException) -> Unit = {}
 
     private val changed = HashSet<String>()
     private var nextKey = ROWS + 1
     private var isLoaded = false
     private val unusedFiles = ArrayList<JSONObject>()
+
+    /** A random ID for this period of holding the lock. Commits store it, which reveals another client's writes. */
     private var turn = ""
 
-    /** Begins a turn at the store. Returns whether it had to be loaded. */
-    fun open(isAgain: Boolean): Boolean {
+    /**
+     * Call this after acquiring the store's lock. Loads the store, unless this is a reopening and no other client has written to it since. Returns
+     * whether it was loaded.
+     */
+    fun open(isReopening: Boolean): Boolean {
         turn = randomId()
         try {
-            if (isAgain && isLoaded && all(META).firstOrNull()?.second?.text("turn") == meta.turn) return false
+            if (isReopening && isLoaded && all(META).firstOrNull()?.second?.text("turn") == meta.turn) return false
             load()
             copies.sweep(outbox.values.flatMap { it.localFiles })
         } catch (error: RoostException) {
             if (error.code != CORRUPT) throw error
-            startAgain(error, isOutboxLost = true)
+            replaceCorrupt(error, isOutboxLost = true)
         }
-        // An older format is converted now, unless the disk is full.
+        // An empty commit migrates an older format. If the disk is full, a later commit does.
         if (meta.turn == null) orNull { write {} }
         return true
     }
@@ -59,7 +69,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
             firstNewKey = nextKey
             change().also { commit() }
         } catch (error: Exception) {
-            // A corrupt store's outbox is saved from memory, and must not include a send that failed.
+            // Drop this transaction's new entries: recovery from corruption rewrites the outbox from memory, and would revive a failed send.
             outbox.values.removeAll { it.key >= firstNewKey }
             recover(error.asRoost())
             throw error
@@ -68,17 +78,17 @@ internal class Cache(private val store: Store, val user: String, device: String?
         return result
     }
 
-    /** Returns to the last commit. If even that fails, the next transaction tries again. */
+    /** Rolls back, and reloads the last commit. If the reload fails too, the next transaction retries it. */
     fun recover(error: RoostException) {
         onFailure(error)
         store.rollback()
         unusedFiles.clear()
         isLoaded = false
         val failure = runCatching { load() }.exceptionOrNull()?.asRoost()
-        if (error.code == CORRUPT || failure?.code == CORRUPT) runCatching { startAgain(error, isOutboxLost = false) }
+        if (error.code == CORRUPT || failure?.code == CORRUPT) runCatching { replaceCorrupt(error, isOutboxLost = false) }
     }
 
-    /** Reads outside a transaction. Null after a failure. */
+    /** Reads outside a transaction. After a failure, it recovers the store and returns null. */
     fun <T> read(action: () -> T): T? = try {
         action()
     } catch (error: RoostException) {
@@ -86,7 +96,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
         null
     }
 
-    /** Takes the profiles of [users] from a response. The next commit saves them. */
+    /** Updates the profiles of [users] from a response. The next commit saves them. */
     fun takeProfiles(users: Collection<String>, found: JSONObject) {
         val new = users.associateWith(found::optJSONObject).filter { (user, profile) -> user !in profiles || "$profile" != "${profiles[user]}" }
         if (new.isEmpty()) return
@@ -95,12 +105,13 @@ internal class Cache(private val store: Store, val user: String, device: String?
         haveProfilesChanged = true
     }
 
-    /** The row, created if necessary, which this transaction will save. */
+    /** Returns a conversation's row, creating it if necessary, and marks it dirty so that the next commit saves it. */
     fun change(id: String): Row {
         changed += id
         return rows.getOrPut(id) { Row(nextKey++, json("id" to id)) }
     }
 
+    /** Deletes a conversation's row and messages. */
     fun drop(id: String) {
         val row = rows.remove(id) ?: return
         changed += id
@@ -110,7 +121,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     fun find(to: String?, conversation: String?) = if (to == null) rows[conversation] else rows.values.find { it.peer == to }
 
-    /** Newest first, by default. With [thread], only its replies. */
+    /** A conversation's stored messages, newest first by default. With [thread], only that thread's replies. */
     fun messages(row: Row, seqs: LongRange = 0..INFINITY, thread: Long? = null, ascending: Boolean = false) = records(row.key, seqs, ascending)
         .filter { thread == null || "\"thread\":$thread" in it.second }.map { JSONObject(it.second) }
         .filter { thread == null || it.long("thread") == thread }
@@ -138,7 +149,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
         for (window in row.windows) window.delete(seqs)
     }
 
-    /** Raises `kept_to` to the newest stored message up to [seq]. */
+    /** Protects the stored messages up to [seq] from eviction, since the server may have deleted them on delivery. */
     fun keep(row: Row, seq: Long) {
         val newest = records(row.key, row.keptTo + 1..seq).firstOrNull()?.first ?: return
         row.bytes -= size(row, 0..newest)
@@ -175,9 +186,10 @@ internal class Cache(private val store: Store, val user: String, device: String?
         unusedFiles.clear()
     }
 
+    /** The size of the evictable messages in a range. */
     private fun size(row: Row, seqs: LongRange) = if (seqs.last > row.keptTo) store.size(row.key, maxOf(seqs.first, row.keptTo + 1)..seqs.last) else 0
 
-    /** Most callers need only the first record. */
+    /** Reads a key range lazily. The first batch has one record, since most callers need no more. */
     private fun records(space: Long, keys: LongRange = 0..INFINITY, ascending: Boolean = false) = sequence {
         var (left, limit) = keys to 1
         while (!left.isEmpty()) {
@@ -221,7 +233,8 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     private fun emptyMeta() = Meta(json("user" to user, "device" to meta.device, "logout_key" to meta.logoutKey))
 
-    private fun startAgain(cause: RoostException, isOutboxLost: Boolean) {
+    /** Moves a corrupt store aside, and starts an empty one with the same device and the in-memory outbox. */
+    private fun replaceCorrupt(cause: RoostException, isOutboxLost: Boolean) {
         val lost = (if (isOutboxLost) "unsent messages, " else "") + "unsent read positions and until_delivered messages"
         loss.value = StoreLoss(store.setAside(), isOutboxLost, "${cause.message}; $lost may be lost")
         changed += rows.keys

@@ -1,4 +1,5 @@
-// Refuses what a node would refuse. The numbers are those of docs/reference/limits.md that `connect` does not report.
+// Client-side validation, which rejects a request that a node would reject. The constants are the limits in docs/reference/limits.md that the
+// `connect` response does not report.
 package im.roost
 
 import org.json.JSONObject
@@ -24,14 +25,14 @@ private fun isUnicode(text: String) = text.toByteArray().decodeToString() == tex
 internal fun requestFields(operation: String, fields: Map<String, Any?>): JSONObject {
     val request = json(fields)
     if (operation in IDEMPOTENT && !request.has("client_id")) request.put("client_id", randomId())
-    // The replacement below would make it another user's ID.
+    // Reject malformed IDs first: replacing a lone surrogate could yield another user's ID.
     val users = listOfNotNull(request.text("to"), request.text("user")) +
         listOf("members", "mentions").flatMap { request.optJSONArray(it)?.elements().orEmpty() }
     if (!users.all { isUnicode("$it") }) throw RoostException("bad_request", "an ID is not valid Unicode")
     return wellFormed(request)
 }
 
-/** Drivers differ in how they encode half an emoji, and a retry from the store must have the same bytes. */
+/** Replaces lone surrogates with U+FFFD. SQLite drivers encode them differently, and a retry from the store must have the same bytes. */
 internal fun wellFormed(request: JSONObject): JSONObject {
     val encoder = Charsets.UTF_8.newEncoder().onMalformedInput(CodingErrorAction.REPLACE).replaceWith("\uFFFD".toByteArray())
     return JSONObject(Charsets.UTF_8.decode(encoder.encode(CharBuffer.wrap(request.toString()))).toString())
@@ -51,7 +52,7 @@ internal fun checkMessage(fields: JSONObject, limits: Limits, localFiles: Int) {
     checkFrame(fields, limits)
 }
 
-/** Views apply a waiting change, so its fields must have their types. */
+/** Checks the field types of an edit, recall, reaction or leave, which the views apply before the server has validated it. */
 internal fun checkChange(operation: String, fields: JSONObject) {
     val isValid = fields.text("conversation") != null && !fields.has("to") && (operation == "leave") == (fields.long("seq") == null) &&
         (operation != "react" || fields.text("reaction") != null) && fields.optJSONObject("data")?.fields().orEmpty().values.all { it is String }
@@ -67,7 +68,7 @@ internal fun checkFile(file: JSONObject, maxBytes: Long) {
     atMost("bytes of content type", size(file.text("content_type")), MAX_FILE_TYPE_BYTES)
 }
 
-/** A longer frame would close every connection that it is retried on. */
+/** Rejects an oversized request, which would otherwise close every connection that it is retried on. */
 internal fun checkFrame(fields: JSONObject, limits: Limits) = atMost("bytes of request", size(fields), limits.maxFrameBytes - ENVELOPE_BYTES)
 
 private fun size(value: Any?) = value?.toString()?.toByteArray()?.size ?: 0

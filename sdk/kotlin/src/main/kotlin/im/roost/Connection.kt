@@ -11,7 +11,7 @@ import okhttp3.WebSocket
 import okhttp3.WebSocketListener
 import org.json.JSONObject
 
-/** Extra patience for a slow link, which outlasts a connection. */
+/** Extra time added to the ping timeout on a slow link. It grows after each timeout, and carries over to the next connection. */
 internal class Allowance {
     var ms = 0
     val reset = Throttle()
@@ -74,14 +74,14 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
 
     suspend fun request(operation: String, fields: JSONObject = JSONObject()) = post(operation, fields).await()
 
-    /** Null if the user is not in that conversation. */
+    /** Sends a request about a conversation. Returns null on `not_a_member` or `not_found`. */
     suspend fun about(conversation: String, operation: String, vararg fields: Pair<String, Any?>) = try {
         request(operation, json("conversation" to conversation, *fields))
     } catch (error: RoostException) {
         if (error.code == "not_a_member" || error.code == "not_found") null else throw error
     }
 
-    /** The newest item's number, after all earlier writes. */
+    /** The sequence number of the newest item in the user's delivery queue, by a linearizable read. */
     suspend fun tail() = request("pull", json("after" to INFINITY, "limit" to 1, "linearizable" to true)).getLong("tail")
 
     /** Ends the connection unless a frame arrives soon. */
@@ -94,14 +94,14 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
     /** Reads frames, and throws when the connection ends. */
     suspend fun receive(onPush: (JSONObject) -> Unit) {
         for (text in frames) {
-            if (sincePingMs >= PATIENCE_MS) allowance.reset.hold(60_000)
+            if (sincePingMs >= PING_TIMEOUT_MS) allowance.reset.hold(60_000)
             silentMs = 0
             sinceProbeMs = -1
             sincePingMs = -1
             val frame = JSONObject(text)
             frame.optJSONObject("closing")?.let { throw RoostException(it) }
             if (frame.has("id")) pending.remove(frame.long("id"))?.let { respond(it, frame) } else onPush(frame)
-            relax()
+            resetAllowanceIfIdle()
         }
     }
 
@@ -110,13 +110,13 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
         if (allowance.reset.isOpen) allowance.reset.hold(2_000)
         while (true) {
             delay(TICK_MS.toLong())
-            relax()
+            resetAllowanceIfIdle()
             silentMs += TICK_MS
-            if (sinceProbeMs >= PATIENCE_MS) throw lost("the network has changed")
+            if (sinceProbeMs >= PING_TIMEOUT_MS) throw lost("the network has changed")
             if (sinceProbeMs >= 0) sinceProbeMs += TICK_MS
             if (sincePingMs < 0 && silentMs < (if (pending.isEmpty()) IDLE_MS else QUIET_MS)) continue
             sincePingMs = if (sincePingMs < 0) 0 else sincePingMs + TICK_MS
-            if (sincePingMs >= PATIENCE_MS + allowance.ms + pending.values.sumOf { it.bytes } / MIN_BYTES_PER_MS) break
+            if (sincePingMs >= PING_TIMEOUT_MS + allowance.ms + pending.values.sumOf { it.bytes } / MIN_BYTES_PER_MS) break
             if (sincePingMs % IDLE_MS == 0) post("ping")
         }
         if (sinceProbeMs < 0) allowance.grow()
@@ -130,7 +130,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
         pending.clear()
     }
 
-    private fun relax() {
+    private fun resetAllowanceIfIdle() {
         if (isCaughtUp && pending.isEmpty() && allowance.reset.isOpen) allowance.ms = 0
     }
 
@@ -154,7 +154,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
         const val TICK_MS = 500
         const val QUIET_MS = 1_000
         const val IDLE_MS = 10_000
-        const val PATIENCE_MS = 2_000
+        const val PING_TIMEOUT_MS = 2_000
         const val MIN_BYTES_PER_MS = 3
     }
 }

@@ -14,7 +14,10 @@ internal fun sizeOf(files: List<JSONObject>) = withThumbnails(files).sumOf { it.
 
 internal fun File.writeSynced(source: InputStream) = outputStream().use { sink -> source.copyTo(sink).also { sink.fd.sync() } }
 
-/** The outbox's copies of local files. Each is named after its upload's `client_id`. */
+/**
+ * Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy is named after its upload's
+ * `client_id`.
+ */
 internal class Copies(store: File?) {
     private val folder by lazy { store?.let { File("$it.files") } ?: File(System.getProperty("java.io.tmpdir"), "roost-${randomId()}") }
 
@@ -26,11 +29,11 @@ internal class Copies(store: File?) {
         LocalFile(fileOf(record), getString("content_type"), getString("name"), width, height, long("duration_ms"), thumbnail)
     }
 
-    /** Copies all or none, and returns their records. [used] is the size of the outbox's other files. It blocks. */
+    /** Copies all files or none, and returns their metadata records. [used] is the size of the outbox's other files. Blocks the thread. */
     fun add(files: List<LocalFile>, used: Long): List<JSONObject> = local {
         val records = files.map(::record)
         if (used + sizeOf(records) > MAX_TOTAL_BYTES) throw RoostException("outbox_full", "the files in the outbox would exceed 256 MiB")
-        // Only its owner may enter it.
+        // Restrict the folder to its owner.
         if (folder.mkdirs() && folder.setExecutable(false, false)) folder.setExecutable(true)
         try {
             for ((source, record) in files.flatMap { generateSequence(it, LocalFile::thumbnail) }.zip(withThumbnails(records))) {
@@ -44,10 +47,10 @@ internal class Copies(store: File?) {
         records
     }
 
-    /** [sweep] deletes what this could not. */
+    /** Deletes copies, best effort. [sweep] removes any that remain. */
     fun remove(records: List<JSONObject>) = withThumbnails(records).forEach { fileOf(it).delete() }
 
-    /** Deletes all other copies. */
+    /** Deletes every copy that is not in [records]. */
     fun sweep(records: List<JSONObject>) =
         (folder.listFiles().orEmpty().toSet() - withThumbnails(records).map(::fileOf).toSet()).forEach(File::delete)
 

@@ -27,14 +27,14 @@ import kotlin.time.Duration
 
 private val DURABLE = setOf("edit", "recall", "react", "leave")
 
-/** Joins the parts of a client, and runs them on one thread. */
+/** The implementation behind [Roost]. It owns the cache, connection, outbox and views, and runs them all on one thread. */
 internal class Engine(val http: Http, store: Store, val cache: Cache, val logouts: Logouts, var isInBackground: Boolean) {
     private val thread = Executors.newSingleThreadExecutor { Thread(it, "roost").apply { isDaemon = true } }.asCoroutineDispatcher()
     private val job = SupervisorJob()
     private val scope = CoroutineScope(thread + job)
     private val changes = MutableStateFlow(0L)
 
-    /** The unfinished calls, each with its conversation or operation. */
+    /** The unfinished calls, each with its ordering key (lane): its conversation, or else its operation. Calls in one lane run in order. */
     private val lanes = LinkedHashMap<Job, String>()
     private val ended = CompletableDeferred<Unit>()
     private var calls = 0
@@ -50,7 +50,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     val link = Link(this, http)
     val limits get() = Limits.fromJson(cache.meta.limits)
 
-    /** Grows whenever something happens, and every second while a connection is needed. */
+    /** A change counter. It increases on every [signal], and every second while a connection is needed. */
     val version get() = changes.value
 
     val needsConnection get() = turns.isHeld && hasWork
@@ -80,6 +80,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         }
     }
 
+    /** Wakes the tasks that wait in [until], so that they check their conditions again. */
     fun signal() {
         changes.update { it + 1 }
     }
@@ -108,7 +109,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         }
     }
 
-    /** One that is not due will reach the application through the replay. */
+    /** Handles a committed event, and emits it if [isDue]. Otherwise the replay of skipped items emits it later, in order. */
     fun announce(event: Event, isDue: Boolean = true) {
         if (event is Event.Received) {
             val (id, message) = event
@@ -118,7 +119,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         if (isDue) events.tryEmit(event)
     }
 
-    /** The cache has other rows and entries now. */
+    /** Updates the views and the waiting callers after the cache was reloaded from the store. */
     fun reloaded() {
         val before = views.outbox.value + views.pendingChanges.value
         views.publish(null)
@@ -165,31 +166,31 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
 
     suspend fun sendLogouts() = logouts.send(http.preferred) { !isOwnLogout(it) }
 
-    /** It outlasts the client's thread, so it is called from another. */
+    /** Logs out. This runs on the I/O dispatcher, since it continues after the client's thread has stopped. */
     suspend fun logout(): Boolean = withContext(Dispatchers.IO) {
         val (name, deadline) = "${System.currentTimeMillis()}-${randomId()}.json" to monotonicMs() + LOGOUT_MS
         val isUnregistered = this@Engine.run {
             turns.hold { isLoggingOut = if (isLoggingOut) throw closed() else true }
             logouts.save(name, cache.meta, http.nodes)
-            // Older nodes issue no key, and a proxy may not forward its route.
+            // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
             link.reclaim()
             withTimeoutOrNull(if (cache.meta.logoutKey == null) LOGOUT_MS else LOGOUT_MS / 2) { orNull { call("set_push", JSONObject()) } } != null
         }
         close(erase = true)
         if (cache.meta.logoutKey == null) return@withContext isUnregistered
-        // The key may be new, or erasing has made room for it.
+        // Save again: the logout key may have just arrived, or erasing the store may have freed space on a full disk.
         logouts.save(name, cache.meta, http.nodes)
         val leftMs = maxOf(1_000, deadline - monotonicMs())
         withTimeoutOrNull(leftMs) { retrying { logouts.send(http.preferred, isChosen = ::isOwnLogout) } } == true || isUnregistered
     }
 
-    /** Another client has logged this device out. */
+    /** Closes this client after another client of the same store has logged the device out. */
     fun abandon() {
         clearViews()
         scope.launch { close(erase = false) }
     }
 
-    /** Goes on if the caller is cancelled. */
+    /** Shuts the client down. The shutdown continues even if the caller is cancelled. */
     suspend fun close(erase: Boolean) {
         if (isClosing.compareAndSet(false, true)) {
             CoroutineScope(thread).async { shutDown(erase) }.invokeOnCompletion { error ->
@@ -203,7 +204,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     }
 
     private suspend fun shutDown(erase: Boolean) {
-        // Writes that have begun still reach the store.
+        // Waits first, so that writes in progress still reach the store.
         until { !turns.isInUse }
         if (!erase) link.session?.leave()
         job.cancelAndJoin()
@@ -231,7 +232,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         val tail = session.connection.tail()
         reach { session.after >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null }
         reach { !cache.meta.isListStale }
-        // Row by row, since a busy account may always have some stale one.
+        // Wait until each conversation has been current once. On a busy account, they may never all be current together.
         val waiting = cache.rows.keys.toMutableSet()
         reach { waiting.apply { retainAll { cache.rows[it]?.let(::isBehind) == true } }.isEmpty() }
     }

@@ -1,4 +1,5 @@
-// "Eviction" in docs/clients.md.
+// Evicts cached messages when they exceed the size limit, down to three quarters of it. Conversations (rows) are trimmed to one page and then to one
+// message, least recently opened first. See "Eviction" in docs/clients.md.
 package im.roost
 
 internal fun Cache.evict() {
@@ -19,6 +20,7 @@ internal fun Cache.evict() {
     }
 }
 
+/** Deletes all but the newest [keep] messages. Spares those that an open timeline needs or only this device may have. */
 private fun Cache.shorten(row: Row, keep: Int) {
     val cut = (row.windows.map { it.oldestNeeded } + (keys(row).take(keep).lastOrNull() ?: 0)).min()
     if (!has(row, row.keptTo + 1..<cut)) return

@@ -80,7 +80,7 @@ public suspend fun Roost.download(
         local { RandomAccessFile(partial, "rw").use { fetch(http, path, query, it, onProgress) } }
         if (!partial.renameTo(target)) throw RoostException("storage", "cannot write $target")
     } finally {
-        // The next client continues it.
+        // Keep the partial file if the client is closing, so that the next client can resume the download.
         if (!engine.isClosing.get() || engine.isLoggingOut) partial.delete()
         downloads.remove(partial)?.complete(Unit)
     }
@@ -116,7 +116,7 @@ internal class FileUrls(private val http: Http) {
 private suspend fun fetch(http: Http, path: String, query: Map<String, Any?>, sink: RandomAccessFile, onProgress: (Long) -> Unit) {
     val received = AtomicLong()
     http.retry {
-        // A range must not be empty, and the file may be complete.
+        // Request the last byte again: the partial file may be complete, and an empty range is invalid.
         sink.seek(maxOf(0, sink.length() - 1))
         val request = Request.Builder().apply { if (sink.filePointer > 0) header("Range", "bytes=${sink.filePointer}-") }
         http.once(path, request, query, progress = received::get) { response -> copy(response, sink) { onProgress(it.also(received::set)) } }
@@ -168,7 +168,7 @@ private class Upload(private val http: Http, private val source: RandomAccessFil
         local { source.apply { seek(offset) }.readFully(bytes) }
         val body = RequestBody.create(MediaType.parse("application/offset+octet-stream"), bytes)
         val began = monotonicMs()
-        // These two hold if the request fails.
+        // Assume that the request fails. On success, both values are overwritten below.
         isOffsetKnown = false
         chunk = maxOf(SMALLEST_CHUNK, tried / 4)
         val expected = if (tried > SMALLEST_CHUNK) setOf(409, 413) else setOf(409)

@@ -14,7 +14,7 @@ public class History internal constructor(
 ) : Closeable {
     private val state = MutableStateFlow(Timeline(conversation, emptyList(), emptyList(), hasOlder = false, hasNewer = false, emptyMap()))
 
-    /** What the expiry of the decoded messages depended on. */
+    /** The retention settings under which the window's messages were filtered for expiry. A change forces a reload. */
     private var retention: Pair<Long?, Long>? = null
 
     public val timeline: StateFlow<Timeline> = state.asStateFlow()
@@ -33,7 +33,7 @@ public class History internal constructor(
     internal fun update(changed: Set<String>?) {
         val cache = engine.cache
         if (this !in engine.views.histories) return
-        // A deleted user's conversation continues under a placeholder.
+        // Fall back to the current row: when the peer is deleted, the conversation continues under a placeholder user ID.
         val row = cache.find(to, conversation) ?: cache.rows[window.row?.id]
         val isChanged = changed == null || row !== window.row || row?.id in changed
         if (row !== window.row) window.attach(row?.let { cache.change(it.id).apply { openedAt = cache.now } })

@@ -27,7 +27,7 @@ import java.util.concurrent.TimeUnit
 
 internal val Response.retryAfterMs get() = (header("Retry-After")?.toLongOrNull() ?: 0) * 1_000
 
-/** The nodes, the token, and HTTP requests that move on to the next node after a failure. It is thread-safe. */
+/** A thread-safe HTTP client that caches the access token, and fails over to the next node after an error. */
 internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Long, private val fetchToken: (suspend () -> String)?) {
     init {
         require(addresses.isNotEmpty()) { "nodes is empty" }
@@ -38,7 +38,7 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
         requireNotNull(HttpUrl.parse(url.removeSuffix("/v1/ws"))) { "$address is neither host:port nor a URL" }
     }
 
-    // Building it initializes TLS, which is too slow for the caller's thread. Closing must leave the application's dispatcher alone.
+    // Lazy, since initializing TLS is too slow for the caller's thread. It has its own dispatcher, so that [close] spares the application's.
     private val base = lazy {
         (shared?.newBuilder() ?: OkHttpClient.Builder()).dispatcher(Dispatcher())
             .readTimeout(timeoutS, TimeUnit.SECONDS).writeTimeout(timeoutS, TimeUnit.SECONDS).build()
@@ -53,13 +53,13 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
 
     @Volatile private var token: String? = null
 
-    @Volatile private var turn = nodes.indices.random()
+    @Volatile private var nodeIndex = nodes.indices.random()
 
     /** The nodes, beginning with the one that last worked. */
-    val preferred get() = turn.let { nodes.drop(it) + nodes.take(it) }
+    val preferred get() = nodeIndex.let { nodes.drop(it) + nodes.take(it) }
 
     fun prefer(node: HttpUrl) {
-        turn = nodes.indexOf(node)
+        nodeIndex = nodes.indexOf(node)
     }
 
     /** Drops idle sockets, ends backoffs, and restarts the requests that make no progress within two seconds. */
@@ -74,13 +74,13 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
     suspend fun post(path: String, fields: JSONObject): JSONObject {
         val request = Request.Builder().post(RequestBody.create(MediaType.parse("application/json"), "$fields".toByteArray()))
         val text = once(path, request) { it.peekBody(65_536).string() }
-        // It may be a captive portal's page.
+        // A response that is not JSON may come from a captive portal, so it is retryable.
         return runCatching { JSONObject(text) }.getOrElse { throw lost("the response is no JSON object") }
     }
 
     suspend fun token(): String = fetching.withLock {
         token?.let { return it }
-        // Not a child, which a cancellation would wait for: the application's function may block, or close this client.
+        // Not a child coroutine, which cancellation would wait for: the application's callback may block, or close this client.
         val fetch = CoroutineScope(Dispatchers.IO).async { checkNotNull(fetchToken)().trim() }
         try {
             withTimeout(30_000) { fetch.await() }.also { token = it }
@@ -105,7 +105,7 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
         progress: () -> Long = { 0 },
         read: (Response) -> T,
     ): T = coroutineScope {
-        val (index, wasCached) = turn to (token != null)
+        val (index, wasCached) = nodeIndex to (token != null)
         val url = nodes[index].newBuilder().addEncodedPathSegments(path.removePrefix("/"))
         for ((name, value) in query) if (value != null) url.addQueryParameter(name, value.toString())
         if (fetchToken != null) request.header("Authorization", "Bearer ${token()}")
@@ -120,7 +120,7 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
         try {
             result.await().getOrElse { cause ->
                 val error = if (cause is IOException) lost("${nodes[index]}: $cause", cause) else cause
-                if (error is RoostException && error.isRetryable) turn = (index + 1) % nodes.size
+                if (error is RoostException && error.isRetryable) nodeIndex = (index + 1) % nodes.size
                 throw error
             }
         } finally {
@@ -147,7 +147,7 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
     }
 }
 
-/** Encodes an ID for a path. OkHttp would resolve dots, and so reach another route. */
+/** Encodes an ID as a path segment. Dot segments are rejected, since OkHttp would resolve them to another route. */
 internal fun segment(id: String): String {
     require(id !in listOf("", ".", "..")) { "\"$id\" cannot be part of a URL" }
     return URLEncoder.encode(id, "UTF-8").replace("+", "%20")

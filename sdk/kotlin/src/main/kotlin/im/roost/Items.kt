@@ -1,4 +1,7 @@
-// "Applying items" in docs/clients.md. Everything here runs inside a transaction.
+// Applies items to the cache. An item is an entry in the user's delivery queue, such as a message, edit or membership change. If its effect cannot be
+// derived locally, the conversation's row is marked stale, to be fetched again.
+//
+// Everything here runs inside a transaction. See "Applying items" in docs/clients.md.
 package im.roost
 
 import org.json.JSONArray
@@ -14,7 +17,10 @@ internal fun Cache.applyPush(push: JSONObject): List<Event> {
     return events
 }
 
-/** Skipped items change only the messages that the server may no longer have. */
+/**
+ * Turns previously skipped items into events. They update only the stored messages that the server may have deleted on delivery; other messages are
+ * fetched again instead.
+ */
 internal fun Cache.replay(items: List<JSONObject>): List<Event> {
     val after = checkNotNull(meta.after)
     meta.replayAfter = items.lastOrNull()?.getLong("seq")?.takeIf { it < after }
@@ -31,6 +37,7 @@ internal fun Cache.replay(items: List<JSONObject>): List<Event> {
     }
 }
 
+/** Jumps to the queue's tail instead of applying a long backlog, and marks all cached conversations as outdated. */
 internal fun Cache.skipAhead(connected: JSONObject) {
     meta.replayAfter = meta.replayAfter ?: meta.after ?: connected.getLong("cursor").takeIf { it > 0 }
     meta.advance(connected.getLong("tail"), connected)

@@ -14,7 +14,7 @@ import kotlinx.coroutines.withTimeoutOrNull
 import okhttp3.HttpUrl
 import org.json.JSONObject
 
-/** "Connecting" in docs/clients.md: keeps a session with some node for as long as one is needed. */
+/** The reconnect loop: keeps a session with some node while one is needed, with failover and backoff. See "Connecting" in docs/clients.md. */
 internal class Link(private val engine: Engine, private val http: Http) {
     val status = MutableStateFlow<Status>(Status.Connecting())
     val isCatchingUp = MutableStateFlow(true)
@@ -58,7 +58,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
         attempt?.cancel()
     }
 
-    /** "When the network returns" in docs/clients.md. */
+    /** Handles a possible network change: resets the backoff, and probes the open connection. See "When the network returns" in docs/clients.md. */
     fun wake() {
         failures = 0
         allowance.ms = 0
@@ -66,12 +66,13 @@ internal class Link(private val engine: Engine, private val http: Http) {
         established?.probe()
     }
 
+    /** Like [wake], but also reconnects after another connection of this device has replaced ours. */
     fun reclaim() {
         if (status.value == Status.Replaced) report(Status.Connecting())
         wake()
     }
 
-    /** The store's previous holder may have abandoned a `connect`. */
+    /** Tolerates one `replaced` error: a `connect` that the store's previous holder abandoned may arrive late and displace ours. */
     fun expectLateConnect() {
         abandonedConnects = maxOf(1, abandonedConnects)
     }
@@ -90,7 +91,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
             session?.leave()
             interrupt(FINISHED)
         }
-        // Sent later, an earlier logout of this device would end the new login.
+        // Send any pending logout of this device first. Sent later, it would end the new login.
         if (!engine.isLoggingOut) engine.logouts.send(http.preferred, isLastTry = true, engine::isOwnLogout)
         connect(http.nodes[turn % http.nodes.size])
         coroutineContext.cancelChildren()
@@ -163,7 +164,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
         }
     }
 
-    /** False if the position has changed instead, which needs a new connection. */
+    /** Resumes the queue at the stored position. Returns false if it had to resync or skip ahead instead, which needs a new connection. */
     private suspend fun resume(connection: Connection, connected: JSONObject): Boolean {
         val meta = cache.meta
         meta.limits = connected.getJSONObject("limits")

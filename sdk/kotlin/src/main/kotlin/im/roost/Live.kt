@@ -5,7 +5,10 @@ import kotlinx.coroutines.flow.collectLatest
 import kotlinx.coroutines.launch
 import org.json.JSONObject
 
-/** What is pushed but never stored: typing, presence, signals and the text of streamed replies. It also watches profiles. */
+/**
+ * Ephemeral state that is never stored: typing indicators, presence, signals and the partial text of streamed replies. This class also subscribes to
+ * profile changes.
+ */
 internal class Live(private val engine: Engine) {
     private class Stream(var text: ByteArray) {
         val asks = Throttle()
@@ -19,8 +22,8 @@ internal class Live(private val engine: Engine) {
     private val ownTyping = HashMap<String, Throttle>()
     private val streams = HashMap<Pair<String, Long>, Stream>()
 
-    /** Pushes that may be newer than the responses that a watch is waiting for. */
-    private var overtaking: MutableList<JSONObject>? = null
+    /** Pushes received while a watch request is in flight. They are applied again afterwards, since the response may be older. */
+    private var pushesDuringWatch: MutableList<JSONObject>? = null
 
     fun start(session: Session) = session.scope.launch {
         var isWatching = false
@@ -31,7 +34,7 @@ internal class Live(private val engine: Engine) {
     }
 
     fun pushed(push: JSONObject) {
-        if (push.has("presence") || push.has("profile")) overtaking?.add(push)
+        if (push.has("presence") || push.has("profile")) pushesDuringWatch?.add(push)
         push.optJSONObject("typing")?.let {
             typists.getOrPut(it.getString("conversation") to it.getString("user"), ::Throttle).hold(5_000)
             publishTyping()
@@ -104,7 +107,7 @@ internal class Live(private val engine: Engine) {
     }
 
     private suspend fun watch(connection: Connection, users: Set<String>) {
-        val pushes = ArrayList<JSONObject>().also { overtaking = it }
+        val pushes = ArrayList<JSONObject>().also { pushesDuringWatch = it }
         val devices = HashMap<String, Set<String>>()
         val found = JSONObject()
         try {
@@ -118,7 +121,7 @@ internal class Live(private val engine: Engine) {
                 }
             }
         } finally {
-            overtaking = null
+            pushesDuringWatch = null
         }
         presence.value = devices
         with(engine.cache) {

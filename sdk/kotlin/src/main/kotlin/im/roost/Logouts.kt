@@ -13,11 +13,14 @@ import java.util.concurrent.ConcurrentSkipListMap
 
 internal const val LOGOUT_MS = 5_000L
 
-/** The logouts that no node has confirmed yet: "Logout" in docs/clients.md. */
+/**
+ * Persists and retries the logouts that no node has confirmed, such as those made offline. Each is a file with a logout key, which can remove its
+ * device without a token. See "Logout" in docs/clients.md.
+ */
 internal class Logouts(parent: File?, private val client: OkHttpClient?) {
     private val folder = parent?.resolve("roost-logouts")
 
-    /** Newest first. */
+    /** The file names of the saved logouts, newest first. */
     private val names get() = folder?.list().orEmpty().sortedDescending()
 
     fun save(name: String, meta: Meta, nodes: List<HttpUrl>) {
@@ -31,14 +34,13 @@ internal class Logouts(parent: File?, private val client: OkHttpClient?) {
             unsaved.remove(name)
             (names - name).drop(KEPT - 1).forEach(::remove)
         } catch (_: IOException) {
-            // This process still has it.
+            // The logout stays in memory, so this process can still send it.
         }
     }
 
     /**
-     * Tries the chosen logouts at [nodes], and then at their own. Returns whether all were confirmed.
-     *
-     * It throws a retryable error if one reached no node. With [isLastTry], one that was refused is forgotten.
+     * Sends the logouts that [isChosen] selects, first to [nodes] and then to the nodes recorded with each. Returns whether all were confirmed, and
+     * throws a retryable error if one reached no node. With [isLastTry], a refused logout is dropped.
      */
     suspend fun send(nodes: List<HttpUrl>, isLastTry: Boolean = false, isChosen: (JSONObject) -> Boolean): Boolean = coroutineScope {
         val results = (unsaved.keys + names).mapNotNull { name ->
@@ -50,7 +52,7 @@ internal class Logouts(parent: File?, private val client: OkHttpClient?) {
         false !in results
     }
 
-    /** False if it was refused, and null if no node answered. */
+    /** Returns true if a node confirmed the logout, false if it was refused, and null if no node answered. */
     private suspend fun post(nodes: List<String>, key: String): Boolean? {
         var result: Boolean? = null
         for (node in nodes) {
@@ -66,7 +68,7 @@ internal class Logouts(parent: File?, private val client: OkHttpClient?) {
         return result
     }
 
-    /** Null if another client is writing or has removed it. */
+    /** Reads a saved logout. Returns null if another client is still writing the file or has removed it. */
     private fun read(name: String) = runCatching { JSONObject(File(folder, name).readText()) }
         .getOrNull()?.takeIf { it.long("version") == 1L && it.text("key") != null }
 
@@ -78,7 +80,7 @@ internal class Logouts(parent: File?, private val client: OkHttpClient?) {
     private companion object {
         const val KEPT = 32
 
-        /** Those without a folder, or without room in it. */
+        /** The logouts that exist only in memory, because there is no folder or writing failed. */
         val unsaved: MutableMap<String, JSONObject> = ConcurrentSkipListMap()
     }
 }

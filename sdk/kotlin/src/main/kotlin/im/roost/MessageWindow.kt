@@ -1,14 +1,13 @@
 package im.roost
 
-/** A page to read: the one below [seq], or the one from [seq] up. */
+/** A page of history to fetch: the messages below [seq] if [isOlder], and otherwise those from [seq] up. */
 internal data class PageRequest(val row: Row, val thread: Long?, val seq: Long, val isOlder: Boolean)
 
 private val NOTHING = LongRange(INFINITY, -1)
 
 /**
- * The decoded messages of a timeline: [before] of them below [pivot], and [after] from there up.
- *
- * It mirrors the store between [start] and [end], so a change decodes nothing again.
+ * A sliding window of decoded messages for one open timeline: up to [before] messages below the sequence number [pivot], and up to [after] from there
+ * on. It mirrors the store from [start] to [end] and is updated incrementally, so a change does not decode the other messages again.
  */
 internal class MessageWindow(private val cache: Cache, private val views: Views, around: Long?, val thread: Long?, private val maxLength: Long) {
     private val firstLength = minOf(PAGE.toLong(), maxLength)
@@ -18,10 +17,15 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
     private var start = 0L
     private var end = 0L
 
-    /** What pages below the row's `from` have covered, and the part of that which is still current. */
+    /**
+     * The range that this window has fetched below the row's `from` (where the complete, current messages begin), and the part of that range which is
+     * still current.
+     */
     private var covered = NOTHING
     private var current = NOTHING
     private val lowest = (thread ?: 0) + 1
+
+    /** Whether the window reaches the newest message, and grows as messages arrive. */
     private val isFollowing get() = after == INFINITY
     private val length get() = messages.size.toLong()
 
@@ -32,6 +36,7 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
     var hasNewer = false
     val oldestNeeded get() = if (indexOf(pivot) < before) lowest else minOf(pivot, messages.firstOrNull()?.seq ?: INFINITY)
 
+    /** The next page that must be fetched to fill the window, if any. */
     val lacking: PageRequest?
         get() {
             val row = row?.takeIf { it.tail != null } ?: return null
@@ -48,7 +53,7 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
         restart()
     }
 
-    /** The stored messages were replaced. A window at the newest message stays there, however many came between. */
+    /** Resets the window after the stored messages were replaced. A window at the newest message stays there, however many messages were skipped. */
     fun restart() {
         covered = NOTHING
         current = NOTHING
@@ -56,7 +61,7 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
         clear()
     }
 
-    /** Makes [fit] decode all again. */
+    /** Drops the decoded messages, so that [fit] reloads them. */
     fun clear() {
         messages.clear()
         start = pivot
@@ -91,6 +96,7 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
         current = if (below >= current.last) NOTHING else maxOf(below, current.first)..current.last
     }
 
+    /** Records that this range was fetched. */
     fun cover(page: LongRange) {
         fun join(old: LongRange) =
             if (page.first > old.last + 1 || page.last < old.first - 1) page else minOf(old.first, page.first)..maxOf(old.last, page.last)
@@ -98,7 +104,7 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
         current = join(current)
     }
 
-    /** Brings both sides to their lengths, as far as the store has the messages. */
+    /** Loads or drops messages on both sides of the pivot until each side has its target length, as far as the store allows. */
     fun fit() {
         hasOlder = false
         hasNewer = false
@@ -155,7 +161,7 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
         return LongRange(if (first <= pages.last + 1) minOf(first, pages.first) else first, if (last + 1 >= row.from) INFINITY else last)
     }
 
-    /** Adds the stored messages that adjoin the known ones, but may be outdated. */
+    /** The range that may be displayed: the known range, plus adjacent stored messages that may be outdated. */
     private fun showable(row: Row): LongRange {
         val known = known(row, covered)
         val adjoins = known.last == INFINITY || cache.has(row, row.floor..known.last + 1)

@@ -9,7 +9,7 @@ import kotlin.io.encoding.Base64
 public sealed class Retention {
     public data object Forever : Retention()
 
-    /** Until all devices have them. The store then holds this device's only copy. */
+    /** The server deletes messages once all devices have them. After that, they exist only in the devices' stores. */
     public data object UntilDelivered : Retention()
 
     public data class Limited(val ttlMs: Long) : Retention()
@@ -20,7 +20,7 @@ public sealed class Retention {
         is Limited -> json("ttl_ms" to ttlMs)
     }
 
-    /** The same values for [MessageRetention], since an alias does not reach nested classes. */
+    /** Accessors for use through [MessageRetention], since a type alias does not expose nested classes. */
     public companion object {
         public val forever: Retention get() = Forever
         public val untilDelivered: Retention get() = UntilDelivered
@@ -85,7 +85,7 @@ public sealed interface Status {
     public data object Closed : Status
 }
 
-/** Something that just arrived. Later versions may add kinds. */
+/** An event from the server. Later versions may add kinds. */
 public interface Event {
     /** A new message, which may be the user's own. */
     public data class Received(val conversation: String, val message: Message) : Event
@@ -141,7 +141,7 @@ public data class Timeline internal constructor(
     val messages: List<Message>,
     val pending: List<Outgoing>,
     val hasOlder: Boolean,
-    /** Whether it ends before the newest message. [pending] is then empty. */
+    /** Whether the timeline ends before the conversation's newest message. If so, [pending] is empty. */
     val hasNewer: Boolean,
     /** Up to which `seq` each other member has read, in a conversation of up to 20. */
     val reads: Map<String, Long>,

@@ -1,4 +1,4 @@
-// Typed forms of Roost.call.
+// Typed wrappers around Roost.call for the operations of the client protocol.
 package im.roost
 
 /** Replaces a message's [body], its [data], or both. */
@@ -45,7 +45,7 @@ public suspend fun Roost.removeMembers(conversation: String, members: List<Strin
     callIn(conversation, "remove_members", "members" to members)
 }
 
-/** Leaves a group or channel, whose messages then leave the store. */
+/** Leaves a group or channel. Its messages are then deleted from the local store. */
 public suspend fun Roost.leave(conversation: String) {
     callIn(conversation, "leave")
 }

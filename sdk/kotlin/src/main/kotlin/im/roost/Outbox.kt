@@ -14,7 +14,10 @@ import org.json.JSONObject
 internal fun sentAs(conversation: String, message: Message, duplicate: Boolean = false) =
     json("conversation" to conversation, "seq" to message.seq, "at_ms" to message.atMs, "duplicate" to duplicate)
 
-/** "The outbox" in docs/clients.md. */
+/**
+ * The durable queue of pending writes: sends, and "changes" (edits, recalls, reactions and leaves). Entries survive restarts, and are transmitted in
+ * order within each conversation. See "The outbox" in docs/clients.md.
+ */
 internal class Outbox(private val engine: Engine) {
     private val cache = engine.cache
     private val results = HashMap<String, CompletableDeferred<JSONObject>>()
@@ -25,7 +28,7 @@ internal class Outbox(private val engine: Engine) {
 
     suspend fun send(fields: JSONObject, files: List<LocalFile>) = accept(json("fields" to fields), files, ::delivery)
 
-    /** Returns the node's response. It is transmitted after the [earlier] calls. */
+    /** Queues an edit, recall, reaction or leave, to be transmitted after the [earlier] calls. Returns the node's response. */
     suspend fun change(operation: String, fields: JSONObject, earlier: List<Job>): JSONObject {
         checkChange(operation, fields)
         val id = randomId()
@@ -41,7 +44,7 @@ internal class Outbox(private val engine: Engine) {
         }
     }
 
-    /** The entries, including those of the calls so far. */
+    /** Waits until earlier calls have queued their entries, and returns the client IDs of all entries. */
     suspend fun admitted() = admission.withLock { cache.outbox.keys.toSet() }
 
     fun retry(clientId: String): Delivery {
@@ -67,7 +70,9 @@ internal class Outbox(private val engine: Engine) {
         results.remove(clientId)?.complete(ok)
     }
 
-    /** Answers the callers whose entries another client has finished. [before] has the entries as this one left them. */
+    /**
+     * After a reload, completes the calls whose entries another client of this store has sent or discarded. [before] is the outbox before the reload.
+     */
     fun reconcile(before: List<Outgoing>) {
         for (one in before.filter { it.clientId in results && it.clientId !in cache.outbox }) {
             if (one.operation != "send") confirm(one.clientId, JSONObject())
@@ -86,7 +91,10 @@ internal class Outbox(private val engine: Engine) {
         for (entry in cache.outbox.values) entry.error?.let { results.remove(entry.clientId)?.completeExceptionally(it) }
     }
 
-    /** Removes the stored messages whose item will not come. */
+    /**
+     * Removes confirmed sends that the conversation has moved past. A message's queue item normally removes its entry, but none arrives if the
+     * message was recalled or has expired.
+     */
     fun removePassed() {
         val passed = cache.outbox.values.filter { entry ->
             val sent = entry.sent ?: return@filter false
@@ -119,7 +127,7 @@ internal class Outbox(private val engine: Engine) {
         }
     }
 
-    /** Once it has the store, it goes on if the caller is cancelled, as when the user leaves the screen during a copy. */
+    /** Validates and stores an entry. Once the store is held, this ignores cancellation, such as the user leaving the screen during a file copy. */
     private suspend fun <T> accept(json: JSONObject, files: List<LocalFile>, then: (Entry) -> T): T = engine.turns.hold {
         checkMessage(json.getJSONObject("fields"), engine.limits, files.size)
         withContext(NonCancellable) { admission.withLock { then(enqueue(json, files)) } }
@@ -128,13 +136,13 @@ internal class Outbox(private val engine: Engine) {
     private suspend fun enqueue(record: JSONObject, files: List<LocalFile>): Entry {
         val entries = cache.outbox.values
         if (entries.size >= MAX_ENTRIES) {
-            // An application may never look at failed changes, so they give way.
+            // Make room by dropping a failed change, since the application may never discard those.
             val failed = entries.find { !it.isSend && it.error != null } ?: throw RoostException("outbox_full", "the outbox has $MAX_ENTRIES entries")
             discard(failed.clientId)
         }
         val used = sizeOf(entries.flatMap { it.localFiles })
         val copies = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.copies.add(files, used) }
-        // This saves a second commit for a message that is transmitted at once.
+        // If the message will be transmitted at once, set `tried_ms` now to save a second commit.
         val isNext = files.isEmpty() && !record.has("operation") && engine.link.session != null && entries.all { it.sent != null }
         val details = mapOf("local_files" to copies, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
         try {
@@ -154,6 +162,7 @@ internal class Outbox(private val engine: Engine) {
         return Delivery(entry.clientId) { result.await().let { if (entry.isSend) Sent.fromJson(it) else place } }
     }
 
+    /** An entry's ordering key. A user and the direct conversation with that user share one. */
     private fun lane(entry: Entry) = (entry.to ?: cache.rows[entry.conversation]?.peer)?.let { "to $it" } ?: "in ${entry.conversation}"
 
     private companion object {

@@ -8,17 +8,20 @@ import org.json.JSONObject
 internal const val PAGE = 50
 internal const val AT_A_TIME = 32
 
-/** A restore that the client has noticed. */
+/** Records that the cluster was restored from a backup, after which sequence numbers and lost groups' IDs may be reused. */
 internal class Restore(private val lostGroups: Set<String>) {
-    /** Whether a request from before it may now mean something else. */
+    /** Whether a request made before the restore may now refer to a different message or group. */
     fun affects(fields: JSONObject) = fields.text("conversation") in lostGroups ||
         listOf("seq", "reply_to", "thread", "cleared_to", "before").any(fields::has) ||
         fields.objects("files").any { it.has("seq") }
 }
 
-/** Asks a node for what items do not say. No item may be applied while one of its functions runs. */
+/**
+ * Fetches what the delivery queue's items do not carry: conversation summaries, history pages, read receipts and profiles. No item may be applied
+ * while one of these functions runs, so that a response is never older than the store.
+ */
 internal class Reader(private val cache: Cache, private val connection: Connection) {
-    /** The progress of reading the list. */
+    /** The progress of paging through the conversation list. */
     private class Listing(val changes: Int) {
         val seen = HashSet<String>()
         var next: String? = null
@@ -29,12 +32,13 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
     private var listing: Listing? = null
 
     /** The users whose profiles were read on this connection. */
-    private val named = HashSet<String>()
+    private val fetchedProfiles = HashSet<String>()
 
-    /** The queue's tail when the list was complete, after skipping ahead. */
+    /** After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched. */
     var listedAt: Long? = null
         private set
 
+    /** Resyncs fully when the queue cannot be resumed. See "Starting over" in docs/clients.md. */
     suspend fun startOver(connected: JSONObject): Restore? {
         val list = completeList()
         val listed = list.associate { it.value.id to it.value }
@@ -47,7 +51,8 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
             minOf(row.keptTo, oldest?.getLong("seq")?.minus(1) ?: listed.getValue(row.id).tail)
         }
         val restore = Restore(gone.filter { it.peer == null }.map { it.id }.toSet()).takeIf { isRestored }
-        // A deletion removes the user's devices, queue and direct conversations.
+        // Deleting a user removes their devices, queue and direct conversations. If all of those are gone, the user ID may now belong to someone
+        // else.
         val mayBeAnotherUser = hasNewOwner ||
             (!isRestored && connected.getLong("cursor") == 0L && cache.rows.values.none { it.peer != null && it.id in listed })
         cache.write {
@@ -71,19 +76,21 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         return restore
     }
 
-    /** Reads at most one page of each row. */
+    /** Fetches at most one history page for each conversation. */
     suspend fun pages(requests: List<PageRequest>) {
         val chosen = requests.associateBy { it.row }
         val rows = chosen.keys.take(AT_A_TIME)
         if (rows.isEmpty()) return
         if (rows.any { it.hasGap }) return refresh(rows.filter { it.hasGap })
         val pages = each(rows) { page(chosen.getValue(it)) }
-        // The server may have released them under a retention that the row does not have yet.
+        // Before deleting messages that a page lacks, check the retention: it may have changed to `until_delivered`, which would make these the only
+        // copies.
         val losing = cache.read { pages.values.filterNotNull().filter { cache.missingFrom(it).isNotEmpty() } } ?: throw lost("the store failed")
         keepDelivered(summaries(losing.map { it.request.row }))
         cache.write { for ((id, page) in pages) if (page == null) cache.drop(id) else cache.takePage(page) }
     }
 
+    /** Fetches the members' read positions for the open conversations. */
     suspend fun receipts() {
         val rows = cache.rows.values.filter { it.windows.isNotEmpty() && !it.hasCurrentReads && it.tail != null && it.hasReceipts }
         if (rows.isEmpty()) return
@@ -95,7 +102,7 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         }
     }
 
-    /** Reads some of the profiles that rows lack, and refreshes those of the rows [onScreen]. */
+    /** Fetches a batch of missing profiles, and refreshes those of the conversations [onScreen]. */
     suspend fun names(onScreen: List<Row>) {
         name(onScreen.flatMap { it.people } + cache.rows.values.flatMap { it.people }.filter { it !in cache.profiles }.take(200))
         if (cache.haveProfilesChanged) cache.write {}
@@ -115,7 +122,7 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         }
     }
 
-    /** Reads the rows that are due or a page of the list, and purges. */
+    /** Refreshes stale conversations, individually or with one page of the list, and purges expired messages. */
     suspend fun rows() {
         val now = cache.now
         var due = cache.rows.values.asSequence().filter { (it.isStale || it.reviewAt <= now) && it.refresh.isOpen }
@@ -158,7 +165,7 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
     private suspend fun page(request: PageRequest) = with(request) {
         val start = if (isOlder) "before" to seq.takeIf { it < INFINITY } else "after" to seq - 1
         val page = connection.about(row.id, "history", start, "thread" to thread, "limit" to PAGE)
-        // A missing thread says nothing about its conversation.
+        // A missing thread does not mean that the conversation is gone, so treat it as an empty page.
         if (page == null && thread == null) null else MessagePage(request, page ?: JSONObject())
     }
 
@@ -169,10 +176,10 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
     }
 
     private suspend fun name(users: List<String>) {
-        val batches = users.filter { it !in named || it !in cache.profiles }.distinct().chunked(AT_A_TIME)
+        val batches = users.filter { it !in fetchedProfiles || it !in cache.profiles }.distinct().chunked(AT_A_TIME)
         for ((some, response) in batches.map { it to connection.post("profiles", json("users" to it)) }) {
             cache.takeProfiles(some, response.await())
-            named += some
+            fetchedProfiles += some
         }
     }
 
@@ -184,7 +191,10 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
 
     private fun purgeable(time: Long) = cache.rows.values.filter { !it.isStale && it.purgeAt <= time }
 
-    /** A conversation that moves to the front between two pages is on neither. */
+    /**
+     * Fetches the whole list, and then each stored conversation that it lacked: one that moves to the front between two page requests is on neither
+     * page.
+     */
     private suspend fun completeList(): List<Summary> {
         val listed = LinkedHashMap<String, Summary>()
         var after: String? = null
@@ -203,6 +213,7 @@ internal class Reader(private val cache: Cache, private val connection: Connecti
         rows.chunked(AT_A_TIME).flatMap { some -> some.map { async { it.id to ask(it) } }.awaitAll() }.toMap()
     }
 
+    /** Whether a conversation ID belongs to a different group since a restore. */
     private fun isAnother(old: Conversation?, new: Conversation) =
         old != null && (old.kind != new.kind || (old.version == null && new.version == null && old.name != new.name))
 }

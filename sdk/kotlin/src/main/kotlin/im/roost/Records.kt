@@ -1,4 +1,4 @@
-// The store's records; docs/clients.md explains their fields.
+// The records of the local store. "The store" in docs/clients.md explains every field.
 package im.roost
 
 import kotlinx.coroutines.Job
@@ -9,6 +9,13 @@ internal const val RANKS_PER_MS = 1_024
 private const val MAX_RECEIPT_MEMBERS = 20
 private const val UNDELIVERED_MS = 30 * 86_400_000L
 
+/**
+ * A conversation's record: the server's summary, and the state of its cached messages.
+ *
+ * Messages from [from] up are complete and current. Those below [floor] may be separated from newer ones by a gap. Those up to [keptTo] may exist
+ * only on this device, since `until_delivered` retention deletes the server's copy. [rank] orders the list. [reviewAt] and [purgeAt] are when expiry
+ * next changes the summary and the stored messages.
+ */
 internal class Row(val key: Long, json: JSONObject) {
     val id: String = json.getString("id")
     private var source: JSONObject? = json.optJSONObject("summary")
@@ -30,13 +37,13 @@ internal class Row(val key: Long, json: JSONObject) {
     val refresh = Throttle()
     val windows = ArrayList<MessageWindow>()
 
-    /** The bytes that the last eviction had to leave. */
+    /** The size of the messages that the last eviction could not delete. */
     var unevictable = 0L
 
-    /** Whether [reads] was read on this connection. */
+    /** Whether the members' read positions in [reads] were fetched on this connection. */
     var hasCurrentReads = false
 
-    /** Parsed on demand. The properties below it are for code that runs for each item. */
+    /** The server's summary, parsed lazily. The properties below read the JSON directly, to avoid parsing for every queue item. */
     val summary get() = parsed ?: source?.let(Conversation::fromJson).also { parsed = it }
     val tail get() = source?.long("tail")
     val clearedTo get() = source?.long("cleared_to") ?: 0
@@ -47,7 +54,7 @@ internal class Row(val key: Long, json: JSONObject) {
     /** The users whose names the list shows. */
     val people get() = listOfNotNull(peer, last?.text("sender"))
 
-    /** Whether an acknowledgement would release messages that the device does not have. */
+    /** Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not fetched. */
     val lacksUndelivered get() = keptTo == INFINITY && from > 1
 
     fun keepAll() {
@@ -55,7 +62,7 @@ internal class Row(val key: Long, json: JSONObject) {
         bytes = 0
     }
 
-    /** The messages below [seq] must be read again. */
+    /** Marks the messages below [seq] as outdated, so that they are fetched again. */
     fun outdate(seq: Long = INFINITY) {
         from = maxOf(from, seq)
         for (window in windows) window.outdate(seq)
@@ -92,6 +99,7 @@ internal class Row(val key: Long, json: JSONObject) {
     )
 }
 
+/** A pending write in the outbox. */
 internal class Entry(val key: Long, json: JSONObject) {
     val fields: JSONObject = json.getJSONObject("fields")
     val operation = json.text("operation") ?: "send"
@@ -104,14 +112,14 @@ internal class Entry(val key: Long, json: JSONObject) {
     var triedMs = json.long("tried_ms")
     var error = json.optJSONObject("error")?.let { RoostException(it) }
 
-    /** The response on this connection. It is not stored. */
+    /** The response to this send on the current connection. It is not persisted. */
     var sent: Sent? = null
 
     /** The IDs of [localFiles] at the server. */
     var uploaded = json.texts("uploaded")
     var transmission: Job? = null
 
-    /** The earlier calls in its conversation. */
+    /** The earlier calls in the same conversation, which must finish first. */
     var earlier = emptyList<Job>()
     val needsUpload get() = uploaded.size < localFiles.size
     val request get() = if (uploaded.isEmpty()) fields else json(fields.fields() + ("files" to files + uploaded))
@@ -135,6 +143,7 @@ internal class Entry(val key: Long, json: JSONObject) {
     )
 }
 
+/** The device's identity and sync state. [after] is the last applied item of the user's delivery queue. */
 internal class Meta(json: JSONObject) {
     val user: String = json.getString("user")
     val device: String = json.getString("device")
@@ -150,15 +159,15 @@ internal class Meta(json: JSONObject) {
     var ownerSince = json.long("owner_since")
     var turn = json.text("turn")
 
-    /** Counts the items that made the list stale, to notice one between its pages. */
+    /** Counts invalidations of the conversation list, to detect one that happens while the list is being fetched. */
     var listChanges = 0
 
-    /** Sets the position, with the push or response that it comes from. */
+    /** Sets the queue position to [seq], with the resume fields of the push or response [source]. */
     fun advance(seq: Long, source: JSONObject) {
         after = seq
         mark = source.text("mark")
         applied = source.getLong("applied")
-        // A node that issues no logout key reports no previous owner either.
+        // Older nodes send neither a logout key nor the previous owner's deletion time.
         if (source.has("logout_key")) ownerSince = maxOf(ownerSince ?: 0, source.long("previous_owner_deleted_at_ms") ?: 0)
     }
 

@@ -1,4 +1,5 @@
-// What summaries, pages and a node's time do to the store. Whatever writes here runs inside a transaction.
+// Merges server responses (conversation summaries and history pages) into the cache, and purges expired messages. All writes here run inside a
+// transaction. See "Reading rows" and "Reading pages" in docs/clients.md.
 package im.roost
 
 import org.json.JSONObject
@@ -20,7 +21,7 @@ internal class MessagePage(val request: PageRequest, json: JSONObject) {
     val messages = json.objects("messages")
     val seqs = messages.map { it.getLong("seq") }
 
-    /** The range in which the server has no other messages. */
+    /** The `seq` range that this page covers completely. */
     val span = seqs.takeIf { json.flag("more") }.let {
         if (request.isOlder) (it?.firstOrNull() ?: 0)..<request.seq else request.seq..(it?.lastOrNull() ?: INFINITY)
     }
@@ -48,7 +49,7 @@ internal fun Cache.takeSummary(summary: Summary, nodeTime: Long): Row {
     delete(row, new.tail + 1..INFINITY)
     row.keptTo = minOf(row.keptTo, new.tail)
     keepDelivered(listOf(summary))
-    // The server has deleted these, and no page would cover them.
+    // The server has deleted the messages after its last visible one, and no history page would cover that range.
     val gone = maxOf(row.keptTo, new.last?.seq ?: 0) + 1..new.tail
     if (messages(row, gone).any { it.has("thread") }) row.outdate()
     delete(row, gone)
@@ -62,7 +63,7 @@ internal fun Cache.takeSummary(summary: Summary, nodeTime: Long): Row {
     return row
 }
 
-/** Any stored message may have been recalled by a skipped item. */
+/** Drops the outdated messages after skipping a backlog, since a skipped item may have recalled any of them. */
 private fun Cache.closeGap(row: Row, newest: Long) {
     delete(row, row.keptTo + 1..<row.from)
     row.hasGap = false
@@ -70,7 +71,10 @@ private fun Cache.closeGap(row: Row, newest: Long) {
     for (window in row.windows) window.restart()
 }
 
-/** Adds what only this device has, and finds when expiry next changes the summary. */
+/**
+ * Corrects the summary's counts and last message for the messages that only this device has, and schedules a refresh for when expiry next changes the
+ * summary.
+ */
 private fun Cache.review(row: Row, reported: Summary, nodeTime: Long) {
     val summary = reported.value
     val stored = if (row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < INFINITY)) messages(row) else emptySequence()
@@ -91,7 +95,7 @@ private fun Cache.review(row: Row, reported: Summary, nodeTime: Long) {
     row.reviewAt = ends.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
 
-/** Notes where the device may hold the only copy. It is saved with the row's next change. */
+/** Protects the messages that the server deletes on delivery, by raising `keptTo`. This is saved with the row's next change. */
 internal fun Cache.keepDelivered(summaries: List<Summary>) {
     for (one in summaries) {
         val row = rows[one.value.id] ?: continue

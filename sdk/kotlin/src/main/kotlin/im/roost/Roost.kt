@@ -15,16 +15,16 @@ import kotlin.time.Duration
 import kotlin.time.Duration.Companion.seconds
 
 /**
- * One device of one user. It may be used from any thread, and never blocks it.
+ * A chat client for one device of one user. It may be called from any thread, and never blocks the caller.
  *
- * Functions that need a node wait for one, so use `withTimeout` where that matters. Refusals are [RoostException]s.
+ * Functions that need the server suspend until a node is reachable, so use `withTimeout` where that matters. Errors are [RoostException]s.
  */
 public class Roost private constructor(internal val engine: Engine) {
     public val user: String = engine.cache.user
     public val device: String get() = engine.cache.meta.device
     public val status: StateFlow<Status> = engine.link.status.asStateFlow()
 
-    /** Whether the list may be behind the server, which it also is without a connection. */
+    /** Whether the conversation list may be behind the server. Always true while offline. */
     public val isCatchingUp: StateFlow<Boolean> = engine.link.isCatchingUp.asStateFlow()
 
     /** Pinned conversations first, and then the most recently active. Hidden ones are omitted. */
@@ -33,13 +33,13 @@ public class Roost private constructor(internal val engine: Engine) {
     /** The waiting and failed messages of all conversations. */
     public val outbox: StateFlow<List<Outgoing>> = engine.views.outbox.asStateFlow()
 
-    /** The edits, recalls, reactions and departures that wait, or that failed with no caller to tell. */
+    /** The pending edits, recalls, reactions and leaves, and those that failed while no caller was waiting. */
     public val pendingChanges: StateFlow<List<Outgoing>> = engine.views.pendingChanges.asStateFlow()
 
     /** From 0 to 1 for each message whose local files are being uploaded, by its client ID. */
     public val uploadProgress: StateFlow<Map<String, Double>> = engine.outbox.progress.asStateFlow()
 
-    /** Each item that arrives while this is collected, in order. A collector makes the client download a whole backlog. */
+    /** The events that arrive while this is collected, in order. With a collector, the client downloads its whole backlog instead of skipping it. */
     public val events: SharedFlow<Event> = engine.events.asSharedFlow()
 
     /** Who is typing, by conversation. */
@@ -164,7 +164,10 @@ public class Roost private constructor(internal val engine: Engine) {
     /** Sends the outbox and catches up, also in the background. After [timeout] it fails with `timeout`, and keeps its progress. */
     public suspend fun sync(timeout: Duration = 25.seconds): Unit = engine.run { sync(timeout) }
 
-    /** Lets new messages cause push notifications. Once nothing waits to be sent, it disconnects and releases the store. */
+    /**
+     * Enters background mode, in which new messages cause push notifications. Once nothing is left to send, the client disconnects and releases the
+     * store.
+     */
     public fun background(): Unit = engine.post { isInBackground = true }
 
     /** Connects at once, and stays connected. */
@@ -176,7 +179,7 @@ public class Roost private constructor(internal val engine: Engine) {
     /** Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background. */
     public fun reconnect(): Unit = engine.post { link.wake() }
 
-    /** Ends the client. The next one on this store sends what is in the outbox. */
+    /** Closes the client. The next client that opens this store sends what is left in the outbox. */
     public suspend fun close(): Unit = withContext(NonCancellable) { engine.close(erase = false) }
 
     /**
@@ -190,9 +193,8 @@ public class Roost private constructor(internal val engine: Engine) {
 
     public companion object {
         /**
-         * Sends the logouts that were made offline with stores in [folder], and returns whether none is left.
-         *
-         * Every client does this by itself, so it is for the time when nobody is signed in.
+         * Sends the pending offline logouts of the stores in [folder], and returns whether none is left. Every open client does this automatically,
+         * so call it only while nobody is signed in.
          */
         public suspend fun finishLogouts(folder: File, httpClient: OkHttpClient? = null): Boolean =
             withContext(Dispatchers.IO) { orNull { Logouts(folder, httpClient).send(emptyList()) { true } } == true }
@@ -216,7 +218,7 @@ public class Roost private constructor(internal val engine: Engine) {
             token: suspend () -> String,
         ): Roost = open(nodes, user, store, device, inBackground, httpClient, cacheBytes = 8L shl 20, token)
 
-        /** The same with another limit than 8 MiB for the stored messages that the server also has. */
+        /** Opens a client with a custom cache size. [cacheBytes] limits the stored messages that can be fetched again; the default is 8 MiB. */
         public suspend fun open(
             nodes: List<String>,
             user: String,

@@ -34,7 +34,7 @@ internal fun unknownDevice() = RoostException("unknown_device", "the cluster no 
 
 internal fun Throwable.asRoost() = this as? RoostException ?: lost(toString(), this)
 
-/** Keeps a failure of the disk from being retried like one of the network. */
+/** Reports a disk error as a non-retryable `storage` error, so that it is not mistaken for a network failure. */
 internal inline fun <T> local(action: () -> T): T = try {
     action()
 } catch (error: IOException) {

@@ -7,7 +7,10 @@ import org.json.JSONObject
 
 internal const val ITEM_WINDOW = 1_024
 
-/** "The loop" of docs/clients.md, on one connection. [scope] ends with it. */
+/**
+ * The sync loop of one connection: applies the items pushed from the user's delivery queue, acknowledges them, and fetches whatever is stale or
+ * missing. [scope] ends with the connection. See "The loop" in docs/clients.md.
+ */
 internal class Session(
     private val engine: Engine,
     val connection: Connection,
@@ -25,13 +28,13 @@ internal class Session(
     private val start = after
     private var replayLimit = REPLAY_LIMITS.first
 
-    /** The newest item that may be acknowledged. It does not advance in the background. */
+    /** The newest item that may be acknowledged. It does not advance in the background, since an acknowledgement cancels the push notification. */
     private var seen = 0L
     private val undelivered get() = cache.rows.values.filter { it.lacksUndelivered }
     private val canAcknowledge get() = seen > acknowledged && !cache.meta.hasSkipped && undelivered.isEmpty()
     private val isWindowFull get() = after >= maxOf(start, acknowledged) + ITEM_WINDOW
 
-    /** Returns when the node would push nothing more on this connection. */
+    /** Runs the loop. Returns when unacknowledged items fill the flow-control window in the background, which stops all pushes on this connection. */
     suspend fun run() {
         while (true) {
             val version = engine.version
@@ -70,7 +73,7 @@ internal class Session(
             try {
                 connection.request("ack", json("seq" to seq))
             } catch (_: RoostException) {
-                // It is repeated in a second.
+                // This makes the loop retry the acknowledgement in a second.
                 if (acknowledged == seq) acknowledged--
             }
         }
@@ -92,7 +95,10 @@ internal class Session(
         cache.meta.replayAfter?.let { replay(it) }
     }
 
-    /** A conversation that was on no page of the list has an item by now. Its retention must be known before an `ack`. */
+    /**
+     * Allows acknowledgements again after skipping a backlog, once every conversation's retention is known. A conversation that the list's pages
+     * missed is discovered through its queue item, at or before `listedAt`.
+     */
     private fun finishSkipping() {
         val listedAt = reader.listedAt ?: return
         if ((after >= listedAt || isWindowFull) && cache.rows.values.all { it.tail != null }) cache.write { cache.meta.hasSkipped = false }

@@ -4,7 +4,7 @@ import java.io.File
 import java.io.IOException
 import java.util.zip.CRC32
 
-/** One user's store in an SQLite [file], which [connect] opens. The names of its other files start with that file's. */
+/** One user's store in an SQLite [file], which [connect] opens. Auxiliary files, such as locks, have that file's path as their prefix. */
 public class SqlStore(private val file: File, private val connect: (File) -> Database = ::JdbcDatabase) : Store() {
     private var connection: Database? = null
     private val database get() = connection ?: openDatabase()
@@ -58,11 +58,11 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     }
 
     private fun openDatabase(): Database {
-        // SQLite would take it for a new database.
+        // SQLite would treat a file that was truncated to nothing as a new database.
         if (file.isFile && file.length() == 0L) throw RoostException(CORRUPT, "$file is empty")
         val opened = connect(file)
         try {
-            // Checksums do not reveal the records that a damaged page omits. In a large file, only Cache's count of records does.
+            // Checksums cannot reveal records lost with a damaged page. Small files get an integrity check; large ones rely on Cache's record count.
             val verdict = if (file.length() > CHECKED_BYTES) "ok" else opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
             if (verdict != "ok") throw RoostException(CORRUPT, "$file is damaged: $verdict")
             for (pragma in listOf("journal_mode = WAL", "secure_delete = ON")) opened.query("PRAGMA $pragma", emptyList())
@@ -105,7 +105,7 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
             "(space INTEGER, key INTEGER, value TEXT, checksum INTEGER, PRIMARY KEY (space, key)) WITHOUT ROWID"
         val SUFFIXES = listOf("-wal", "-shm", "-journal", "")
 
-        /** SQLite's own words, which every driver passes on. */
+        /** Fragments of SQLite's error messages for corruption, which every driver passes through. */
         val CORRUPTION = listOf("image is malformed", "malformed database", "not a database", "unsupported file format", "no such column")
     }
 }

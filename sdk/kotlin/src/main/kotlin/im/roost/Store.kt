@@ -3,7 +3,7 @@ package im.roost
 import java.io.File
 import java.util.TreeMap
 
-/** Where a client keeps its records. Give each client a new instance. */
+/** A client's local storage: JSON records, ordered by an integer key within a numbered key space. Give each client a new instance. */
 public sealed class Store {
     internal open val path: File? get() = null
 
@@ -20,7 +20,7 @@ public sealed class Store {
 
     internal open fun rollback() {}
 
-    /** Continues empty, and returns where the old content is. */
+    /** Moves corrupt content aside, continues with an empty store, and returns the old content's location. */
     internal open fun setAside(): File? = null
 
     internal abstract fun close(erase: Boolean)

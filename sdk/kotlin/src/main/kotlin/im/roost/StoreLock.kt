@@ -6,7 +6,10 @@ import java.io.File
 import java.io.RandomAccessFile
 import java.util.Collections
 
-/** Three empty files: the store's holder locks one, and a second while in the foreground. A waiting client locks the third. */
+/**
+ * A lock that gives one client at a time access to a store, across processes. It uses three empty files: the holder locks `.lock`, and also
+ * `.foreground` while in the foreground. A waiting client locks `.wanted` to request a handover.
+ */
 internal class StoreLock(private val store: File) {
     private var held: Closeable? = null
     private var foreground: Closeable? = null
@@ -22,10 +25,10 @@ internal class StoreLock(private val store: File) {
         foreground = if (isOn) foreground ?: tryLock("foreground") else null
     }
 
-    /** With [ask], it waits for a holder in the background to give way. */
+    /** Takes the lock, or throws `store_locked`. With [ask], it requests a handover from a background holder, and waits for that. */
     suspend fun acquire(ask: Boolean) {
         store.absoluteFile.parentFile?.mkdirs()
-        // This creates both files now, since the disk may be full later.
+        // Probing creates both files. Do that now, since the disk may be full later.
         listOf("wanted", "foreground").forEach(::isLocked)
         val limit = Throttle().apply { hold(10_000) }
         val grace = Throttle().apply { hold(GRACE_MS) }
@@ -53,7 +56,7 @@ internal class StoreLock(private val store: File) {
     private fun isLocked(suffix: String) = tryLock(suffix)?.close() == null
 
     private fun tryLock(suffix: String): Closeable? = local {
-        // Closing a second descriptor would release this process's lock, so none is opened.
+        // Never open a lock file twice in one process: closing the second descriptor would release the first one's lock.
         val path = "${store.canonicalPath}.$suffix".takeIf(claimed::add) ?: return null
         var file: RandomAccessFile? = null
         val lock = Closeable {

@@ -13,7 +13,7 @@ internal fun backoffMs(round: Int, error: RoostException): Long {
     return maxOf(error.retryAfterMs, Random.nextLong(longest / 2, longest))
 }
 
-/** A gate that opens again by itself. */
+/** A cooldown timer: after [hold], [isOpen] is false for the given time. */
 internal class Throttle {
     private var opensAt = Long.MIN_VALUE
     val isOpen get() = monotonicMs() >= opensAt
@@ -23,7 +23,7 @@ internal class Throttle {
     }
 }
 
-/** Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them, and a change of [alarm] ends it. */
+/** Retries [action] after retryable errors. The backoff doubles every [triesPerRound] attempts, and ends early when [alarm] changes. */
 internal suspend fun <T> retrying(triesPerRound: Int = 1, alarm: StateFlow<Int>? = null, action: suspend () -> T): T {
     var tries = 0
     while (true) {

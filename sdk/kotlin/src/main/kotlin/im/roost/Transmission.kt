@@ -8,7 +8,7 @@ import kotlinx.coroutines.joinAll
 import kotlinx.coroutines.withContext
 import org.json.JSONObject
 
-/** One outbox entry on one connection: its uploads, its request and its outcome. */
+/** Transmits one outbox entry on one connection: uploads its files, sends its request, and records the outcome. */
 internal class Transmission(private val engine: Engine, private val session: Session, private val entry: Entry) {
     private val cache = engine.cache
     private val connection = session.connection
@@ -22,7 +22,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             retrying { request() } ?: return
         } catch (error: RoostException) {
             currentCoroutineContext().ensureActive()
-            // A refused token is no fault of this message.
+            // A rejected token fails the connection, not the message.
             if (error.code == "unauthorized") throw error
             if (isQueued) cache.write { cache.save(entry.also { it.error = error }) }
             return
@@ -33,7 +33,8 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             entry.sent = sent
             return engine.outbox.confirm(entry.clientId, ok)
         }
-        // Views show the entry's effect until its item does. It must not outlast the connection, or it would be repeated.
+        // Keep the entry until its queue item is applied, so that views keep showing its effect. Remove it if the connection ends first, or it would
+        // be sent again.
         try {
             orNull { connection.tail() }?.let { engine.until { session.after >= it } }
         } finally {
@@ -84,7 +85,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         }
     }
 
-    /** Finds a message whose `client_id` the cluster may have forgotten. */
+    /** Looks for the message in the history instead of resending it, since the server's deduplication window may have passed. */
     private suspend fun search(triedMs: Long): JSONObject {
         engine.until { connection.isCaughtUp && !cache.meta.hasSkipped }
         val id = entry.conversation ?: cache.find(entry.to, null)?.id
@@ -100,7 +101,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
     private companion object {
         const val CLOCK_SKEW_MS = 3_600_000
 
-        /** The errors which tell that an earlier try of an operation has succeeded. */
+        /** For each operation, the error which on a retry means that an earlier attempt succeeded. */
         val ALREADY_DONE = mapOf("recall" to "not_found", "leave" to "not_a_member")
     }
 }

@@ -6,7 +6,10 @@ import kotlinx.coroutines.sync.Mutex
 import kotlinx.coroutines.sync.withLock
 import kotlinx.coroutines.withTimeoutOrNull
 
-/** Shares the store with other clients: "In the background" in docs/clients.md. */
+/**
+ * Lets several clients, such as the app and its push handler, take turns holding one store. A background client releases the lock when it is idle or
+ * another client asks, and reacquires it when it has work. See "In the background" in docs/clients.md.
+ */
 internal class Turns(private val engine: Engine, private val store: Store) {
     private val lock = store.path?.let(::StoreLock)
     private val queue = Mutex()
@@ -18,10 +21,10 @@ internal class Turns(private val engine: Engine, private val store: Store) {
 
     suspend fun open() {
         lock?.acquire(ask = true)
-        engine.cache.open(isAgain = false)
+        engine.cache.open(isReopening = false)
     }
 
-    /** Keeps the store during [action], which must not wait long. Actions start in the order of the calls. */
+    /** Runs [action] while holding the store, so [action] must be brief. Actions start in call order. */
     suspend fun <T> hold(action: suspend () -> T): T {
         users++
         engine.signal()
@@ -63,7 +66,7 @@ internal class Turns(private val engine: Engine, private val store: Store) {
 
     private fun mustStop(lock: StoreLock) = try {
         lock.setForeground(!engine.isInBackground)
-        // An application's own Database may keep its records elsewhere, and lose them when it is closed.
+        // Never release a store without a file: a custom Database may keep its records elsewhere, and lose them when closed.
         !isUrgent && store.path?.exists() == true && ((!engine.hasWork && engine.link.isIdle) || lock.isWanted)
     } catch (_: RoostException) {
         // The process may have no free file descriptor. The next check tries again.
@@ -73,12 +76,12 @@ internal class Turns(private val engine: Engine, private val store: Store) {
     private suspend fun resume(lock: StoreLock): Boolean {
         engine.until { isInUse || engine.hasWork }
         try {
-            // Unfinished work only waits for a free store, so that two clients do not keep interrupting each other.
+            // Leftover background work never requests a handover, so that two clients do not keep interrupting each other.
             if (!isUrgent && lock.isWanted) return false
             lock.acquire(ask = isUrgent)
-            // Another client's logout has erased it.
+            // Another client's logout has erased the store.
             if (store.path?.exists() == false) throw closed()
-            if (engine.cache.open(isAgain = true)) engine.reloaded()
+            if (engine.cache.open(isReopening = true)) engine.reloaded()
             return true
         } catch (error: RoostException) {
             runCatching { release(erase = false) }

@@ -2,7 +2,7 @@ package im.roost
 
 import kotlinx.coroutines.flow.MutableStateFlow
 
-/** Publishes what is committed. */
+/** Derives the application's observable state (conversation list, outbox, profiles, timelines) from the cache, with pending changes applied. */
 internal class Views(private val cache: Cache) {
     val conversations = MutableStateFlow<List<Conversation>>(emptyList())
     val outbox = MutableStateFlow<List<Outgoing>>(emptyList())
@@ -12,11 +12,11 @@ internal class Views(private val cache: Cache) {
     private var lastExpiry = 0L
     private var nextExpiry = INFINITY
 
-    /** The edits, recalls, reactions and departures that wait, by conversation. */
+    /** The pending edits, recalls, reactions and leaves, by conversation. */
     var changes = emptyMap<String, List<Entry>>()
         private set
 
-    /** [changed] has the IDs of conversations, or is null for all. */
+    /** Updates the views of the conversations with the [changed] IDs, or of all if that is null. */
     fun publish(changed: Set<String>?) {
         val before = changes.keys
         val (sends, others) = cache.outbox.values.partition { it.isSend }
@@ -32,7 +32,7 @@ internal class Views(private val cache: Cache) {
         for (history in histories) history.update(affected)
     }
 
-    /** A message with the effects of the outbox. Null if it is being recalled. */
+    /** Applies the pending edits and reactions to a message. Returns null if a recall is pending. */
     fun withChanges(row: Row, stored: Message): Message? = changes[row.id].orEmpty().fold(stored) { message, entry ->
         val fields = entry.fields
         when {
@@ -43,7 +43,7 @@ internal class Views(private val cache: Cache) {
         }
     }
 
-    /** Also shows again what a wrong clock has hidden. */
+    /** Hides newly expired messages. If the clock was corrected backwards, restores those that were hidden too early. */
     fun expire() {
         if (cache.now in lastExpiry..<nextExpiry) return
         if (cache.now < lastExpiry) {
@@ -54,7 +54,7 @@ internal class Views(private val cache: Cache) {
         publish(null)
     }
 
-    /** Also notes when that ends. */
+    /** Whether a message has not expired. Also records its expiry time for [expire]. */
     fun isVisible(row: Row, message: Message): Boolean {
         val expiry = row.expiry(message)
         val isVisible = expiry > cache.now
