@@ -1,4 +1,4 @@
-// The adapter of tests/sdk/README.md.
+// The Dart SDK's test adapter: runs requests from stdin, and prints results and events. See tests/sdk/README.md.
 
 import 'dart:async';
 import 'dart:convert';

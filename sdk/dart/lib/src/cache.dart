@@ -13,12 +13,14 @@ import 'wire.dart';
 
 const _metaSpace = 0, _outboxSpace = 1, _rowSpace = 2;
 
-/// The store's content, of which all but the messages is kept parsed.
+/// The client's local state, as a transactional layer over a [Store]: the sync metadata ([Meta]), one [Row] for each
+/// conversation, the outbox of pending writes, and the cached messages. Messages are read on demand; everything else is
+/// also held in memory. "The store" in docs/clients.md describes the records.
 final class Cache {
   Cache(this._store, this.user, String device, this.copies, this.maxBytes)
     : meta = Meta({'user': user, 'device': device});
 
-  /// A client that is refused must not close the store of another.
+  /// The cache that owns each [Store] instance, so that a second client that fails to open it does not close it.
   static final _owners = Expando<Cache>();
 
   final Store _store;
@@ -29,13 +31,15 @@ final class Cache {
   final outbox = <String, Entry>{};
   final _changed = <String>{};
   final _unusedFiles = <Json>[];
+
+  /// A random ID for this period of holding the lock. Commits store it, which reveals another client's writes.
   var _turn = randomId();
   var _nextKey = _rowSpace + 1;
   var _isClosed = false, _isReleased = false;
   Meta meta;
   StoreLoss? loss;
 
-  /// Null for a user who has none. Each row is saved with those of its people.
+  /// Profiles by user ID; null for a user without a profile. Each row is saved with the profiles that it displays.
   final profiles = <String, Json?>{};
   var haveProfilesChanged = true;
 
@@ -43,7 +47,7 @@ final class Cache {
   RoostException? damage;
   void Function()? onDamage;
 
-  /// Gets the IDs of the conversations that a transaction changed.
+  /// Called after each transaction, with the IDs of the conversations that changed.
   void Function(Set<String>)? onChange;
 
   int get now => DateTime.now().millisecondsSinceEpoch + meta.clockOffset;
@@ -51,7 +55,7 @@ final class Cache {
   Future<void> open() async {
     if ((_owners[_store] ??= this) != this) throw lockedError;
     await resume();
-    // An older format is converted now, unless the disk is full.
+    // An empty commit migrates an older format. If the disk is full, a later commit does.
     if (meta.turn == null) await (outbox.isEmpty && rows.isEmpty ? write(() {}) : attempt(write(() {})));
   }
 
@@ -74,13 +78,13 @@ final class Cache {
   });
 
   Future<void> release() async {
-    // What could not be committed is dropped by loading again.
+    // If the commit fails, force a reload on resuming, which drops the uncommitted changes.
     if (!await attempt(_store.commit())) meta.turn = null;
     _isReleased = true;
     lockOf(_store)?.release();
   }
 
-  /// Continues with only the outbox from memory.
+  /// Moves a corrupt store aside, and starts an empty one with the same device and the in-memory outbox.
   Future<void> replaceCorrupt({String lost = ''}) async {
     final message = '$damage; ${lost}unsent read positions and until_delivered messages may be lost';
     loss = StoreLoss(await onDisk(_store.setAside), message);
@@ -111,7 +115,7 @@ final class Cache {
       await _store.commit();
     } on Exception catch (error) {
       _unusedFiles.addAll(unused);
-      throw _noted(error);
+      throw _recordError(error);
     } finally {
       if (!_isClosed) onChange?.call(changed);
     }
@@ -128,7 +132,7 @@ final class Cache {
     }
   });
 
-  /// Takes the profiles of [users] from a response. The next commit saves them.
+  /// Updates the profiles of [users] from a response. The next commit saves them.
   void takeProfiles(Iterable<String> users, Json found) {
     final changed = users
         .where((user) => !profiles.containsKey(user) || jsonEncode(profiles[user]) != jsonEncode(found[user]))
@@ -139,7 +143,7 @@ final class Cache {
     haveProfilesChanged = true;
   }
 
-  /// The row, created if necessary, which this transaction will save.
+  /// Returns a conversation's row, creating it if necessary, and marks it dirty so that the next commit saves it.
   Row change(String id) {
     _changed.add(id);
     return rows[id] ??= Row(_nextKey++, {'id': id});
@@ -147,6 +151,7 @@ final class Cache {
 
   Row stale(String id) => change(id)..isStale = true;
 
+  /// Deletes a conversation's row and messages.
   void drop(String id) {
     final row = rows.remove(id);
     if (row == null) return;
@@ -158,13 +163,14 @@ final class Cache {
   Row? find(String? to, String? conversation) =>
       to == null ? rows[conversation] : rows.values.where((row) => row.peer == to).firstOrNull;
 
-  /// Newest first. With [thread], only its replies.
+  /// A conversation's stored messages, newest first. With [thread], only that thread's replies.
   Iterable<Json> messages(Row row, [int first = 0, int last = infinity, int? thread]) => _records(row.key, first, last)
       .where((record) => thread == null || record.$2.contains('"thread":$thread'))
       .map((record) => jsonDecode(record.$2) as Json)
       .where((json) => thread == null || json['thread'] == thread);
 
-  /// Oldest first. A store only reads backwards, so this takes ranges of growing length.
+  /// Stored messages, oldest first. A store only iterates backwards, so this reads and reverses ranges of growing
+  /// length.
   Iterable<Json> ascending(Row row, int first, int last, int? thread) sync* {
     final newest = keys(row, first, last).firstOrNull ?? -1;
     for (var length = 4; first <= newest; first += length, length *= 2) {
@@ -200,7 +206,7 @@ final class Cache {
     }
   }
 
-  /// Raises `kept_to` to the newest stored message up to [seq].
+  /// Protects the stored messages up to [seq] from eviction, since the server may have deleted them on delivery.
   void keep(Row row, int seq) {
     final newest = keys(row, row.keptTo + 1, seq).firstOrNull;
     if (newest == null) return;
@@ -230,6 +236,7 @@ final class Cache {
     return entry;
   }
 
+  /// The size of the evictable messages in a range.
   int _size(Row row, int first, int last) =>
       _records(row.key, max(first, row.keptTo + 1), last).fold(0, (sum, record) => sum + utf8.encode(record.$2).length);
 
@@ -250,11 +257,11 @@ final class Cache {
     try {
       return action();
     } on Exception catch (error) {
-      throw _noted(error);
+      throw _recordError(error);
     }
   }
 
-  RoostException _noted(Exception error) {
+  RoostException _recordError(Exception error) {
     if (error is! RoostException) return RoostException('storage', '$error');
     if (error.code == 'store_corrupt') {
       damage = error;
@@ -263,7 +270,7 @@ final class Cache {
     return error;
   }
 
-  /// False if memory already has the store's content.
+  /// Loads the store into memory. Returns false if memory was already current.
   bool _load() {
     try {
       final stored = _all(_metaSpace).firstOrNull?.$2;

@@ -1,4 +1,5 @@
-// Refuses what a node would refuse. The numbers are those of docs/reference/limits.md that `connect` does not report.
+// Client-side validation, which rejects a request that a node would reject. The constants are the limits in
+// docs/reference/limits.md that the `connect` response does not report.
 
 import 'dart:convert';
 
@@ -14,7 +15,7 @@ const _idempotent = {'send', 'create_conversation', 'edit', 'recall'};
 
 String randomId() => List.generate(4, (_) => random.nextInt(1 << 32).toRadixString(16).padLeft(8, '0')).join();
 
-/// Nodes refuse half an emoji in an ID.
+/// Whether [id] has a valid length and no lone surrogate, which nodes reject.
 bool isId(String id, [int maxBytes = 64]) =>
     id.isNotEmpty && _size(id) <= maxBytes && id.runes.every((rune) => rune < 0xd800 || rune > 0xdfff);
 
@@ -48,7 +49,8 @@ void checkMessage(Json fields, Limits limits, int localFiles) {
   checkFrame(fields, limits);
 }
 
-/// Views apply a waiting change, so its fields must have their types.
+/// Checks the field types of an edit, recall, reaction or leave, which the views apply before the server has validated
+/// it.
 void checkChange(String operation, Json fields) {
   final data = fields['data'] ?? Json();
   final isValid =
@@ -72,7 +74,7 @@ void checkFile(Json file, int maxBytes) {
   _atMost('bytes of content type', _size(file['content_type']), _maxFileTypeBytes);
 }
 
-/// A longer frame would close every connection that it is retried on.
+/// Rejects an oversized request, which would otherwise close every connection that it is retried on.
 void checkFrame(Json fields, Limits limits) =>
     _atMost('bytes of request', _size(jsonEncode(fields)), limits.maxFrameBytes - _envelopeBytes);
 

@@ -8,12 +8,13 @@ import 'records.dart';
 import 'timing.dart';
 
 const _maxFrame = 4 << 20;
-const _tickMs = 500, _quietMs = 1000, _idleMs = 10000, _patienceMs = 2000;
+const _tickMs = 500, _quietMs = 1000, _idleMs = 10000, _pingTimeoutMs = 2000;
 const _minBytesPerMs = 3;
 
 typedef _Pending = ({String operation, int bytes, Completer<Json> response});
 
-/// Extra patience for a slow link, which outlasts a connection.
+/// Extra time added to the ping timeout on a slow link. It grows after each timeout, and carries over to the next
+/// connection.
 final class Allowance {
   final reset = Throttle();
   var ms = 0;
@@ -53,7 +54,7 @@ final class Connection {
     return response.future;
   }
 
-  /// Null if the user is not in that conversation.
+  /// Sends a request about a conversation. Returns null on `not_a_member` or `not_found`.
   Future<Json?> about(String conversation, String operation, [Json fields = const {}]) async {
     try {
       return await request(operation, {'conversation': conversation, ...fields});
@@ -63,18 +64,18 @@ final class Connection {
     }
   }
 
-  /// The newest item's number, after all earlier writes.
+  /// The sequence number of the newest item in the user's delivery queue, by a linearizable read.
   Future<int> tail() async =>
       (await request('pull', {'after': infinity, 'limit': 1, 'linearizable': true})).integer('tail');
 
   /// Ends the connection unless a frame arrives soon.
   void probe() {
     if (life.reason != null || (_probe?.isActive ?? false)) return;
-    _probe = Timer(const Duration(milliseconds: _patienceMs), () => life.end('the network has changed'));
+    _probe = Timer(const Duration(milliseconds: _pingTimeoutMs), () => life.end('the network has changed'));
     request('ping').ignore();
   }
 
-  /// Starts to watch for silence.
+  /// Starts the heartbeat, which detects an unresponsive node.
   void watch() {
     if (_allowance.reset.isOpen) _allowance.reset.hold(2000);
     final timer = Timer.periodic(const Duration(milliseconds: _tickMs), (_) => _tick());
@@ -82,12 +83,12 @@ final class Connection {
   }
 
   void _tick() {
-    _relax();
+    _resetAllowanceIfIdle();
     _silentMs += _tickMs;
     if (_sincePingMs < 0 && _silentMs < (_pending.isEmpty ? _idleMs : _quietMs)) return;
     _sincePingMs = _sincePingMs < 0 ? 0 : _sincePingMs + _tickMs;
     final bytes = _pending.values.fold(0, (sum, request) => sum + request.bytes);
-    if (_sincePingMs >= _patienceMs + _allowance.ms + bytes ~/ _minBytesPerMs) {
+    if (_sincePingMs >= _pingTimeoutMs + _allowance.ms + bytes ~/ _minBytesPerMs) {
       if (_probe?.isActive != true) _allowance.grow();
       life.end('the node does not respond');
     } else if (_sincePingMs % _idleMs == 0) {
@@ -95,14 +96,14 @@ final class Connection {
     }
   }
 
-  void _relax() {
+  void _resetAllowanceIfIdle() {
     if (isCaughtUp && _pending.isEmpty && _allowance.reset.isOpen) _allowance.ms = 0;
   }
 
   void _receive(Object? text) {
     if (life.reason != null) return;
     if (text is! String || text.length > _maxFrame) return life.end('a frame is binary or exceeds 4 MiB');
-    if (_sincePingMs >= _patienceMs) _allowance.reset.hold(60000);
+    if (_sincePingMs >= _pingTimeoutMs) _allowance.reset.hold(60000);
     _silentMs = 0;
     _probe?.cancel();
     _sincePingMs = -1;
@@ -112,7 +113,7 @@ final class Connection {
       if (frame['id'] == null) onPush(frame);
       if (_pending[frame['id']] case final request?) _respond(request, frame);
       _pending.remove(frame['id']);
-      _relax();
+      _resetAllowanceIfIdle();
     } catch (error) {
       life.end(error);
     }

@@ -17,7 +17,8 @@ Iterable<Json> withThumbnails(Iterable<Json> files) => files.expand(
 
 int sizeOf(Iterable<Json> files) => withThumbnails(files).fold(0, (sum, file) => sum + file.integer('size'));
 
-/// The outbox's copies of local files. Each is named after its upload's `client_id`.
+/// Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy
+/// is named after its upload's `client_id`.
 final class Copies {
   Copies(String? storePath, {required this.isTemporary})
     : _folder = storePath == null ? null : Directory('$storePath.files');
@@ -37,7 +38,7 @@ final class Copies {
     thumbnail: record['thumbnail'] == null ? null : describe(record.object('thumbnail')),
   );
 
-  /// Copies all or none, and returns their records. [used] is the size of the outbox's other files.
+  /// Copies all files or none, and returns their metadata records. [used] is the size of the outbox's other files.
   Future<List<Json>> add(List<LocalFile> files, int used) => onDisk(() async {
     final sources = <Json, File>{};
     final records = [for (final file in files) await _record(file, sources)];
@@ -55,11 +56,11 @@ final class Copies {
     }
   });
 
-  /// [sweep] deletes what this could not.
+  /// Deletes copies, best effort. [sweep] removes any that remain.
   Future<void> remove(Iterable<Json> records) =>
       Future.forEach(withThumbnails(records), (record) => attempt(fileOf(record).delete()));
 
-  /// Deletes all other copies.
+  /// Deletes every copy that is not in [records].
   Future<void> sweep(Iterable<Json> records) async {
     final kept = withThumbnails(records).map((record) => record['client_id']).toSet();
     for (final file in await _folder?.list().handleError((Object _) {}).toList() ?? <File>[]) {

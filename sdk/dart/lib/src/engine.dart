@@ -22,7 +22,7 @@ import 'wire.dart';
 
 const _durable = {'edit', 'recall', 'react', 'leave'};
 
-/// Joins the parts of a client.
+/// The implementation behind `Roost`. It owns the cache, connection, outbox and views, and runs their tasks.
 final class Engine {
   Engine(this.http, this.cache, this.logouts, StoreLock? lock, {required this.isInBackground}) {
     turns = Turns(this, lock);
@@ -44,7 +44,7 @@ final class Engine {
   final life = Lifetime();
   final events = StreamController<RoostEvent>.broadcast();
 
-  /// The events of items that are not durable yet. One that is not due will reach the application through the replay.
+  /// Events that wait for their commit. Without `isDue`, the replay of skipped items emits the event later instead.
   final unannounced = <(RoostEvent, {bool isDue})>[];
   late final outbox = Outbox(this);
   late final views = Views(cache);
@@ -53,6 +53,7 @@ final class Engine {
   bool isInBackground;
   var isLoggingOut = false;
 
+  /// The last unfinished call for each ordering key (lane): a conversation, or else an operation.
   final _lanes = <Object, Future<void>>{};
   late final Future<void> _running;
   var _change = Completer<void>();
@@ -61,7 +62,7 @@ final class Engine {
 
   Limits get limits => Limits.fromJson(cache.meta.limits);
 
-  /// Completes when something happens, and every second while a connection is needed.
+  /// Completes on the next [signal], which also fires every second while a connection is needed.
   Future<void> get nextChange => _change.future;
 
   bool get needsConnection => turns.isHeld && hasWork;
@@ -72,6 +73,7 @@ final class Engine {
       cache.outbox.values.any((entry) => entry.error == null) ||
       cache.rows.values.any((row) => row.unsentRead > 0);
 
+  /// Wakes the tasks that wait in [until], so that they check their conditions again.
   void signal() {
     _change.complete();
     _change = Completer();
@@ -94,7 +96,7 @@ final class Engine {
     unannounced.clear();
   }
 
-  /// The cache has other rows and entries now.
+  /// Updates the views and the waiting callers after the cache was reloaded from the store.
   void reloaded() {
     unannounced.clear();
     final before = [...views.outbox.value, ...views.pendingChanges.value];
@@ -151,13 +153,13 @@ final class Engine {
     final time = Stopwatch()..start();
     isLoggingOut = true;
     await save();
-    // Older nodes issue no key, and a proxy may not forward its route.
+    // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
     link.reclaim();
     final limitMs = cache.meta.logoutKey == null ? logoutMs : logoutMs ~/ 2;
     final isUnregistered = await attempt(life.wait(call('set_push', {}), timeoutMs: limitMs));
     await (_closing ??= _shutDown(erase: true));
     if (cache.meta.logoutKey == null) return isUnregistered;
-    // The key may be new, or erasing has made room for it.
+    // Save again: the logout key may have just arrived, or erasing the store may have freed space on a full disk.
     await save();
     final job = Lifetime();
     final sent = job.wait(
@@ -168,13 +170,13 @@ final class Engine {
         isUnregistered;
   });
 
-  /// Writes that have begun still reach the store.
+  /// Waits first, so that writes in progress still reach the store.
   Future<void> close() async {
     await attempt(until(() => !turns.isInUse));
     await (_closing ??= _shutDown(erase: false));
   }
 
-  /// Another client has logged this device out.
+  /// Closes this client after another client of the same store has logged the device out.
   void abandon() {
     _clearViews();
     close().ignore();
@@ -190,10 +192,10 @@ final class Engine {
     final tail = await session.connection.tail();
     await reach(() => session.committed >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null);
     await reach(() => !cache.meta.isListStale);
-    // Row by row, since a busy account may always have some stale one.
+    // Wait until each conversation has been current once. On a busy account, they may never all be current together.
     final waiting = cache.rows.values.toSet();
     await reach(() => (waiting..retainWhere((row) => cache.rows[row.id] == row && _isBehind(row))).isEmpty);
-    // The last response may still be on its way to the disk and the views.
+    // Flush, since the last response may not be committed and published yet.
     await cache.write(() {});
   }
 
@@ -238,7 +240,7 @@ final class Engine {
     }
   }
 
-  /// Retries [action] on a connection, which it keeps even in the background.
+  /// Runs [action] with retries, and keeps the client connected meanwhile, even in the background.
   Future<T> _online<T>(Lifetime life, Future<T> Function(Session) action, {Future<void>? after}) async {
     _calls++;
     signal();

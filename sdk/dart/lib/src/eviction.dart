@@ -3,7 +3,8 @@ import 'dart:math';
 import 'cache.dart';
 import 'records.dart';
 
-/// "Eviction" in docs/clients.md.
+/// Evicts cached messages when they exceed the size limit, down to three quarters of it. Conversations (rows) are
+/// trimmed to one page and then to one message, least recently opened first. See "Eviction" in docs/clients.md.
 extension Eviction on Cache {
   Future<void> evict() async {
     var total = rows.values.fold(0, (sum, row) => sum + row.bytes);
@@ -24,6 +25,7 @@ extension Eviction on Cache {
     });
   }
 
+  /// Deletes all but the newest [keep] messages. Spares those that an open timeline needs or only this device may have.
   void _shorten(Row row, int keep) {
     final cut = row.windows.map((window) => window.oldestNeeded).fold(keys(row).take(keep).lastOrNull ?? 0, min);
     if (keys(row, row.keptTo + 1, cut - 1).isEmpty) return;

@@ -18,7 +18,7 @@ final class RoostException implements Exception {
   /// Whether the same request may succeed later.
   final bool isRetryable;
 
-  /// The pause that the node asked for.
+  /// The retry delay that the node asked for.
   final int retryAfterMs;
 
   @override
@@ -40,7 +40,7 @@ RoostException lost(Object why) => RoostException('connection_lost', '$why', isR
 
 RoostException asRoost(Object error) => error is RoostException ? error : lost(error);
 
-/// Keeps a failure of the disk from being retried like one of the network.
+/// Reports a disk error as a non-retryable `storage` error, so that it is not mistaken for a network failure.
 Future<T> onDisk<T>(Future<T> Function() action) async {
   try {
     return await action();

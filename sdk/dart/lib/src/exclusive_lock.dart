@@ -13,7 +13,8 @@ final _fileno = _libc.lookupFunction<Int Function(_File), int Function(_File)>('
 final _flock = _libc.lookupFunction<Int Function(Int, Int), int Function(int, int)>('flock');
 final _fclose = _libc.lookupFunction<Int Function(_File), int Function(_File)>('fclose');
 
-/// An `flock`. The locks of `dart:io` do not exclude other isolates, and Flutter handles push messages in one.
+/// A file lock that calls `flock` through FFI. The locks of `dart:io` do not exclude other isolates of the same
+/// process, and Flutter handles push messages in a separate isolate.
 final class ExclusiveLock implements Finalizable {
   ExclusiveLock._(this._file) {
     _finalizer.attach(this, _file, detach: this);
@@ -26,7 +27,7 @@ final class ExclusiveLock implements Finalizable {
 
   final _File _file;
 
-  /// Null if somebody else holds it.
+  /// Takes the lock without blocking. Returns null if it is already held.
   static ExclusiveLock? acquire(String path) {
     const mode = 'ae\x00';
     final bytes = utf8.encode('$mode$path\x00');

@@ -7,9 +7,9 @@ import 'store.dart';
 import 'store_lock.dart';
 import 'tree.dart';
 
-/// One user's store in an append-only file with checksums. Records are read on demand.
+/// One user's store: a copy-on-write B-tree in an append-only file with checksums. Records are read on demand.
 final class FileStore implements Store {
-  /// The names of its other files start with [path].
+  /// Auxiliary files, such as locks, have [path] as their prefix.
   FileStore(this.path) : _lock = StoreLock(path);
 
   static const _slackBytes = 1 << 18, _writeBytes = 1 << 16;
@@ -31,7 +31,7 @@ final class FileStore implements Store {
     if (!await File(path).exists()) return _use(null, Node([]), 0);
     final reader = await File(path).open();
     try {
-      final (root, length) = readRoot(reader) ?? (await _readApart(path), 0);
+      final (root, length) = readRoot(reader) ?? (await _readVersion1InIsolate(path), 0);
       _use(reader, root, length);
     } catch (_) {
       await reader.close();
@@ -96,7 +96,7 @@ final class FileStore implements Store {
       try {
         return await _rewrite(root);
       } on FileSystemException {
-        // The disk may still have room for an append.
+        // Compaction failed, but the disk may still have room for an append.
         _compactAt = _length + _length ~/ 4;
       }
     }
@@ -109,7 +109,8 @@ final class FileStore implements Store {
     final (places, length) = await _write(file, root, _length, all: false);
     await file.flush();
     _adopt(root, places, length);
-    // Only now, so that it never claims more than the disk has. The next commit syncs it.
+    // Update the header's synced length only after the sync, so that it never overstates. The next commit syncs the
+    // header.
     await (await file.setPosition(0)).writeFrom(header(length));
   }
 
@@ -136,7 +137,7 @@ final class FileStore implements Store {
     }
   }
 
-  /// Writes the new nodes, or [all], and a commit frame. Returns their places and the file's length.
+  /// Writes the new tree nodes, or [all], and a commit frame. Returns their file locations and the file's length.
   Future<(Map<Node, Place>, int)> _write(RandomAccessFile file, Node root, int offset, {required bool all}) async {
     final (places, buffer) = (<Node, Place>{}, BytesBuilder(copy: false));
     Place placeOf(Node node) => places[node] ?? node.place!;
@@ -172,12 +173,12 @@ final class FileStore implements Store {
     await file?.close();
   }
 
-  static Future<Node> _readApart(String path) => Isolate.run(() => readVersion1(path));
+  static Future<Node> _readVersion1InIsolate(String path) => Isolate.run(() => readVersion1(path));
 
   static Future<void> _remove(String path) async {
     if (await File(path).exists()) await File(path).delete();
   }
 }
 
-/// Without its lock, a [FileStore] stays readable as a snapshot. Open it again before writing.
+/// The lock of a [FileStore]. After releasing it, the store stays readable as a snapshot; reopen it before writing.
 StoreLock? lockOf(Store store) => store is FileStore ? store._lock : null;

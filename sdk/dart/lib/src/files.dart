@@ -59,7 +59,7 @@ final class Upload {
     final headers = {..._tus, 'Upload-Offset': _offset, 'Content-Type': 'application/offset+octet-stream'};
     final expected = {HttpStatus.conflict, if (tried > _smallestChunk) HttpStatus.requestEntityTooLarge};
     final time = Stopwatch()..start();
-    // These two hold if the request fails.
+    // Assume that the request fails. On success, both values are overwritten below.
     _isOffsetKnown = false;
     _chunk = max(_smallestChunk, tried ~/ 4);
     final response = await _request('PATCH', 'v1/uploads/$_id', headers, body, expected);
@@ -124,7 +124,7 @@ Future<void> _download(
 ) async {
   final sink = await onDisk(() => partial.open(mode: FileMode.append));
   try {
-    // A range must not be empty, and the file may be complete.
+    // Request the last byte again: the partial file may be complete, and an empty range is invalid.
     var received = max(0, await onDisk<int>(sink.length) - 1);
     BodySink copy(HttpClientResponse response) {
       if (response.statusCode != HttpStatus.partialContent) received = 0;
@@ -142,7 +142,7 @@ Future<void> _download(
     await onDisk(() async => (await sink.truncate(received)).flush());
     await onDisk(() => partial.rename(target.path));
   } catch (error) {
-    // The next client continues it.
+    // Keep the partial file if the client is closing, so that the next client can resume the download.
     if (error != closedError) await attempt(partial.delete());
     rethrow;
   } finally {
@@ -172,7 +172,7 @@ final class FileUrls {
           (throw const RoostException('not_found', 'the file is not visible there'));
       _known[key] = (url, now.add(Duration(milliseconds: ok.integer('valid_ms') ~/ 2)));
     }
-    // Without its leading slash, it keeps a proxy's path prefix.
+    // Resolve the URL as a relative one, to keep a proxy's path prefix.
     return _http.preferred.first.resolve(_known[key]!.$1.substring(1));
   }
 }

@@ -18,7 +18,7 @@ abstract interface class History {
   void close();
 }
 
-/// The other direction of a [History]. It is an extension, since applications implement that interface.
+/// Forward paging for a [History]. This is an extension, since a new member would break classes that implement it.
 extension NewerHistory on History {
   /// Shows up to [count] newer messages, while the timeline `hasNewer`.
   Future<void> newer([int count = pageSize]) async {
@@ -38,7 +38,7 @@ final class OpenHistory implements History {
   final String? _to, _conversation;
   final Window window;
 
-  /// What the expiry of the decoded messages depended on.
+  /// The retention settings under which the window's messages were filtered for expiry. A change forces a reload.
   (int?, int)? _retention;
 
   @override
@@ -58,7 +58,7 @@ final class OpenHistory implements History {
   void update(Set<String>? changed) {
     final Engine(:cache, :views) = _engine;
     if (!views.histories.contains(this)) return;
-    // A deleted user's conversation continues under a placeholder.
+    // Fall back to the current row: when the peer is deleted, the conversation continues under a placeholder user ID.
     final row = cache.find(_to, _conversation) ?? cache.rows[window.row?.id];
     final isChanged = changed == null || row != window.row || changed.contains(row?.id);
     if (row != window.row) window.attach(row == null ? null : (cache.change(row.id)..openedAt = cache.now));
@@ -66,7 +66,7 @@ final class OpenHistory implements History {
     try {
       if (isChanged) messages = List.unmodifiable(_messages(row, checkExpiry: changed == null));
     } on RoostException {
-      // The cache has noted the damage.
+      // The cache has already recorded any corruption, and handles it.
       window.clear();
     }
     final (id, peer) = (row?.id ?? _conversation, _to ?? row?.peer);

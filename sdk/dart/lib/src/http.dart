@@ -11,7 +11,7 @@ const _subprotocol = 'roost.v1.json';
 
 typedef BodySink = FutureOr<void> Function(List<int>);
 
-/// The nodes, the token, and HTTP requests that move on to the next node after a failure.
+/// An HTTP client that caches the access token, and fails over to the next node after an error.
 final class Http {
   Http(List<String> addresses, this._shared, this._fetchToken) : nodes = addresses.map(_parse).toList() {
     if (nodes.isEmpty) throw ArgumentError('nodes is empty');
@@ -29,13 +29,13 @@ final class Http {
   final _requests = <Lifetime, Timer?>{};
   var _woken = Completer<void>();
   var _hasToken = false, _hasPooled = false;
-  late var _turn = random.nextInt(nodes.length);
+  late var _nodeIndex = random.nextInt(nodes.length);
   Future<String>? _token;
 
   /// The nodes, beginning with the one that last worked.
-  List<Uri> get preferred => [...nodes.skip(_turn), ...nodes.take(_turn)];
+  List<Uri> get preferred => [...nodes.skip(_nodeIndex), ...nodes.take(_nodeIndex)];
 
-  void prefer(Uri node) => _turn = nodes.indexOf(node);
+  void prefer(Uri node) => _nodeIndex = nodes.indexOf(node);
 
   Future<String> token(Lifetime life) async {
     try {
@@ -90,12 +90,12 @@ final class Http {
     try {
       if (jsonDecode(utf8.decode(body)) case final Json json) return json;
     } on FormatException {
-      // It is a captive portal's page.
+      // Probably a captive portal's page, so the error below is retryable.
     }
     throw lost('the response is no JSON object');
   }
 
-  /// Unlike one from `WebSocket.connect`, this socket is destroyed with [life] even on a dead link.
+  /// Opens a WebSocket. Unlike with `WebSocket.connect`, the socket is destroyed when [life] ends, even on a dead link.
   Future<WebSocket> upgrade(Uri node, Lifetime life) async {
     final response = await _send(life, 'GET', node.resolve('v1/ws'), const [], {
       'Connection': 'Upgrade',
@@ -116,7 +116,8 @@ final class Http {
       ..done.ignore();
   }
 
-  /// Makes one attempt. [read] gets a response that is successful or [expected], and returns what takes its body.
+  /// Makes one attempt. [read] gets a response whose status is successful or [expected], and returns a sink for its
+  /// body.
   Future<void> once(
     Lifetime parent,
     String method,
@@ -126,7 +127,7 @@ final class Http {
     List<int> body = const [],
     Set<int> expected = const {},
   }) async {
-    final (life, index, wasCached) = (Lifetime(parent), _turn, _token != null);
+    final (life, index, wasCached) = (Lifetime(parent), _nodeIndex, _token != null);
     _requests[life] = null;
     try {
       final all = {...headers, if (_fetchToken != null) 'Authorization': 'Bearer ${await token(life)}'};
@@ -148,7 +149,7 @@ final class Http {
       throw RoostException.fromJson({...await _refusal(life, response), if (isUnauthorized) 'retry': wasCached});
     } on Exception catch (error) {
       if (error is! IOException && !(error is RoostException && error.isRetryable)) rethrow;
-      _turn = (index + 1) % nodes.length;
+      _nodeIndex = (index + 1) % nodes.length;
       throw asRoost(error);
     } finally {
       _requests.remove(life)?.cancel();
@@ -174,7 +175,7 @@ final class Http {
     life
       ..onEnd(request.abort)
       ..check();
-    // The idle sockets of the application's client cannot be dropped after a network change.
+    // Disable keep-alive on the application's client, whose idle sockets we cannot drop after a network change.
     if (_shared != null && !headers.containsKey('Upgrade')) request.persistentConnection = false;
     headers.forEach(request.headers.set);
     request
@@ -194,7 +195,7 @@ final class Http {
     try {
       if (jsonDecode(utf8.decode(body)) case {'error': final Json reported}) error.addAll(reported);
     } on FormatException {
-      // It is a proxy's page.
+      // A proxy's error page: keep the defaults derived from the status.
     }
     return error;
   }

@@ -7,14 +7,17 @@ import 'model.dart';
 import 'records.dart';
 import 'wire.dart';
 
-/// A copy of a message with this reaction. A null [mine] leaves that as it is.
+/// A copy of a message with one reaction updated. If [mine] is null, that flag is unchanged.
 Json withReaction(Json message, String text, int count, bool? mine) {
   final reactions = {for (final one in message.list<Json>('reactions')) one['text']: one};
   reactions[text] = {...?reactions[text], 'text': text, 'count': count, 'mine': ?mine};
   return {...message, 'reactions': reactions.values.where((one) => one['count'] != 0).toList()};
 }
 
-/// "Applying items" in docs/clients.md. Everything here runs inside a transaction.
+/// Applies items to the cache. An item is an entry in the user's delivery queue, such as a message, edit or membership
+/// change. If its effect cannot be derived locally, the conversation's row is marked stale, to be fetched again.
+///
+/// Everything here runs inside a transaction. See "Applying items" in docs/clients.md.
 extension Items on Cache {
   void applyPush(Json push, void Function(RoostEvent) onEvent) {
     for (final item in push.list<Json>('items')) {
@@ -27,7 +30,8 @@ extension Items on Cache {
     }
   }
 
-  /// Skipped items change only the messages that the server may no longer have.
+  /// Turns previously skipped items into events. They update only the stored messages that the server may have deleted
+  /// on delivery; other messages are fetched again instead.
   void replay(List<Json> items, void Function(RoostEvent) onEvent) {
     for (final item in items.takeWhile((item) => item.integer('seq') <= meta.after!)) {
       final event = _eventOf(item);
@@ -45,6 +49,7 @@ extension Items on Cache {
     if (items.isEmpty || items.last.integer('seq') >= meta.after!) meta.replayAfter = null;
   }
 
+  /// Jumps to the queue's tail instead of applying a long backlog, and marks all cached conversations as outdated.
   void skipAhead(Json connected) {
     final cursor = connected.integer('cursor');
     meta

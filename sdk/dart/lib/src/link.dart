@@ -14,7 +14,8 @@ import 'value_stream.dart';
 const _maxBacklog = 1000;
 const _finished = RoostException('connection_lost', 'the client ended the connection', isRetryable: true);
 
-/// "Connecting" in docs/clients.md: keeps a session with some node for as long as one is needed.
+/// The reconnect loop: keeps a session with some node while one is needed, with failover and backoff. See "Connecting"
+/// in docs/clients.md.
 final class Link {
   Link(this._engine);
 
@@ -28,7 +29,7 @@ final class Link {
   Lifetime? _attempt;
   Connection? _connection;
 
-  /// Completes when the attempt is old enough to be given up for a new network.
+  /// Completes when the connection attempt is old enough that a network change may abort it.
   Future<void>? _grace;
 
   bool get isIdle => _attempt == null;
@@ -57,7 +58,8 @@ final class Link {
     }
   }
 
-  /// "When the network returns" in docs/clients.md.
+  /// Handles a possible network change: resets the backoff, and probes the open connection. See "When the network
+  /// returns" in docs/clients.md.
   void wake() {
     if (_engine.life.reason != null) return;
     _failures = _allowance.ms = 0;
@@ -72,12 +74,14 @@ final class Link {
     _engine.signal();
   }
 
+  /// Like [wake], but also reconnects after another connection of this device has replaced ours.
   void reclaim() {
     if (isReplaced) _report(const Status(Phase.connecting));
     wake();
   }
 
-  /// The store's previous holder may have abandoned a `connect`.
+  /// Tolerates one `replaced` error: a `connect` that the store's previous holder abandoned may arrive late and
+  /// displace ours.
   void expectLateConnect() => _abandonedConnects = max(1, _abandonedConnects);
 
   void reportFailure(RoostException error) => _report(Status(Phase.connecting, error: error));
@@ -105,7 +109,7 @@ final class Link {
   Future<void> _connect(Uri node, Lifetime life) async {
     final Engine(:cache, :http) = _engine;
     final (meta, inbox, timeoutMs) = (cache.meta, <Json>[], 3000 << min(_round, 3));
-    // Sent later, an earlier logout of this device would end the new login.
+    // Send any pending logout of this device first. Sent later, it would end the new login.
     if (!_engine.isLoggingOut) await _engine.logouts.send(life, http.preferred, _engine.isOwnLogout, isLastTry: true);
     final token = await http.token(life);
     final connection = Connection(

@@ -19,7 +19,8 @@ final class _Reply {
   var isAsking = false;
 }
 
-/// What is pushed but never stored: typing, presence, signals and the text of streamed replies. It also watches profiles.
+/// Ephemeral state that is never stored: typing indicators, presence, signals and the partial text of streamed replies.
+/// This class also subscribes to profile changes.
 final class Live {
   Live(this._engine);
 
@@ -32,8 +33,9 @@ final class Live {
   final _ownTyping = <String, Throttle>{};
   final _replies = <(String, int), _Reply>{};
 
-  /// Pushes that may be newer than the responses that a watch is waiting for.
-  List<Json>? _overtaking;
+  /// Pushes received while a watch request is in flight. They are applied again afterwards, since the response may be
+  /// older.
+  List<Json>? _pushesDuringWatch;
 
   Future<void> run(Connection connection) async {
     List<String>? users;
@@ -49,14 +51,14 @@ final class Live {
         _typists[(id, user)] = Throttle()..hold(5000);
         _publishTyping();
       case {'presence': {'user': final String user, 'device': final String device, 'online': final bool isOnline}}:
-        _overtaking?.add(push);
+        _pushesDuringWatch?.add(push);
         final others = {...?presence.value[user]}..remove(device);
         presence.value = {
           ...presence.value,
           user: {...others, if (isOnline) device},
         };
       case {'profile': {'user': final String user, 'profile': final Json profile}}:
-        _overtaking?.add(push);
+        _pushesDuringWatch?.add(push);
         _engine.cache.write(() => _engine.cache.takeProfiles([user], {user: profile})).ignore();
       case {'signal': final Json signal}:
         _engine.events.add(SignalReceived(Signal.fromJson(signal)));
@@ -132,7 +134,7 @@ final class Live {
   }
 
   Future<void> _watch(Connection connection, List<String> users) async {
-    final pushes = _overtaking = [];
+    final pushes = _pushesDuringWatch = [];
     final Json online = {}, named = {};
     try {
       // An empty list ends the earlier watches.
@@ -141,7 +143,7 @@ final class Live {
         named.addAll(await connection.request('profiles', {'users': some, 'watch': true}));
       }
     } finally {
-      _overtaking = null;
+      _pushesDuringWatch = null;
     }
     presence.value = {
       for (final user in users) user: online.list<Json>(user).map((one) => one.string('device')).toSet(),

@@ -11,12 +11,13 @@ import 'timing.dart';
 const logoutMs = 5000;
 const _kept = 32;
 
-/// The logouts that no node has confirmed yet: "Logout" in docs/clients.md.
+/// Persists and retries the logouts that no node has confirmed, such as those made offline. Each is a file with a
+/// logout key, which can remove its device without a token. See "Logout" in docs/clients.md.
 final class Logouts {
   Logouts(Directory? parent, this._client)
     : _folder = parent == null ? null : Directory('${parent.path}/roost-logouts');
 
-  /// Those without a folder, or without room in it.
+  /// The logouts that exist only in memory, because there is no folder or writing failed.
   static final _unsaved = <String, Json>{};
 
   final Directory? _folder;
@@ -40,13 +41,13 @@ final class Logouts {
       _unsaved.remove(name);
       await Future.forEach((await _names()).where((other) => other != name).skip(_kept - 1), _remove);
     } on FileSystemException {
-      // This process still has it.
+      // The logout stays in memory, so this process can still send it.
     }
   }
 
-  /// Tries the chosen logouts at [nodes], and then at their own. Returns whether all were confirmed.
-  ///
-  /// It throws a retryable error if one reached no node. With [isLastTry], one that was refused is forgotten.
+  /// Sends the logouts that [isChosen] selects, first to [nodes] and then to the nodes recorded with each. Returns
+  /// whether all were confirmed, and throws a retryable error if one reached no node. With [isLastTry], a refused
+  /// logout is dropped.
   Future<bool> send(Lifetime life, List<Uri> nodes, bool Function(Json) isChosen, {bool isLastTry = false}) async {
     final results = await Future.wait(
       {..._unsaved.keys, ...await _names()}.map((name) async {
@@ -81,7 +82,7 @@ final class Logouts {
 
   File _file(String name) => File('${_folder!.path}/$name');
 
-  /// Newest first.
+  /// The file names of the saved logouts, newest first.
   Future<List<String>> _names() async {
     final files = await _folder?.list().handleError((Object _) {}).toList() ?? [];
     return files.map((file) => file.path.split('/').last).toList()..sort((a, b) => b.compareTo(a));
@@ -92,7 +93,7 @@ final class Logouts {
       final logout = jsonDecode(await _file(name).readAsString());
       return logout is Json && logout['version'] == 1 && logout['key'] is String ? logout : null;
     } on Exception {
-      // Another client is writing or has removed it.
+      // Another client is still writing the file or has removed it.
       return null;
     }
   }

@@ -33,17 +33,17 @@ final class Status {
 
   final Phase phase;
 
-  /// Set while it is online.
+  /// The connected node, while online.
   final Uri? node;
 
-  /// What ended the previous attempt, while it is connecting.
+  /// The previous attempt's error, while connecting.
   final RoostException? error;
 
   @override
   String toString() => [phase.name, ?node, ?error].join(' ');
 }
 
-/// Something that just arrived. Later versions may add kinds.
+/// An event from the server. Later versions may add kinds.
 abstract final class RoostEvent {}
 
 /// A new message, which may be the user's own.
@@ -179,7 +179,7 @@ final class Timeline {
   final List<Outgoing> pending;
   final bool hasOlder;
 
-  /// Whether it ends before the newest message. [pending] is then empty.
+  /// Whether the timeline ends before the conversation's newest message. If so, [pending] is empty.
   final bool hasNewer;
 
   /// Up to which `seq` each other member has read, in a conversation of up to 20.
@@ -202,7 +202,7 @@ final class NewTerms {
   final Past? history;
   final Joining? join;
 
-  /// Its form in the protocol.
+  /// Converts to the wire format.
   Json toJson() => {
     'write': ?write?.name,
     'add': ?add?.name,

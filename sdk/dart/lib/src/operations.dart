@@ -4,7 +4,7 @@ import 'retention.dart';
 import 'roost.dart';
 import 'wire.dart';
 
-/// Typed forms of [Roost.call].
+/// Typed wrappers around [Roost.call] for the operations of the client protocol.
 extension RoostOperations on Roost {
   /// Replaces a message's [body], its [data], or both.
   Future<void> edit(String conversation, int seq, {String? body, Map<String, String>? data}) =>
@@ -51,7 +51,7 @@ extension RoostOperations on Roost {
   Future<void> removeMembers(String conversation, List<String> members) =>
       call('remove_members', {'conversation': conversation, 'members': members});
 
-  /// Leaves a group or channel, whose messages then leave the store.
+  /// Leaves a group or channel. Its messages are then deleted from the local store.
   Future<void> leave(String conversation) => call('leave', {'conversation': conversation});
 
   /// A page of members with their read positions. Pass its `next` as [after].

@@ -23,7 +23,8 @@ Json sentAs(String conversation, Message message, {bool duplicate = false}) => {
   'duplicate': duplicate,
 };
 
-/// "The outbox" in docs/clients.md.
+/// The durable queue of pending writes: sends, and "changes" (edits, recalls, reactions and leaves). Entries survive
+/// restarts, and are transmitted in order within each conversation. See "The outbox" in docs/clients.md.
 final class Outbox {
   Outbox(this._engine) : _cache = _engine.cache;
 
@@ -32,7 +33,7 @@ final class Outbox {
   final _results = <String, Completer<Json>>{};
   final progress = Variable<Map<String, double>>(const {});
 
-  /// Completes when the earlier calls have their places in the outbox.
+  /// Completes when earlier calls have queued their entries. This preserves call order while files are copied.
   var _admission = Future<void>.value();
 
   Iterable<Entry> get _entries => _cache.outbox.values;
@@ -42,7 +43,8 @@ final class Outbox {
     return Delivery(entry.clientId, result.then(Sent.fromJson)..ignore());
   }
 
-  /// Completes with the node's response. It is transmitted after the [earlier] calls.
+  /// Queues an edit, recall, reaction or leave, to be transmitted after the [earlier] calls. Returns the node's
+  /// response.
   Future<Json> change(String operation, Json fields, Future<void>? earlier) async {
     checkChange(operation, fields);
     final (entry, result) = await _accept({'operation': operation, 'id': randomId(), 'fields': fields}, [], earlier);
@@ -90,12 +92,13 @@ final class Outbox {
     return true;
   }
 
-  /// The entries, including those of the calls so far.
+  /// Waits until earlier calls have queued their entries, and returns the client IDs of all entries.
   Future<Set<String>> admitted() => _admission.then((_) => _cache.outbox.keys.toSet());
 
   void confirm(String clientId, Json ok) => _results.remove(clientId)?.complete(ok);
 
-  /// Answers the callers whose entries another client has finished. [before] has the entries as this one left them.
+  /// After a reload, completes the calls whose entries another client of this store has sent or discarded. [before] is
+  /// the outbox before the reload.
   void reconcile(Iterable<Outgoing> before) {
     for (final one in before.where(
       (one) => _results.containsKey(one.clientId) && !_cache.outbox.containsKey(one.clientId),
@@ -120,7 +123,8 @@ final class Outbox {
     }
   }
 
-  /// Removes the stored messages whose item will not come.
+  /// Removes confirmed sends that the conversation has moved past. A message's queue item normally removes its entry,
+  /// but none arrives if the message was recalled or has expired.
   Future<void> removePassed() async {
     bool isPassed(Entry entry) {
       final (sent, row) = (entry.sent, _cache.rows[entry.sent?.conversation]);
@@ -170,7 +174,7 @@ final class Outbox {
         _admission = admitted.future;
         try {
           await previous;
-          // An application may never look at failed changes, so they give way.
+          // Make room by dropping a failed change, since the application may never discard those.
           final failed = _entries.length < _maxEntries
               ? null
               : _entries.firstWhere(
@@ -188,7 +192,7 @@ final class Outbox {
       });
 
   Future<(Entry, Future<Json>)> _commit(Entry entry) async {
-    // This saves a second commit for a message that is transmitted at once.
+    // If the message will be transmitted at once, set `tried_ms` now to save a second commit.
     final isNext = _engine.link.session != null && _entries.every((other) => other.sent != null);
     if (isNext && entry.isSend && !entry.needsUpload) entry.triedMs = _cache.now;
     final result = _result(entry);

@@ -18,20 +18,21 @@ Iterable<List<T>> batches<T>(List<T> all) sync* {
   }
 }
 
-/// A restore that the client has noticed.
+/// Records that the cluster was restored from a backup, after which sequence numbers and lost groups' IDs may be
+/// reused.
 final class Restore {
   Restore(this._lostGroups);
 
   final Set<String> _lostGroups;
 
-  /// Whether a request from before it may now mean something else.
+  /// Whether a request made before the restore may now refer to a different message or group.
   bool affects(Json fields) =>
       _lostGroups.contains(fields['conversation']) ||
       ['seq', 'reply_to', 'thread', 'cleared_to', 'before'].any((key) => fields[key] != null) ||
       fields.list<Json>('files').any((file) => file['seq'] != null);
 }
 
-/// The progress of reading the list.
+/// The progress of paging through the conversation list.
 final class _Listing {
   _Listing(this.changes);
 
@@ -40,7 +41,8 @@ final class _Listing {
   Object? next;
 }
 
-/// Asks a node for what items do not say. No item may be applied while one of its methods runs.
+/// Fetches what the delivery queue's items do not carry: conversation summaries, history pages, read receipts and
+/// profiles. No item may be applied while one of these methods runs, so that a response is never older than the store.
 final class Reader {
   Reader(this._cache, this._connection);
 
@@ -49,14 +51,15 @@ final class Reader {
   final _listReads = Throttle(), _writes = Throttle();
 
   /// The users whose profiles were read on this connection.
-  final _named = <String>{};
+  final _fetchedProfiles = <String>{};
   _Listing? _listing;
 
-  /// The queue's tail when the list was complete, after skipping ahead.
+  /// After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched.
   int? listedAt;
 
   Iterable<Row> get _rows => _cache.rows.values;
 
+  /// Resyncs fully when the queue cannot be resumed. See "Starting over" in docs/clients.md.
   Future<void> startOver(Json connected, List<Restore> restores) async {
     final list = await _completeList();
     final listed = {for (final one in list) one.value.id: one.value};
@@ -73,7 +76,8 @@ final class Reader {
       return min<int>(row.keptTo, oldest == null ? listed[row.id]!.tail : oldest - 1);
     });
     final cursor = connected.integer('cursor');
-    // A deletion removes the user's devices, queue and direct conversations.
+    // Deleting a user removes their devices, queue and direct conversations. If all of those are gone, the user ID may
+    // now belong to someone else.
     final mayBeAnotherUser =
         hasNewOwner || (!isRestored && cursor == 0 && _rows.every((row) => row.peer == null || gone.contains(row)));
     await _cache.write(() {
@@ -109,19 +113,21 @@ final class Reader {
     });
   }
 
-  /// Reads at most one page of each row.
+  /// Fetches at most one history page for each conversation.
   Future<void> pages(Iterable<PageRequest> requests) async {
     final chosen = {for (final request in requests) request.row: request};
     final rows = chosen.keys.take(atATime).toList();
     if (rows.isEmpty) return;
     if (rows.any((row) => row.hasGap)) return _refresh(rows.where((row) => row.hasGap).toList());
     final pages = await _each(rows, (row) => _page(chosen[row]!));
-    // The server may have released them under a retention that the row does not have yet.
+    // Before deleting messages that a page lacks, check the retention: it may have changed to `until_delivered`, which
+    // would make these the only copies.
     final losing = pages.values.nonNulls.where((page) => _cache.missingFrom(page).isNotEmpty);
     _cache.keepDelivered(await _summaries(losing.map((page) => page.request.row)));
     await _cache.write(() => pages.forEach((id, page) => page == null ? _cache.drop(id) : _cache.takePage(page)));
   }
 
+  /// Fetches the members' read positions for the open conversations.
   Future<void> receipts() async {
     final rows = _rows.where(
       (row) => row.windows.isNotEmpty && !row.hasCurrentReads && row.tail != null && row.hasReceipts,
@@ -138,10 +144,10 @@ final class Reader {
     });
   }
 
-  /// Reads some of the profiles that rows lack, and refreshes those of the rows [onScreen].
+  /// Fetches a batch of missing profiles, and refreshes those of the conversations [onScreen].
   Future<void> names(Iterable<Row> onScreen) async {
     final unknown = _rows.expand((row) => row.people).where((user) => !_cache.profiles.containsKey(user)).take(200);
-    await _name([...onScreen.expand((row) => row.people), ...unknown]);
+    await _fetchProfiles([...onScreen.expand((row) => row.people), ...unknown]);
     if (_cache.haveProfilesChanged) await _cache.write(() {});
   }
 
@@ -160,7 +166,7 @@ final class Reader {
         });
       });
 
-  /// Reads the rows that are due or a page of the list, and purges.
+  /// Refreshes stale conversations, individually or with one page of the list, and purges expired messages.
   Future<void> rows() async {
     final now = _cache.now;
     var due = _rows.where((row) => (row.isStale || row.reviewAt <= now) && row.refresh.isOpen);
@@ -177,7 +183,7 @@ final class Reader {
   Future<void> _continueList(_Listing listing) async {
     final (meta, nodeTime) = (_cache.meta, await _nodeTime());
     final (list, next) = await _listPage(listing.next);
-    await _name(_people(list));
+    await _fetchProfiles(_people(list));
     await _cache.write(() => _cache.takeList(list, nodeTime));
     listing.seen.addAll(list.map((one) => one.value.id));
     if (next != null) {
@@ -195,7 +201,7 @@ final class Reader {
   Future<void> _refresh(List<Row> rows) async {
     final nodeTime = await _nodeTime();
     final found = await _summaries(rows);
-    await _name(_people(found));
+    await _fetchProfiles(_people(found));
     await _cache.write(() {
       final asked = {for (final row in rows) row.id};
       asked.difference({for (final one in found) one.value.id}).forEach(_cache.drop);
@@ -216,7 +222,7 @@ final class Reader {
       'limit': pageSize,
     };
     final page = await _connection.about(row.id, 'history', fields);
-    // A missing thread says nothing about its conversation.
+    // A missing thread does not mean that the conversation is gone, so treat it as an empty page.
     return page == null && thread == null ? null : Page(request, page ?? {});
   }
 
@@ -227,12 +233,12 @@ final class Reader {
     return (list, page.flag('more') ? page['next'] : null);
   }
 
-  Future<void> _name(Iterable<String> users) => Future.wait(
-    batches(users.where((user) => !_named.contains(user) || !_cache.profiles.containsKey(user)).toSet().toList()).map((
-      some,
-    ) async {
+  Future<void> _fetchProfiles(Iterable<String> users) => Future.wait(
+    batches(
+      users.where((user) => !_fetchedProfiles.contains(user) || !_cache.profiles.containsKey(user)).toSet().toList(),
+    ).map((some) async {
       _cache.takeProfiles(some, await _connection.request('profiles', {'users': some}));
-      _named.addAll(some);
+      _fetchedProfiles.addAll(some);
     }),
   );
 
@@ -242,7 +248,8 @@ final class Reader {
 
   Iterable<Row> _purgeable(int time) => _rows.where((row) => !row.isStale && row.purgeAt <= time);
 
-  /// A conversation that moves to the front between two pages is on neither.
+  /// Fetches the whole list, and then each stored conversation that it lacked: one that moves to the front between two
+  /// page requests is on neither page.
   Future<List<Summary>> _completeList() async {
     final listed = <String, Summary>{};
     Object? after;
@@ -265,6 +272,7 @@ final class Reader {
       ...Map.fromIterables(some.map((row) => row.id), await Future.wait(some.map(ask))),
   };
 
+  /// Whether a conversation ID belongs to a different group since a restore.
   bool _isAnother(Conversation? old, Conversation now) =>
       old != null && (old.kind != now.kind || (old.version == null && now.version == null && old.name != now.name));
 }

@@ -1,4 +1,4 @@
-// The store's records; docs/clients.md explains their fields.
+// The records of the local store. "The store" in docs/clients.md explains every field.
 
 import 'dart:math';
 
@@ -19,6 +19,11 @@ void markRead(Json summary, int seq) {
   if (seq >= summary.integer('tail')) summary.addAll({'unread': 0, 'mentions': 0});
 }
 
+/// A conversation's record: the server's summary, and the state of its cached messages.
+///
+/// Messages from [from] up are complete and current. Those below [floor] may be separated from newer ones by a gap.
+/// Those up to [keptTo] may exist only on this device, since `until_delivered` retention deletes the server's copy.
+/// [rank] orders the list. [reviewAt] and [purgeAt] are when expiry next changes the summary and the stored messages.
 final class Row {
   Row(this.key, Json json)
     : id = json.string('id'),
@@ -49,13 +54,14 @@ final class Row {
   bool isStale, hasGap;
   int applied, from, keptTo, rank, unsentRead, reviewAt, purgeAt, bytes, openedAt, floor;
 
-  /// The bytes that the last eviction had to leave.
+  /// The size of the messages that the last eviction could not delete.
   var unevictable = 0;
 
-  /// Whether [reads] was read on this connection.
+  /// Whether the members' read positions in [reads] were fetched on this connection.
   var hasCurrentReads = false;
 
-  /// Parsed on demand. The getters below it are for code that runs for each item.
+  /// The server's summary, parsed lazily. The getters below read the JSON directly, to avoid parsing for every queue
+  /// item.
   Conversation? get summary => _source == null ? null : _parsed ??= Conversation.fromJson(_source!);
   int? get tail => _source?.integer('tail');
   int get clearedTo => _source?['cleared_to'] as int? ?? 0;
@@ -70,7 +76,8 @@ final class Row {
   /// The users whose names the list shows.
   List<String> get people => [?peer, ?last?.string('sender')];
 
-  /// Whether an acknowledgement would release messages that the device does not have.
+  /// Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not
+  /// fetched.
   bool get lacksUndelivered => keptTo == infinity && from > 1;
 
   void keepAll() {
@@ -78,7 +85,7 @@ final class Row {
     bytes = 0;
   }
 
-  /// The messages below [seq] must be read again.
+  /// Marks the messages below [seq] as outdated, so that they are fetched again.
   void outdate([int seq = infinity]) {
     from = max(from, seq);
     for (final window in windows) {
@@ -95,13 +102,13 @@ final class Row {
     _parsed = null;
   }
 
-  /// The summary's JSON, for changing it.
+  /// Returns the summary's mutable JSON, and invalidates the parsed copy.
   Json? edit() {
     _parsed = null;
     return _source;
   }
 
-  /// The summary with the read position that waits.
+  /// The summary for display, with [shownLast] as its last message and the pending read position applied.
   Conversation? shown(Json? shownLast) {
     if (shownLast == last && unsentRead == 0) return summary;
     final json = {...?_source, 'last': shownLast};
@@ -134,6 +141,7 @@ final class Row {
   };
 }
 
+/// A pending write in the outbox.
 final class Entry {
   Entry(this.key, Json json)
     : fields = json.object('fields'),
@@ -159,13 +167,13 @@ final class Entry {
   /// False until its first commit has succeeded.
   var isAccepted = true;
 
-  /// The response on this connection. It is not stored.
+  /// The response to this send on the current connection. It is not persisted.
   Sent? sent;
 
-  /// Ends its uploads.
+  /// Ending this cancels the entry's uploads.
   Lifetime? transfer;
 
-  /// The earlier calls in its conversation.
+  /// The earlier calls in the same conversation, which must finish first.
   Future<void>? earlier;
 
   bool get isSend => operation == 'send';
@@ -187,6 +195,7 @@ final class Entry {
   };
 }
 
+/// The device's identity and sync state. [after] is the last applied item of the user's delivery queue.
 final class Meta {
   Meta(Json json)
     : user = json.string('user'),
@@ -212,15 +221,15 @@ final class Meta {
   int? after, replayAfter, ownerSince;
   String? mark, logoutKey, turn;
 
-  /// Counts the items that made the list stale, to notice one between its pages.
+  /// Counts invalidations of the conversation list, to detect one that happens while the list is being fetched.
   var listChanges = 0;
 
-  /// Sets the position, with the push or response that it comes from.
+  /// Sets the queue position to [seq], with the resume fields of the push or response [source].
   void advance(int seq, Json source) {
     after = seq;
     mark = source['mark'] as String?;
     applied = source.integer('applied');
-    // A node that issues no logout key reports no previous owner either.
+    // Older nodes send neither a logout key nor the previous owner's deletion time.
     if (source['logout_key'] == null) return;
     ownerSince = max(ownerSince ?? 0, source.integer('previous_owner_deleted_at_ms', 0));
   }

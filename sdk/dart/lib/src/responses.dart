@@ -30,7 +30,7 @@ final class Page {
   final List<Json> messages;
   final bool _hasMore;
 
-  /// The range in which the server has no other messages.
+  /// The `seq` range that this page covers completely.
   Span get span {
     final isLast = !_hasMore || messages.isEmpty;
     return request.isOlder
@@ -39,7 +39,8 @@ final class Page {
   }
 }
 
-/// What summaries, pages and a node's time do to the store. Whatever writes here runs inside a transaction.
+/// Merges server responses (conversation summaries and history pages) into the cache, and purges expired messages. All
+/// writes here run inside a transaction. See "Reading rows" and "Reading pages" in docs/clients.md.
 extension Responses on Cache {
   void takeList(List<Summary> list, int nodeTime) {
     Row? below;
@@ -66,7 +67,7 @@ extension Responses on Cache {
     delete(row, tail + 1, infinity);
     row.keptTo = min(row.keptTo, tail);
     keepDelivered([summary]);
-    // The server has deleted these, and no page would cover them.
+    // The server has deleted the messages after its last visible one, and no history page would cover that range.
     final gone = max(row.keptTo, last?.seq ?? 0) + 1;
     if (messages(row, gone, tail).any((one) => one['thread'] != null)) row.outdate();
     delete(row, gone, tail);
@@ -79,7 +80,8 @@ extension Responses on Cache {
     return row;
   }
 
-  /// Notes where the device may hold the only copy. It is saved with the row's next change.
+  /// Protects the messages that the server deletes on delivery, by raising `keptTo`. This is saved with the row's next
+  /// change.
   void keepDelivered(List<Summary> summaries) {
     for (final one in summaries) {
       final row = rows[one.value.id];
@@ -131,7 +133,7 @@ extension Responses on Cache {
     row.purgeAt = max(next, earliest);
   }
 
-  /// Any stored message may have been recalled by a skipped item.
+  /// Drops the outdated messages after skipping a backlog, since a skipped item may have recalled any of them.
   void _closeGap(Row row, int newest) {
     delete(row, row.keptTo + 1, row.from - 1);
     row
@@ -142,7 +144,8 @@ extension Responses on Cache {
     }
   }
 
-  /// Adds what only this device has, and finds when expiry next changes the summary.
+  /// Corrects the summary's counts and last message for the messages that only this device has, and schedules a refresh
+  /// for when expiry next changes the summary.
   void _review(Row row, Summary reported, int nodeTime) {
     final summary = reported.value;
     final stored = row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < infinity) ? messages(row) : <Json>[];

@@ -5,7 +5,7 @@ final class Retention {
   /// Keeps each message for [ttl].
   const Retention.limited(Duration this.ttl) : _name = null;
 
-  /// Converts its form in the protocol.
+  /// Parses the wire format.
   factory Retention.fromJson(Object? json) => switch (json) {
     'until_delivered' => untilDelivered,
     {'ttl_ms': final int ms} => Retention.limited(Duration(milliseconds: ms)),
@@ -15,15 +15,15 @@ final class Retention {
   /// As long as the conversation exists.
   static const forever = Retention._('forever');
 
-  /// Until all devices have them. The store then holds this device's only copy.
+  /// The server deletes messages once all devices have them. After that, they exist only in the devices' stores.
   static const untilDelivered = Retention._('until_delivered');
 
   final String? _name;
 
-  /// Null unless it is limited.
+  /// Each message's lifetime; null unless the retention is limited.
   final Duration? ttl;
 
-  /// Its form in the protocol.
+  /// Converts to the wire format.
   Object toJson() => _name ?? {'ttl_ms': ttl?.inMilliseconds};
 
   @override

@@ -21,9 +21,9 @@ import 'value_stream.dart';
 import 'window.dart';
 import 'wire.dart';
 
-/// One device of one user.
+/// A chat client for one device of one user.
 ///
-/// Methods that need a node wait for one, until the client is closed. Refusals are [RoostException]s.
+/// Methods that need the server wait until a node is reachable or the client is closed. Errors are [RoostException]s.
 final class Roost {
   Roost._(this._engine);
 
@@ -66,9 +66,8 @@ final class Roost {
     }
   }
 
-  /// Sends the logouts that were made offline with stores in [folder], and returns whether none is left.
-  ///
-  /// Every client does this by itself, so it is for the time when nobody is signed in.
+  /// Sends the pending offline logouts of the stores in [folder], and returns whether none is left. Every open client
+  /// does this automatically, so call it only while nobody is signed in.
   static Future<bool> finishLogouts(Directory folder, {HttpClient? httpClient}) =>
       Logouts(folder, httpClient).send(Lifetime(), [], (_) => true).onError<RoostException>((_, _) => false);
 
@@ -84,7 +83,7 @@ final class Roost {
   /// The state of the connection.
   ValueStream<Status> get status => _engine.link.status;
 
-  /// Whether the list may be behind the server, which it also is without a connection.
+  /// Whether the conversation list may be behind the server. Always true while offline.
   ValueStream<bool> get isCatchingUp => _engine.link.isCatchingUp;
 
   /// Pinned conversations first, and then the most recently active. Hidden ones are omitted.
@@ -93,13 +92,14 @@ final class Roost {
   /// The waiting and failed messages of all conversations.
   ValueStream<List<Outgoing>> get outbox => _engine.views.outbox;
 
-  /// The edits, recalls, reactions and departures that wait, or that failed with no caller to tell.
+  /// The pending edits, recalls, reactions and leaves, and those that failed while no caller was waiting.
   ValueStream<List<Outgoing>> get pendingChanges => _engine.views.pendingChanges;
 
   /// From 0 to 1 for each message whose local files are being uploaded, by its client ID.
   ValueStream<Map<String, double>> get uploadProgress => _engine.outbox.progress;
 
-  /// Each item that arrives while this has a listener, in order. A listener makes the client download a whole backlog.
+  /// The events that arrive while this has a listener, in order. With a listener, the client downloads its whole
+  /// backlog instead of skipping it.
   Stream<RoostEvent> get events => _engine.events.stream;
 
   /// Who is typing, by conversation.
@@ -283,7 +283,8 @@ final class Roost {
   /// Sends the outbox and catches up, also in the background. After [timeout] it fails with `timeout`, and keeps its progress.
   Future<void> sync({Duration timeout = const Duration(seconds: 25)}) => _engine.sync(timeout);
 
-  /// Lets new messages cause push notifications. Once nothing waits to be sent, it disconnects and releases the store.
+  /// Enters background mode, in which new messages cause push notifications. Once nothing is left to send, the client
+  /// disconnects and releases the store.
   void background() {
     _engine.isInBackground = true;
     _engine.signal();
@@ -298,7 +299,7 @@ final class Roost {
   /// Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background.
   void reconnect() => _engine.link.wake();
 
-  /// Ends the client and its streams. The next one on this store sends what is in the outbox.
+  /// Closes the client and its streams. The next client that opens this store sends what is left in the outbox.
   Future<void> close() => _engine.close();
 
   /// Ends the client, erases the store with its outbox, and removes the device with its push token.

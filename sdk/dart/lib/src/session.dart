@@ -13,7 +13,8 @@ import 'timing.dart';
 const itemWindow = 1024;
 const _ackItems = 128, _smallestReplay = 16, _largestReplay = 500;
 
-/// "The loop" of docs/clients.md, on one connection.
+/// The sync loop of one connection: applies the items pushed from the user's delivery queue, acknowledges them, and
+/// fetches whatever is stale or missing. See "The loop" in docs/clients.md.
 final class Session {
   Session(this._engine, this.connection, this._inbox, Json connected, this.committed)
     : _reader = Reader(_engine.cache, connection),
@@ -30,7 +31,8 @@ final class Session {
   int _acknowledged;
   var _replayLimit = _smallestReplay;
 
-  /// The newest item that may be acknowledged. It does not advance in the background.
+  /// The newest item that may be acknowledged. It does not advance in the background, since an acknowledgement cancels
+  /// the push notification.
   var _seen = 0;
 
   /// The newest item that is durable.
@@ -43,7 +45,8 @@ final class Session {
   bool get _canAcknowledge => _seen > _acknowledged && !_meta.hasSkipped && _undelivered.isEmpty;
   bool get _isWindowFull => committed >= max(_start, _acknowledged) + itemWindow;
 
-  /// Returns when the node would push nothing more on this connection.
+  /// Runs the loop. Returns when unacknowledged items fill the flow-control window in the background, which stops all
+  /// pushes on this connection.
   Future<void> run() async {
     while (true) {
       final changed = _engine.nextChange;
@@ -64,7 +67,7 @@ final class Session {
   /// Acknowledges what the user has seen, so that it causes no push notification.
   Future<void> leave() async {
     if (!_canAcknowledge) return;
-    // A page may still be on its way to the disk.
+    // Flush before acknowledging, since a fetched page may not be durable yet.
     await connection.life.supervise(_engine.cache.write(() {}));
     await _acknowledge().timeout(const Duration(seconds: 1), onTimeout: () {});
   }
@@ -95,11 +98,11 @@ final class Session {
     final seq = _acknowledged = _seen;
     _acks.hold();
     try {
-      // Listeners get their events first.
+      // Yield, so that listeners get their events before the acknowledgement.
       await connection.life.sleep(0);
       await connection.request('ack', {'seq': seq});
     } on RoostException {
-      // It is repeated in a second.
+      // This makes the loop retry the acknowledgement in a second.
       if (_acknowledged == seq) _acknowledged--;
     }
   }
@@ -123,7 +126,8 @@ final class Session {
     if (_meta.replayAfter case final after?) await _replay(after);
   }
 
-  /// A conversation that was on no page of the list has an item by now. Its retention must be known before an `ack`.
+  /// Allows acknowledgements again after skipping a backlog, once every conversation's retention is known. A
+  /// conversation that the list's pages missed is discovered through its queue item, at or before `listedAt`.
   Future<void> _finishSkipping() async {
     final tail = _reader.listedAt;
     if (tail == null || (committed < tail && !_isWindowFull) || _rows.any((row) => row.tail == null)) return;

@@ -1,8 +1,10 @@
 import 'dart:collection';
 
-/// Where a client keeps its records: one line of JSON for each space and key. Give each client a new instance.
+/// A client's local storage: single-line JSON records, ordered by an integer key within a numbered key space. Give each
+/// client a new instance.
 abstract interface class Store {
-  /// Checks the content. It may throw a `RoostException` with `store_locked`, `store_too_new` or `store_corrupt`.
+  /// Opens and validates the store. May throw a `RoostException` with `store_locked`, `store_too_new` or
+  /// `store_corrupt`.
   Future<void> open();
 
   /// The record with the highest key under [below], whether it is committed or not.
@@ -17,10 +19,10 @@ abstract interface class Store {
   /// Makes all changes so far durable, atomically. Calls may overlap. After a failure, the next commit includes them.
   Future<void> commit();
 
-  /// Continues empty after `store_corrupt`, and returns where the old content is.
+  /// Moves corrupt content aside, continues with an empty store, and returns the old content's location.
   Future<String?> setAside();
 
-  /// Releases it, also after a failed [open].
+  /// Releases the store's resources. This is also called after a failed [open].
   Future<void> close({required bool erase});
 }
 

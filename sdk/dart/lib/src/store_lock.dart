@@ -2,7 +2,9 @@ import 'exception.dart';
 import 'exclusive_lock.dart';
 import 'timing.dart';
 
-/// Three empty files: the store's holder locks one, and a second while in the foreground. A waiting client locks the third.
+/// A lock that gives one client at a time access to a store, across processes. It uses three empty files: the holder
+/// locks `.lock`, and also `.foreground` while in the foreground. A waiting client locks `.wanted` to request a
+/// handover.
 final class StoreLock {
   StoreLock(this._path);
 
@@ -20,11 +22,12 @@ final class StoreLock {
     _foreground = value ? _foreground ?? ExclusiveLock.acquire('$_path.foreground') : null;
   }
 
-  /// With [ask], it waits for a holder in the background to give way.
+  /// Takes the lock, or throws `store_locked`. With [ask], it requests a handover from a background holder, and waits
+  /// for that.
   Future<void> acquire({required bool ask}) async {
     final (limit, grace) = (Throttle()..hold(10000), Throttle()..hold(300));
     ExclusiveLock? request;
-    // This creates both files now, since the disk may be full later.
+    // Probing creates both files. Do that now, since the disk may be full later.
     ['wanted', 'foreground'].forEach(_isLocked);
     try {
       wasContended = false;

@@ -11,7 +11,7 @@ int backoffMs(int round, RoostException error) {
   return max(error.retryAfterMs, half + random.nextInt(half));
 }
 
-/// A gate that opens again by itself.
+/// A cooldown timer: after [hold], [isOpen] is false for the given time.
 final class Throttle {
   var _opensAt = 0;
 
@@ -20,7 +20,7 @@ final class Throttle {
   void hold([int ms = 1000]) => _opensAt = _clock.elapsedMilliseconds + ms;
 }
 
-/// Cancellation: when it ends, all waits in it throw, and its children end.
+/// A cancellation scope. When it ends, every pending [wait] throws, and its child scopes end too.
 final class Lifetime {
   Lifetime([Lifetime? parent]) {
     final detach = parent?.onEnd(end);
@@ -43,13 +43,13 @@ final class Lifetime {
     if (reason case final why?) throw why;
   }
 
-  /// Returns what removes the listener.
+  /// Calls [listener] when the scope ends. Returns a function that removes the listener.
   void Function() onEnd(void Function(RoostException) listener) {
     reason == null ? _listeners.add(listener) : listener(reason!);
     return () => _listeners.remove(listener);
   }
 
-  /// Ends this if [task] fails.
+  /// Ends this scope if [task] fails.
   Future<void> supervise(Future<void> task) => task.then<void>((_) {}, onError: end);
 
   Future<T> wait<T>(Future<T> future, {int? timeoutMs}) {
@@ -77,7 +77,8 @@ final class Lifetime {
     check();
   }
 
-  /// Repeats [action] after retryable errors. The pause doubles after every [triesPerRound] of them, and [alarm] ends it.
+  /// Retries [action] after retryable errors. The backoff doubles every [triesPerRound] attempts; [alarm] ends it
+  /// early.
   Future<T> retry<T>(Future<T> Function() action, {int triesPerRound = 1, Future<void> Function()? alarm}) async {
     for (var tries = 0; ; tries++) {
       check();

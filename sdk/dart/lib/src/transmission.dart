@@ -11,10 +11,10 @@ import 'session.dart';
 import 'timing.dart';
 import 'wire.dart';
 
-/// The errors which tell that an earlier try of an operation has succeeded.
+/// For each operation, the error which on a retry means that an earlier attempt succeeded.
 const _alreadyDone = {'recall': 'not_found', 'leave': 'not_a_member'};
 
-/// One outbox entry on one connection: its uploads, its request and its outcome.
+/// Transmits one outbox entry on one connection: uploads its files, sends its request, and records the outcome.
 final class Transmission {
   Transmission(this._engine, this._session, this._entry)
     : _cache = _engine.cache,
@@ -49,7 +49,8 @@ final class Transmission {
       }
       _entry.sent = sent;
     } else {
-      // Views show the entry's effect until its item does. It must not outlast the connection, or it would be repeated.
+      // Keep the entry until its queue item is applied, so that views keep showing its effect. Remove it if the
+      // connection ends first, or it would be sent again.
       await attempt(
         _connection.tail().then((tail) => _engine.until(() => _session.committed >= tail, _connection.life)),
       );
@@ -99,7 +100,7 @@ final class Transmission {
       _hasUploaded = true;
       return [for (final record in _entry.localFiles) await upload(record)];
     } on RoostException catch (error) {
-      // A refused token is no fault of this message.
+      // A rejected token fails the connection, not the message.
       if (error.code == 'unauthorized') _connection.life.end(error);
       rethrow;
     } finally {
@@ -108,7 +109,8 @@ final class Transmission {
     }
   }
 
-  /// Finds a message whose `client_id` the cluster may have forgotten.
+  /// Looks for the message in the history instead of resending it, since the server's deduplication window may have
+  /// passed.
   Future<Json> _search() async {
     await _engine.until(() => _connection.isCaughtUp && !_cache.meta.hasSkipped, _connection.life);
     final id = _entry.conversation ?? _cache.find(_entry.to, null)?.id;

@@ -9,7 +9,7 @@ typedef Slot = ({int space, int key, Object value});
 /// The offset and length of a node's frame, and the total length of its subtree.
 typedef Place = ({int offset, int length, int total});
 
-/// A node's content never changes. It is in memory, in the file, or both.
+/// A B-tree node with immutable content. It is in memory ([slots]), in the file ([place]), or both.
 final class Node {
   Node(List<Slot> this.slots);
 
@@ -21,7 +21,8 @@ final class Node {
 
 bool isLeaf(List<Slot> slots) => slots.firstOrNull?.value is! Node;
 
-/// A copy-on-write B-tree that reads its nodes on demand. Any [root] is a snapshot, which a commit can write at leisure.
+/// The copy-on-write B-tree of `FileStore`, which loads nodes on demand. Each [root] is an immutable snapshot, so a
+/// commit can write it asynchronously.
 final class Tree {
   Tree(this._read);
 
@@ -51,7 +52,8 @@ final class Tree {
     return node.slots!;
   }
 
-  /// Lets a leaf leave memory. Inner nodes stay, so that a compaction can update their children's places.
+  /// Adds a persisted leaf to the bounded leaf cache. Inner nodes are never evicted, so that a compaction can update
+  /// their children's file locations.
   void saved(Node node) {
     if (node.slots case final slots? when isLeaf(slots)) {
       if (_leaves.length >= _cachedLeaves) _leaves.removeFirst().slots = null;
@@ -59,7 +61,7 @@ final class Tree {
     }
   }
 
-  /// Returns what takes the node's place in its parent.
+  /// Returns the slots that replace [node] in its parent: none if it became empty, and several if it split.
   List<Slot> _replace(Node node, int space, int first, int last, String? value) {
     final slots = load(node).toList();
     final end = _lastUpTo(slots, space, last) + 1;

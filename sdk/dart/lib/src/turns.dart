@@ -4,7 +4,9 @@ import 'engine.dart';
 import 'exception.dart';
 import 'store_lock.dart';
 
-/// Shares the store with other clients ("In the background" in docs/clients.md), and replaces it when it is corrupt.
+/// Lets several clients, such as the app and its push handler, take turns holding one store. A background client
+/// releases the lock when it is idle or another client asks, and reacquires it when it has work. This class also
+/// replaces a corrupt store. See "In the background" in docs/clients.md.
 final class Turns {
   Turns(this._engine, this._lock);
 
@@ -17,7 +19,7 @@ final class Turns {
   bool get isInUse => _users > 0;
   bool get _isUrgent => isInUse || !_engine.isInBackground;
 
-  /// Keeps the store during [action], which must not wait long. Actions start in the order of the calls.
+  /// Runs [action] while holding the store, so [action] must be brief. Actions start in call order.
   Future<T> hold<T>(FutureOr<T> Function() action) async {
     _engine.life.check();
     _users++;
@@ -70,7 +72,7 @@ final class Turns {
     try {
       if (_lock != null && !_lock.isHeld) {
         await _engine.until(() => isInUse || _engine.hasWork);
-        // Unfinished work only waits for a free store, so that two clients do not keep interrupting each other.
+        // Leftover background work never requests a handover, so that two clients do not keep interrupting each other.
         if (!_isUrgent && await onDisk(() async => _lock.isWanted)) return false;
         await onDisk(() => _lock.acquire(ask: _isUrgent));
         if (!await cache.resume()) return true;

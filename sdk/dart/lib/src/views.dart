@@ -10,7 +10,8 @@ import 'records.dart';
 import 'value_stream.dart';
 import 'wire.dart';
 
-/// Publishes the store's content.
+/// Derives the application's observable state (conversation list, outbox, profiles, timelines) from the cache, with
+/// pending changes applied.
 final class Views {
   Views(this._cache);
 
@@ -22,10 +23,10 @@ final class Views {
   final histories = <OpenHistory>{};
   var _lastExpiry = 0, _nextExpiry = infinity;
 
-  /// The edits, recalls, reactions and departures that wait, by conversation.
+  /// The pending edits, recalls, reactions and leaves, by conversation.
   var _changes = <String, List<Entry>>{};
 
-  /// [changed] has the IDs of conversations, or is null for all.
+  /// Updates the views of the conversations with the [changed] IDs, or of all if that is null.
   void publish(Set<String>? changed) {
     final before = _changes.keys;
     _changes = {};
@@ -53,7 +54,7 @@ final class Views {
     }
   }
 
-  /// Also shows again what a wrong clock has hidden.
+  /// Hides newly expired messages. If the clock was corrected backwards, restores those that were hidden too early.
   void expire() {
     if (_lastExpiry <= _cache.now && _cache.now < _nextExpiry) return;
     for (final history in histories) {
@@ -64,7 +65,7 @@ final class Views {
     publish(null);
   }
 
-  /// Also notes when that ends.
+  /// Whether a message has not expired. Also records its expiry time for [expire].
   bool isVisible(Row row, Message message) {
     final expiry = row.expiry(message);
     final isVisible = expiry > _cache.now;
@@ -74,7 +75,7 @@ final class Views {
 
   Iterable<int> changedIn(Row row) => (_changes[row.id] ?? []).map((entry) => entry.fields['seq']).whereType();
 
-  /// A message with the effects of the outbox. Null if it is being recalled.
+  /// Applies the pending edits and reactions to a message. Returns null if a recall is pending.
   Json? withChanges(Row row, Json message) {
     for (final Entry(:operation, :fields, :atMs) in _changes[row.id] ?? const <Entry>[]) {
       if (fields['seq'] != message['seq']) continue;
@@ -123,7 +124,7 @@ final class Views {
       final visible = _cache.messages(row, row.floor).where((json) => isVisible(row, Message.fromJson(json)));
       return visible.map((json) => withChanges(row, json)).nonNulls.firstOrNull;
     } on RoostException {
-      // The cache has noted the damage.
+      // The cache has already recorded any corruption, and handles it.
       return null;
     }
   }

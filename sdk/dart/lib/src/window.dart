@@ -8,14 +8,14 @@ import 'wire.dart';
 /// The sequence numbers from `first` to `last`, inclusive.
 typedef Span = ({int first, int last});
 
-/// A page to read: the one below `seq`, or the one from `seq` up.
+/// A page of history to fetch: the messages below `seq` if `isOlder`, and otherwise those from `seq` up.
 typedef PageRequest = ({Row row, int? thread, int seq, bool isOlder});
 
 const Span _nothing = (first: infinity, last: -1);
 
-/// The decoded messages of a timeline: `_before` of them below `_pivot`, and `_after` from there up.
-///
-/// It mirrors the store between `_start` and `_end`, so a change decodes nothing again.
+/// A sliding window of decoded messages for one open timeline: up to `_before` messages below the sequence number
+/// `_pivot`, and up to `_after` from there on. It mirrors the store from `_start` to `_end` and is updated
+/// incrementally, so a change does not decode the other messages again.
 final class Window {
   Window(this._cache, this._isVisible, int? around, this.thread, this._maxLength) : _pivot = around ?? infinity {
     final length = min(pageSize, _maxLength);
@@ -32,15 +32,19 @@ final class Window {
   int _pivot;
   var _before = 0, _after = 0, _start = 0, _end = 0;
 
-  /// What pages below the row's `from` have covered, and the part of that which is still current.
+  /// The range that this window has fetched below the row's `from` (where the complete, current messages begin), and
+  /// the part of that range which is still current.
   var _covered = _nothing, _current = _nothing;
   var hasOlder = false, hasNewer = false;
 
   Row? get row => _row;
+
+  /// Whether the window reaches the newest message, and grows as messages arrive.
   bool get _isFollowing => _after == infinity;
   int get _lowest => (thread ?? 0) + 1;
   int get oldestNeeded => indexOf(_pivot) < _before ? _lowest : min(_pivot, messages.firstOrNull?.seq ?? infinity);
 
+  /// The next page that must be fetched to fill the window, if any.
   PageRequest? get lacking {
     final row = _row;
     if (row == null || row.tail == null) return null;
@@ -58,14 +62,15 @@ final class Window {
     restart();
   }
 
-  /// The stored messages were replaced. A window at the newest message stays there, however many came between.
+  /// Resets the window after the stored messages were replaced. A window at the newest message stays there, however
+  /// many messages were skipped.
   void restart() {
     _covered = _current = _nothing;
     if (_isFollowing && _pivot < infinity) _follow(min(pageSize, _maxLength));
     clear();
   }
 
-  /// Makes [fit] decode all again.
+  /// Drops the decoded messages, so that [fit] reloads them.
   void clear() {
     messages.clear();
     _start = _pivot;
@@ -99,6 +104,7 @@ final class Window {
   void outdate(int below) =>
       _current = below >= _current.last ? _nothing : (first: max(below, _current.first), last: _current.last);
 
+  /// Records that this range was fetched.
   void cover(Span page) {
     Span join(Span old) => page.first > old.last + 1 || page.last < old.first - 1
         ? page
@@ -117,7 +123,8 @@ final class Window {
     return low;
   }
 
-  /// Brings both sides to their lengths, as far as the store has the messages.
+  /// Loads or drops messages on both sides of the pivot until each side has its target length, as far as the store
+  /// allows.
   void fit() {
     final row = _row;
     hasOlder = hasNewer = false;
@@ -175,7 +182,7 @@ final class Window {
     );
   }
 
-  /// Adds the stored messages that adjoin the known ones, but may be outdated.
+  /// The range that may be displayed: the known range, plus adjacent stored messages that may be outdated.
   Span _showable(Row row) {
     final (:first, :last) = _known(row, _covered);
     final adjoins = last == infinity || _cache.keys(row, row.floor, last + 1).isNotEmpty;
