@@ -3,7 +3,8 @@ import FoundationNetworking
 import PlainSocket
 import RoostIM
 
-/// The adapter of tests/sdk/README.md. It runs on the SDK's actor, so that its calls start in the order of the lines.
+/// The Swift SDK's test adapter: runs requests from stdin, and prints results and events. See tests/sdk/README.md. It runs on the SDK's
+/// actor, so that calls start in input order.
 @main @RoostActor enum Adapter {
     private static var clients: [String: Client] = [:]
     private static var tokens: [CheckedContinuation<String, Never>] = []

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Acts as Apple documents `ProcessInfo.performExpiringActivity`.
+/// Simulates iOS background time, following Apple's documentation of `ProcessInfo.performExpiringActivity`.
 final class SimulatedSystem: @unchecked Sendable {
     private let lock = NSLock()
     private var running: [UUID: @Sendable (Bool) -> Void] = [:]

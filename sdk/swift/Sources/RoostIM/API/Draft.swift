@@ -14,9 +14,9 @@ public struct Draft: Hashable, Sendable {
     public var thread: Int?
     public var mentions: [String]
     public var data: [String: String] = [:]
-    /// Whether it causes no notification, and does not count as unread.
+    /// A silent message causes no notification, and does not count as unread.
     public var isSilent = false
-    /// Whether it grows by `append` until an `edit` completes it.
+    /// A streaming message grows with `append` until an `edit` completes it.
     public var isStreaming = false
     public var ttl: Duration?
 
@@ -48,13 +48,13 @@ public struct LocalFile: Hashable, Sendable {
     public var width: Int?
     public var height: Int?
     public var duration: Duration?
-    /// A small picture of it.
+    /// A preview image.
     public var thumbnail: LocalFile? {
         get { thumbnails.first }
         set { thumbnails = newValue.map { [$0] } ?? [] }
     }
 
-    // A structure can only contain its own type in a collection.
+    // An array of at most one, since a struct cannot contain its own type directly.
     private var thumbnails: [LocalFile] = []
 
     public init(_ url: URL, contentType: String = "application/octet-stream", name: String? = nil) {
@@ -68,12 +68,13 @@ public struct LocalFile: Hashable, Sendable {
     var withThumbnails: [LocalFile] { [self] + thumbnails.flatMap(\.withThumbnails) }
 }
 
-/// A file on the server, with the place where the user sees it.
+/// A file on the server, with the message, conversation or profile through which the user may access it.
 public struct RemoteFile: Hashable, Sendable {
     public let id: String
     let fields: JSON
 
-    /// Name a message by `conversation` and `seq`, a picture's owner by `conversation` or `profile`, and nothing for an unsent upload.
+    /// For an attachment, pass `conversation` and `seq`. For a picture, pass its `conversation` or `profile`. An unsent upload needs only
+    /// its ID.
     public init(_ id: String, conversation: String? = nil, seq: Int? = nil, profile: String? = nil) {
         self.id = id
         fields = ["id": id, "conversation": conversation, "seq": seq, "profile": profile]

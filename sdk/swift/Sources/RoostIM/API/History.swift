@@ -21,10 +21,10 @@
     /// Shows older messages. Offline it returns with the stored ones, and the others follow once the client connects.
     public func older(_ count: Int = 50) async throws { try await extend { window.extendOlder(by: count) } }
 
-    /// The same for newer messages, while the timeline `hasNewer`.
+    /// Shows newer messages, while the timeline `hasNewer`.
     public func newer(_ count: Int = 50) async throws { try await extend { window.extendNewer(by: count) } }
 
-    /// Ends its updates and iterations.
+    /// Stops updates, and ends all iterations.
     public func close() { engine.views.close(window) }
 
     private var isOpen: Bool { engine.views.windows.contains { $0 === window } }

@@ -97,7 +97,7 @@ extension Int: JSONConvertible {
 
     public var json: JSON { .int(self) }
 
-    /// The specification's ∞. Parsed integers are no larger, so adding two cannot overflow.
+    /// Stands for infinity, as in docs/clients.md. Parsed integers are clamped to it, so adding two cannot overflow.
     static let unbounded = (1 << 53) - 1
 }
 

@@ -12,7 +12,7 @@ public enum Status: Hashable, Sendable {
     case closed
 }
 
-/// Something that happened. Later versions may add cases, so give a `switch` a `default`.
+/// An event from the server. Later versions may add cases, so give a `switch` a `default`.
 public enum Event: Hashable, Sendable {
     case received(conversation: String, Message)
     case edited(conversation: String, Message)
@@ -70,13 +70,13 @@ public struct Timeline: Equatable, Sendable {
     public internal(set) var conversation: String?
     /// Oldest first.
     public internal(set) var messages: [Message] = []
-    /// The unsent messages that follow them.
+    /// The unsent messages, to be shown after `messages`.
     public internal(set) var pending: [Outgoing] = []
     /// The other members' read positions, in a conversation of up to 20.
     public internal(set) var reads: [String: Int] = [:]
     public internal(set) var hasOlder = false
     public internal(set) var hasNewer = false
-    /// Whether it waits for messages from a node.
+    /// Whether messages still have to be fetched from a node.
     public internal(set) var isLoading = false
 
     public init() {}

@@ -7,17 +7,17 @@ import FoundationNetworking
 extension Roost {
     /// The optional settings of a client.
     public struct Options: Sendable {
-        /// Whether it starts as if `background()` had been called.
+        /// Whether the client starts as if `background()` had been called.
         public var inBackground: Bool
         /// The device ID of a new store. By default it is random.
         public var device: String?
         /// The size of the stored messages at which old ones are evicted.
         public var cacheBytes: Int
-        /// For all requests. Pass a session with a delegate to trust the cluster's own CA.
+        /// The session for all requests. Pass one with a delegate to trust the cluster's own CA.
         public var session = defaultSession
         /// Replaces `URLSessionWebSocket`. It gets a `ws:` or `wss:` URL.
         public var socket: (@Sendable (URL) -> any WebSocket)?
-        /// Tests replace it, since only iOS has one.
+        /// Requests background execution time. Only iOS provides that, so tests replace it.
         package var expiringActivity = BackgroundTime.system
 
         public init(inBackground: Bool = false, device: String? = nil, cacheBytes: Int = 8 << 20) {

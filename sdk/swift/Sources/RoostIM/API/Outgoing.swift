@@ -1,6 +1,6 @@
 import Foundation
 
-/// An entry of the outbox.
+/// A pending write in the outbox, the durable queue of sends, edits, recalls, reactions and leaves.
 public struct Outgoing: Identifiable, Equatable, Sendable {
     public enum Operation: String, Sendable {
         case send, edit, recall, react, leave
@@ -14,11 +14,11 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     public let fields: JSON
     /// The outbox's copies, which exist as long as this entry.
     public let localFiles: [LocalFile]
-    /// Why it failed. It then stays until `retry` or `discard`.
+    /// Why the write failed. A failed entry stays until `retry` or `discard`.
     public internal(set) var error: RoostError?
 
     public var body: String? { fields.get("body") }
-    /// The message that it changes.
+    /// The message that an edit, recall or reaction refers to.
     public var seq: Int? { fields.get("seq") }
     public var date: Date { Date(ms: atMs) }
 

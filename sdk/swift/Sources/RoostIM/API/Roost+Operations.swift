@@ -1,7 +1,7 @@
 import Foundation
 
-/// The operations of docs/protocol.md that wait in memory until a node answers or their task is cancelled.
-/// For the next page of a list, pass its `next` as `after`.
+/// Operations of docs/protocol.md that bypass the outbox: each waits in memory until a node answers or its task is cancelled. For the next
+/// page of a list, pass its `next` as `after`.
 extension Roost {
     /// Performs any operation, with the protocol's field names.
     @discardableResult public func call(_ operation: String, _ fields: JSON = [:]) async throws -> JSON {
@@ -70,7 +70,7 @@ extension Roost {
         try await call("remove_members", ["conversation": conversation, "members": members])
     }
 
-    /// Naming a new owner makes this user an admin.
+    /// Sets a member's role. Appointing a new owner makes this user an admin.
     public func setRole(_ role: Role, of user: String, in conversation: String) async throws {
         try await call("set_role", ["conversation": conversation, "user": user, "role": role])
     }
@@ -85,7 +85,7 @@ extension Roost {
         try await call("ban", ["conversation": conversation, "user": user, "on": on])
     }
 
-    /// Only the owner and admins see them.
+    /// The banned users. Only the owner and admins can see them.
     public func bannedUsers(in conversation: String) async throws -> [String] {
         try await call("conversation", ["conversation": conversation]).get("banned") ?? []
     }
@@ -162,7 +162,7 @@ extension Roost {
     /// Reports a user to the moderators.
     public func report(user: String, reason: String? = nil) async throws { try await call("report", ["user": user, "reason": reason]) }
 
-    /// Reports a message. Its sender and text go along, since the server may no longer have it.
+    /// Reports a message. The report includes its sender and text, since the server may no longer have the message.
     public func report(_ message: Message, in conversation: String, reason: String? = nil) async throws {
         try await call(
             "report", ["conversation": conversation, "seq": message.seq, "reason": reason, "sender": message.sender, "text": message.body])

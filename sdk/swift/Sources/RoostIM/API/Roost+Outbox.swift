@@ -37,7 +37,7 @@ extension Roost {
         _ = try await engine.access.withStore { try engine.outbox.retry(id) }.response.value()
     }
 
-    /// Removes such an entry. Returns false if it is gone, or if the server may have it already.
+    /// Removes an outbox entry. Returns false if the entry is gone, or if the server may already have received it.
     @discardableResult public func discard(_ id: String) async throws -> Bool {
         try await engine.access.withStore { try engine.outbox.discard(id) }
     }

@@ -12,7 +12,7 @@ import Foundation
     public nonisolated let isCatchingUp: Live<Bool>
     /// The messages that are waiting or have failed.
     public nonisolated let outbox: Live<[Outgoing]>
-    /// The same for edits, recalls, reactions and leaves.
+    /// The edits, recalls, reactions and leaves that are pending or have failed.
     public nonisolated let pendingChanges: Live<[Outgoing]>
     /// From 0 to 1, by the ID of an outbox entry whose files are being uploaded.
     public nonisolated let uploadProgress: Live<[String: Double]>
@@ -75,11 +75,11 @@ import Foundation
     /// Replaces dead connections at once. Call it when the network changes.
     public func reconnect() { engine.reconnect() }
 
-    /// Sends what waits, and then disconnects and releases the store. On iOS, it asks the system for the time to do so.
+    /// Sends the pending writes, and then disconnects and releases the store. On iOS, it requests background time for that.
     public func background() { engine.setBackground(true) }
 
-    /// Sends the outbox, and stores all that happened before this call. In the background, it cancels no notification.
-    /// At its limit it throws `timeout`, and keeps its progress.
+    /// Sends the outbox, and catches up with everything that happened before this call. In the background, it cancels no push notification.
+    /// After `timeout` it throws, but keeps its progress.
     public func sync(timeout: Duration = .seconds(25)) async throws { try await engine.sync(timeoutMs: timeout.ms) }
 
     /// Ends the client. The next one on this store sends what is left in the outbox.
@@ -113,7 +113,7 @@ import Foundation
         }
     }
 
-    /// Each event from now on, once and in order. While it exists, a client that is far behind downloads every item for it.
+    /// Each event from now on, once and in order. While the sequence exists, the client downloads its whole backlog instead of skipping it.
     public func events() -> Events { Events(listener: engine.listeners.add()) }
 
     /// Marks a conversation as read up to a message, also offline.
@@ -130,6 +130,6 @@ import Foundation
     /// Sets the users whose `presence` and `profiles` stay current.
     public func watch(_ users: Set<String>) throws { try engine.people.watch(users) }
 
-    /// Call it at each keystroke.
+    /// Tells the other members that the user is typing. Call it at each keystroke.
     public func sendTyping(in conversation: String) { engine.people.sendTyping(in: conversation) }
 }

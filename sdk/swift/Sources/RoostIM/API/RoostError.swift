@@ -42,7 +42,7 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
     public var description: String { "\(code.rawValue): \(message)" }
     public var errorDescription: String? { description }
 
-    /// Whether the user cannot see what the request named.
+    /// Whether the request's target does not exist or is not visible to the user.
     var isGone: Bool { code == .notAMember || code == .notFound }
 
     init(_ code: Code, _ message: String) {

@@ -1,12 +1,12 @@
 import Foundation
 
-/// One socket: matches responses to requests, collects items, and detects a dead node.
+/// One WebSocket: matches responses to requests, buffers the items pushed from the user's delivery queue, and detects a dead node.
 @RoostActor final class Connection {
     let node: URL
-    /// Pushes of items that the loop has not applied yet.
+    /// The pushed batches of items that `Session` has not applied yet.
     var inbox: [JSON] = []
     var onPush: (@RoostActor (JSON) -> Void)?
-    /// The extra time for a slow link.
+    /// Extra time added to the inactivity timeout on a slow link.
     var allowanceMs = 0
     private(set) var ended: RoostError?
     /// The time that the node last reported.
@@ -53,7 +53,7 @@ import Foundation
         return promise
     }
 
-    /// Yields a response or a refusal only while the connection is open, and so the store is.
+    /// Awaits a request's outcome. Throws if the connection has ended meanwhile, so that callers can rely on the store being open.
     func finish(_ request: Promise<JSON>) async throws -> JSON {
         _ = try? await request.value()
         try check()
@@ -62,7 +62,7 @@ import Foundation
 
     func request(_ operation: String, _ fields: JSON = [:]) async throws -> JSON { try await finish(start(operation, fields)) }
 
-    /// For a read that the client can do without, and that a policy or an older node may refuse.
+    /// Like `finish`, but returns `nil` on a permanent error. For optional reads that a policy or an older node may refuse.
     func finishUnlessRefused(_ request: Promise<JSON>) async throws -> JSON? {
         do { return try await finish(request) } catch let error as RoostError where !error.isRetryable { return nil }
     }
@@ -129,7 +129,7 @@ import Foundation
                 hasSent = true
             }
         } catch {
-            // The reader may still get the node's reason.
+            // Wait briefly, since the read task may still receive the node's reason for closing.
             try? await sleep(ms: tickMs)
             end(error)
         }

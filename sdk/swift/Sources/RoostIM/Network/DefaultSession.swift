@@ -4,12 +4,12 @@ import Foundation
 import FoundationNetworking
 #endif
 
-/// Keeps nothing on disk, so that a logout leaves no file behind.
+/// The default `URLSession`. It caches nothing on disk, so that a logout leaves no file behind.
 let defaultSession: URLSession = {
     let configuration = URLSessionConfiguration.ephemeral
     configuration.urlCache = nil
     #if canImport(FoundationNetworking)
-    // On Linux, `flush` keeps the connections of an earlier network.
+    // Disable keep-alive: on Linux, `flush` does not drop the previous network's connections.
     configuration.httpAdditionalHeaders = ["Connection": "close"]
     return URLSession(configuration: configuration, delegate: Forwarder(), delegateQueue: nil)
     #else
@@ -18,7 +18,7 @@ let defaultSession: URLSession = {
 }()
 
 #if canImport(FoundationNetworking)
-/// On Linux, a session does not call a task's own delegate.
+/// Forwards callbacks to each task's delegate, which a session on Linux does not call.
 private final class Forwarder: NSObject, URLSessionDataDelegate {
     func urlSession(_ session: URLSession, dataTask: URLSessionDataTask, didReceive data: Data) {
         (dataTask.delegate as? any URLSessionDataDelegate)?.urlSession(session, dataTask: dataTask, didReceive: data)

@@ -20,7 +20,7 @@ func parseNode(_ address: String) throws -> URL {
     return try parseURL("\(scheme)://\(rest)")
 }
 
-/// HTTP requests to any node.
+/// An HTTP client with retries and failover between nodes.
 @RoostActor final class HTTP {
     struct Response {
         let head: HTTPURLResponse
@@ -29,7 +29,7 @@ func parseNode(_ address: String) throws -> URL {
         var status: Int { head.statusCode }
         var json: JSON { (try? JSON(parsing: String(decoding: body, as: UTF8.self))) ?? .null }
 
-        /// Without an error in the body, the response is a proxy's.
+        /// The error in the body. A proxy's response has none, so the error is then derived from the status.
         var error: RoostError {
             let codes: [Int: RoostError.Code] = [401: .unauthorized, 403: .forbidden, 404: .notFound, 413: .tooLarge]
             let isTemporary = status >= 500 || status == 408 || status == 429
@@ -129,7 +129,7 @@ func parseNode(_ address: String) throws -> URL {
         session.flush { @Sendable in }
         for (task, receiver) in running {
             Task {
-                // Bytes that were buffered before the change are no progress.
+                // Wait before measuring, since bytes buffered before the change do not count as progress.
                 try await sleep(ms: 500)
                 let before = (task.countOfBytesSent, receiver.count)
                 try await sleep(ms: 1_500)

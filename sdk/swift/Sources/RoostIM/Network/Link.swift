@@ -6,11 +6,11 @@ import FoundationNetworking
 
 @RoostActor protocol LinkDelegate: AnyObject, Sendable {
     func willConnect() async
-    /// Works with a connection and the response to its `connect`. Returning asks for a new connection at once.
+    /// Runs a session on a new connection. `hello` is the response to `connect`. Returning causes an immediate reconnect.
     func serve(_ connection: Connection, hello: JSON) async throws
 }
 
-/// Keeps one connection to any node.
+/// The reconnect loop: keeps one connection to some node, with failover and backoff. See "Connecting" in docs/clients.md.
 @RoostActor final class Link {
     static let maxBacklog = 1_000
 
@@ -44,7 +44,7 @@ import FoundationNetworking
         index = .random(in: nodes.indices)
     }
 
-    /// The connection, once the store is known to match its cluster.
+    /// The connection, once the stored queue position has been resumed on it.
     var online: Connection? { isReady && connection?.ended == nil ? connection : nil }
 
     func start() {
@@ -67,7 +67,7 @@ import FoundationNetworking
         connection?.end(error)
     }
 
-    /// The network may have changed.
+    /// Handles a possible network change: resets the backoff, and probes the open connection.
     func wake() {
         (failures, allowanceMs, isReplaced) = (0, 0, false)
         isAttemptOutdated = true
@@ -79,7 +79,7 @@ import FoundationNetworking
 
     func tick(hasBacklog: Bool) {
         attemptMs? += tickMs
-        // A young attempt gets a second, since a network monitor also reports at its start.
+        // Give an attempt at least a second, since a network monitor also fires when it starts.
         if isAttemptOutdated, attemptMs ?? 0 > 1_000 {
             stop()
             tokens.abandonPending()
@@ -89,7 +89,7 @@ import FoundationNetworking
         connection?.tick()
     }
 
-    /// Runs an operation on each new connection, until one lasts long enough.
+    /// Runs an operation when online, and retries it on the next connection if this one is lost.
     func withConnection<Value: Sendable>(_ operation: @RoostActor (Connection) async throws -> Value) async throws -> Value {
         while true {
             try await store.monitor.wait { self.online != nil || self.isReplaced }

@@ -1,6 +1,7 @@
 import Foundation
 
-/// The logouts on this phone that no node has confirmed yet, one file for each.
+/// Persists and retries the logouts that no node has confirmed, such as those made offline. Each is a file with a logout key, which can
+/// remove its device without a token. See "Logout" in docs/clients.md.
 @RoostActor final class Logouts {
     private let http: HTTP
     private let store: Store
@@ -27,7 +28,7 @@ import Foundation
         for old in Disk.list(folder).filter({ $0.path != file.path }).dropLast(31) { try? Disk.remove(old) }
     }
 
-    /// Sends the keys of other devices, with backoff.
+    /// Starts sending the pending logouts, except that of the current login, with backoff.
     func start() {
         stop()
         retries = Task {
@@ -41,7 +42,7 @@ import Foundation
 
     func stop() { retries?.cancel() }
 
-    /// Tries each of those keys once, and returns whether none is left.
+    /// Tries each pending logout once, except that of the current login. Returns whether all succeeded.
     @discardableResult func flush() async -> Bool {
         let result = try? await turns.run("") {
             var isComplete = true
@@ -53,7 +54,7 @@ import Foundation
         return result ?? false
     }
 
-    /// Returns whether the device is gone.
+    /// Sends a logout key, and returns whether a node confirmed the device's removal.
     func send(_ key: String, recordedNodes: [String] = []) async -> Bool {
         let own = http.nodes.map(\.absoluteString).shuffled()
         for node in own + recordedNodes.filter({ !own.contains($0) }) where !Task.isCancelled {
@@ -66,7 +67,7 @@ import Foundation
         return false
     }
 
-    /// Sent after a new login with the same device ID, a key would end that login.
+    /// Sends a pending logout of this device ID before connecting. Sent later, it would end the new login.
     func endPredecessor() async {
         guard store.header.logoutKey == nil, pending.contains(where: \.isOwn) else { return }
         _ = try? await withTimeout(ms: 5_000) { await self.flush() }

@@ -1,4 +1,4 @@
-/// The current token. Concurrent callers share one request to the application.
+/// Caches the access token. Concurrent callers share one call to the application's token provider.
 @RoostActor final class Tokens {
     private let provider: @Sendable () async throws -> String
     private var current: Promise<String>?
@@ -24,7 +24,7 @@
         if case .success(token) = current?.result { current = nil }
     }
 
-    /// A pending request may hang on a network that the phone has left.
+    /// Fails an unfinished token request, which may hang on the previous network.
     func abandonPending() {
         guard current?.result == nil else { return }
         current?.fail(RoostError(.tokenFailed, "the network changed"))

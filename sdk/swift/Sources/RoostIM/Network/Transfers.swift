@@ -3,7 +3,7 @@ import Foundation
 /// Resumable uploads and downloads.
 @RoostActor final class Transfers {
     private let http: HTTP
-    /// Two downloads to one target would share a partial file.
+    /// Serializes downloads to the same target, which would share a partial file.
     private static let targets = Lanes()
 
     init(_ http: HTTP) { self.http = http }
@@ -115,7 +115,7 @@ private struct ChunkSize {
         beganMs = nil
     }
 
-    /// Returns whether a smaller chunk is possible.
+    /// Lowers the maximum after a chunk was refused as too large. Returns whether a smaller chunk is possible.
     mutating func limit(below refused: Int) -> Bool {
         largest = refused / 2
         return refused > Self.smallest

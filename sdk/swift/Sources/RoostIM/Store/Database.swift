@@ -6,7 +6,7 @@ import SQLite3
 import CSQLite
 #endif
 
-/// JSON records with checksums in SQLite, by space and key. It holds a file lock until it is closed.
+/// Checksummed JSON records in SQLite, addressed by a numbered key space and an integer key. It holds a file lock until it is closed.
 final class Database {
     private var handle: OpaquePointer?
     private var statements: [String: OpaquePointer] = [:]

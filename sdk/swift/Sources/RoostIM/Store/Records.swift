@@ -1,6 +1,6 @@
 import Foundation
 
-// The store's format. docs/clients.md explains the fields.
+// The records of the local store. "The store" in docs/clients.md explains every field.
 
 enum Space {
     static let header = 0
@@ -8,6 +8,7 @@ enum Space {
     static let rows = 2
 }
 
+/// The device's identity and sync state. `after` is the last applied item of the user's delivery queue.
 struct Header {
     static let version = 1
 
@@ -24,7 +25,7 @@ struct Header {
     var after: Int?
     var mark: String?
     var applied = 0
-    /// Differs after each commit, so that a client notices another's.
+    /// A random number that each commit replaces, so that a client can detect another client's writes.
     var commit = -1
     /// The number of outbox entries and rows, since no checksum covers a missing record.
     var records = 0
@@ -59,7 +60,10 @@ extension Header {
     }
 }
 
-/// One conversation. Its key is the space of its messages.
+/// A conversation's record: the server's summary, and the state of its cached messages, which are stored in the key space `key`.
+///
+/// Messages from `from` up are complete and current. Those up to `keptTo` may exist only on this device, since `until_delivered` retention
+/// deletes the server's copy. `rank` orders the list. `reviewAt` and `purgeAt` are when expiry next changes the summary and the messages.
 struct Row {
     static let maxMembersWithReads = 20
 
@@ -90,7 +94,7 @@ struct Row {
     var clearedTo: Int { summary?.clearedTo ?? 0 }
     var ttlMs: Int? { summary?.json["retention"].get("ttl_ms") }
     var hasReads: Bool { summary?.memberCount ?? 0 <= Self.maxMembersWithReads }
-    /// Whether an acknowledgement could release messages that are not stored yet.
+    /// Whether an acknowledgement could let the server delete `until_delivered` messages that this device has not fetched.
     var lacksKeptMessages: Bool { keptTo == .unbounded && from > 1 }
 
     func expiry(of message: Message) -> Int {

@@ -1,6 +1,6 @@
-/// Expiry and eviction. Both skip stale rows, whose retention may have changed.
+/// Deletes expired messages, and evicts cached ones. Both skip conversations (rows) with a stale summary, whose retention may have changed.
 extension Store {
-    /// Deletes what has expired by a time that a node reported.
+    /// Deletes expired messages by a node's clock, since the device's may be wrong.
     func purge(nodeTime: Int) throws {
         let due = rows.values.filter { !$0.isStale && $0.purgeAt <= nodeTime }
         guard !due.isEmpty else { return }
@@ -9,7 +9,8 @@ extension Store {
         }
     }
 
-    /// Spares each conversation from its `seq` in `onScreen` up.
+    /// If the cache exceeds `limit`, trims it to three quarters of that, least recently opened conversations first. It spares the messages
+    /// from each `seq` in `onScreen` up, and those up to `keptTo`, which may exist only on this device.
     func evict(limit: Int, onScreen: [String: Int]) throws {
         var size = rows.values.reduce(0) { $0 + ($1.keptTo == .unbounded ? 0 : $1.bytes) }
         guard size > limit else { return }

@@ -1,5 +1,5 @@
 extension Event {
-    /// Returns `nil` for `expired` and unknown kinds.
+    /// Parses an item of the user's delivery queue. Returns `nil` for `expired` and unknown kinds.
     init?(item: JSON) throws {
         func id() throws -> String { try item.require("conversation") }
         switch item.get("kind") ?? "" {
@@ -16,7 +16,8 @@ extension Event {
     }
 }
 
-/// The effects of queue items.
+/// Applies queue items to the store. If an item's effect cannot be derived locally, the conversation's row is marked stale, to be fetched
+/// again. See "Applying items" in docs/clients.md.
 extension Store {
     func apply(_ event: Event) throws {
         switch event {
@@ -59,7 +60,7 @@ extension Store {
         }
     }
 
-    /// A skipped item only changes a message that the server may no longer have.
+    /// Applies a previously skipped item, but only to a stored message that the server may have deleted on delivery.
     func replay(_ event: Event) throws {
         let place: (id: String, seq: Int)
         switch event {

@@ -1,4 +1,4 @@
-/// Reading and writing a row's messages. Writes need a transaction.
+/// Reads and writes the cached messages of a conversation (row). Writes need a transaction.
 extension Store {
     /// The oldest or newest messages of a range, oldest first.
     func messages(in row: Row, from: Int = 0, to: Int = .unbounded, limit: Int, newest: Bool = true) throws -> [Message] {
@@ -51,12 +51,13 @@ extension Store {
         row.isStale = true
     }
 
+    /// Marks the messages below `seq` as outdated, so that they are fetched again.
     func outdate(_ row: inout Row, below seq: Int = .unbounded) {
         row.from = max(row.from, seq)
         commit.messages[row.id, default: []].append(.outdate(below: seq))
     }
 
-    /// Takes the page before the row's `from`.
+    /// Stores the history page just below the row's `from`, which extends the range of complete, current messages.
     func take(_ page: HistoryPage, in row: inout Row) throws {
         try deleteMessages(in: &row, from: max(page.start, row.keptTo + 1), to: row.from - 1)
         for message in page.messages { try put(message, in: &row) }
@@ -77,7 +78,7 @@ extension HistoryPage {
 }
 
 extension Message {
-    /// The response that its `send` got.
+    /// Reconstructs the response to this message's `send`.
     func confirmation(in conversation: String) -> JSON { ["conversation": conversation, "seq": seq, "at_ms": atMs, "duplicate": false] }
 
     mutating func setReaction(_ text: String, count: Int, mine: Bool?) {

@@ -1,6 +1,6 @@
-/// The effects of summaries and profiles.
+/// Merges the server's conversation summaries and profiles into the stored conversations (rows). See "Reading rows" in docs/clients.md.
 extension Store {
-    /// `ceiling` keeps the order of a list from a node that reports no activity times.
+    /// Stores a summary. `ceiling` bounds the row's rank, to preserve the list order of an older node that reports no activity times.
     func take(_ summary: Conversation, applied: Int, ceiling: Int = .unbounded) throws {
         try update(summary.id) { row in
             if row.summary?.retention != summary.retention, row.bytes > 0 { row.purgeAt = 0 }
@@ -17,7 +17,7 @@ extension Store {
         }
     }
 
-    /// The `seq` up to which a summary says that the stored messages may be the only copies.
+    /// The `seq` up to which this device may have the only copies, since `until_delivered` retention deletes the server's.
     func keptTo(in row: Row, by summary: Conversation) throws -> Int {
         if summary.retention == .untilDelivered { return .unbounded }
         guard let released: Int = summary.json.get("delivered_to") else { return 0 }
@@ -45,7 +45,7 @@ extension Store {
 
     private func reviewTime(of summary: Conversation, in row: Row) -> Int {
         if summary.json.has("active_at_ms") { return summary.json.get("stale_at_ms") ?? .unbounded }
-        // The node predates `times`.
+        // An older node does not report when the summary becomes stale, so estimate that.
         let poll = summary.unread > 0 && row.ttlMs != nil ? now + 60_000 : .unbounded
         return min(poll, summary.last.map(row.expiry) ?? .unbounded, summary.mutedUntilMs ?? .unbounded)
     }
@@ -62,7 +62,7 @@ extension Store {
         row.from = min(row.from, summary.last?.seq ?? 0)
     }
 
-    /// The server no longer counts the messages that it has released.
+    /// Corrects the unread counts and the last message for the messages that the server deleted on delivery and no longer counts.
     private func countKept(in row: inout Row, beyond summary: Conversation) throws {
         let now = now
         var (unread, mentions, end) = (0, 0, Int.unbounded)
@@ -83,7 +83,7 @@ extension Store {
 }
 
 extension Conversation {
-    /// The users whom its line in the list names.
+    /// The users whose names the conversation list shows for this entry.
     var people: [String] { [peer, last?.sender].compactMap { $0?.nonEmpty } }
 
     mutating func markRead(to seq: Int) {

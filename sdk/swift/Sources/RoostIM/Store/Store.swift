@@ -15,13 +15,14 @@ struct Commit {
     /// The outbox entries that succeeded, with their responses.
     var confirmed: [String: JSON] = [:]
     var changesOutbox = false
-    /// Whether anything may have changed.
+    /// Whether the store was reloaded or replaced, so that everything may have changed.
     var isReload = false
 }
 
-/// The header, the outbox and the rows in memory, and transactions that keep them equal to the database.
+/// The client's local state. It mirrors the sync metadata (`header`), the outbox (`entries`) and the conversations (`rows`) in memory, and
+/// its transactions keep them consistent with the database. Messages are read on demand.
 @RoostActor final class Store {
-    /// The name that all its files start with. A store in memory has one in the temporary folder.
+    /// The database's path, and the prefix of all auxiliary files. An in-memory store gets a path in the temporary folder.
     let file: URL
     let isInMemory: Bool
     let monitor = Monitor()
@@ -62,7 +63,7 @@ struct Commit {
 
     // MARK: Opening and closing
 
-    /// Needs the store's lock.
+    /// Opens and loads the database. The caller must hold the store's lock.
     func open() throws {
         isOpen = true
         do {
@@ -107,7 +108,7 @@ struct Commit {
         }
     }
 
-    /// Closes it, and empties the views.
+    /// Closes the store, and empties the views.
     func forget() {
         close()
         (opened, entries, rows, peers) = (nil, [], [:], nil)
@@ -143,7 +144,7 @@ struct Commit {
 
     // MARK: Transactions
 
-    /// If it fails, memory is as it was before.
+    /// Runs `body` atomically. On failure, the in-memory state is rolled back too.
     func transaction(_ body: () throws -> Void) throws {
         let database = try database
         let before = (header, entries, rows)
@@ -184,7 +185,7 @@ struct Commit {
         commit.rows.insert(id)
     }
 
-    /// Notes that a row is on screen. The next commit stores that.
+    /// Records that a conversation was viewed, for the eviction order. The next commit saves the time.
     func touch(_ id: String?) {
         if let id, rows[id] != nil { update(id) { $0.openedAt = now } }
     }

@@ -1,11 +1,12 @@
 import Foundation
 
-/// Lets clients take turns at a store. `flock` also excludes other clients in the same process, and ends with its process.
+/// Gives one client at a time, such as the app or an extension, access to a store. It uses `flock`, which also excludes clients in the same
+/// process, and is released when the process exits.
 @RoostActor final class StoreLock {
     private let lockFile: URL
     /// Locked while the holder is in the foreground.
     private let foregroundFile: URL
-    /// Exists while another client waits. It is no lock, since that client may be suspended.
+    /// Exists while another client requests a handover. It is a marker and not a lock, since iOS may suspend that client.
     private let requestFile: URL
     private var held: FileHandle?
     private var foreground: FileHandle?
@@ -36,7 +37,7 @@ import Foundation
         return false
     }
 
-    /// Call it repeatedly, since another client's probe can make it fail.
+    /// Advertises whether the holder is in the foreground. Call it repeatedly, since another client's probe can make locking fail.
     func setForeground(_ isOn: Bool) {
         guard isOn != (foreground != nil) else { return }
         try? foreground?.close()

@@ -11,7 +11,7 @@ enum Disk {
         return RoostError(.storage, "\(file.path): \(reason)")
     }
 
-    /// A file that cannot be examined may exist.
+    /// Whether a file is known not to exist. Any other error yields false.
     static func isMissing(_ file: URL) -> Bool { access(file.path, F_OK) != 0 && errno == ENOENT }
 
     static func open(_ file: URL, _ flags: Int32 = O_RDONLY) throws -> FileHandle {

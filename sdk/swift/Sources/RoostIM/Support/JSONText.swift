@@ -1,4 +1,4 @@
-// Foundation's JSON coders differ between platforms and versions. With this one, a phone runs what was tested.
+// A JSON parser and serializer. Foundation's differ between platforms and versions; this one behaves on a phone as it does in tests.
 
 extension JSON {
     package init(parsing text: String) throws {

@@ -1,4 +1,4 @@
-/// A result that tasks wait for. The first one counts, and a cancelled task stops waiting.
+/// A one-shot result that several tasks can await. Only the first result counts, and a cancelled task stops waiting.
 @RoostActor final class Promise<Value: Sendable> {
     private(set) var result: Result<Value, any Error>?
     private var waiters: [Int: CheckedContinuation<Value, any Error>] = [:]
@@ -97,7 +97,7 @@
     }
 }
 
-/// Returns on time even if the operation ignores its cancellation.
+/// Runs an operation with a timeout. Returns on time even if the operation ignores cancellation.
 @RoostActor func withTimeout<Value: Sendable>(
     ms: Int, code: RoostError.Code = .timeout, _ operation: @escaping @RoostActor () async throws -> Value
 ) async throws -> Value {

@@ -1,4 +1,5 @@
-/// The requests that wait in memory for their callers.
+/// Runs the requests that bypass the outbox and are not persisted. Each is retried across connections while its caller waits. Writes with
+/// the same ordering key (lane), which is their conversation or else their operation, run in order.
 @RoostActor final class Calls {
     private static let idempotent: Set = ["send", "edit", "recall", "create_conversation"]
     private static let queries: Set = [
@@ -29,7 +30,7 @@
         if Self.idempotent.contains(operation), !fields.has("client_id") { fields["client_id"] = id.json }
         try store.header.limits.checkFrame(operation, fields)
         try store.monitor.check()
-        // An earlier call of the same lane may wait for a store that was released.
+        // Reacquire the store before queueing, since an earlier call in this lane may be waiting for it.
         _ = try access.tryAcquire()
         store.monitor.signal()
         let leaves = store.entries.filter { $0.operation == .leave && $0.fields["conversation"] == fields["conversation"] }.map(\.id)
@@ -51,7 +52,7 @@
         }
     }
 
-    /// Whether a change must wait for an earlier call, as a `leave` for a `set_role`.
+    /// Whether an outbox entry must wait for an earlier call in its conversation, such as a `leave` after a `set_role`.
     func precede(_ entry: Outgoing) -> Bool {
         entry.operation != .send
             && waiting.values.contains {

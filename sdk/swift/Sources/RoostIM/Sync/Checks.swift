@@ -9,7 +9,7 @@ func checkSize(_ name: String, _ size: Int?, _ limit: Int) throws {
 }
 
 extension Limits {
-    /// A longer frame would close every connection that it is retried on.
+    /// Rejects an oversized request, which would otherwise close every connection that it is retried on.
     func checkFrame(_ operation: String, _ fields: JSON) throws {
         try checkSize("request", (["id": Int.unbounded, operation: fields] as JSON).encoded.count, maxFrameBytes)
     }

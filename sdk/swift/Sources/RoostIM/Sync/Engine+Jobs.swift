@@ -1,4 +1,4 @@
-/// The operations with a time limit.
+/// The engine's operations that have a deadline: `sync`, `close` and `logout`.
 extension Engine {
     func sync(timeoutMs: Int) async throws {
         try await job(timeoutMs: timeoutMs) { [self] in
@@ -18,7 +18,7 @@ extension Engine {
 
     func close() async {
         if session?.owesAcknowledgement == true {
-            // Otherwise the user is notified of messages that were on screen.
+            // Send the pending acknowledgement first, or the user gets push notifications for messages already seen.
             setBackground(true)
             try? await withTimeout(ms: 500) { try await self.store.monitor.wait { self.session?.owesAcknowledgement != true } }
         }
@@ -31,7 +31,7 @@ extension Engine {
             isLoggingOut = true
             defer { isLoggingOut = false }
             if let key = store.header.logoutKey { try? logouts.record(key) }
-            // An older node has no key, and a proxy may not forward its route.
+            // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
             var isTokenCleared = false
             if store.header.logoutKey == nil || link.online != nil {
                 let timeout = store.header.logoutKey == nil ? 5_000 : 2_500
@@ -44,7 +44,7 @@ extension Engine {
             }
             try? logouts.record(key)
             try shutDown { try access.erase() }
-            // A full disk has space now.
+            // Try again, since erasing the store may have freed space on a full disk.
             try? logouts.record(key)
             let sent: Void? = try? await withTimeout(ms: max(2_500, deadline - monotonicMs())) {
                 while !(await self.logouts.send(key)) { try await sleep(ms: 500) }

@@ -1,6 +1,7 @@
 import Foundation
 
-/// Owns a client's parts, and decides when it is connected and holds the store.
+/// The implementation behind `Roost`. It owns the store, connection, outbox and views, and decides when to connect and hold the store's
+/// lock.
 @RoostActor final class Engine: LinkDelegate, StoreAccessDelegate {
     let options: Roost.Options
     let store: Store
@@ -75,7 +76,7 @@ import Foundation
         store.monitor.signal()
     }
 
-    /// `finish` runs after all work has stopped, and still under the lock.
+    /// Closes the client. `finish` runs after all work has stopped, while the store's lock is still held.
     func shutDown(finish: () throws -> Void) rethrows {
         guard !store.monitor.isClosed else { return }
         store.monitor.close()

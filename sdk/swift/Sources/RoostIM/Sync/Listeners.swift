@@ -1,8 +1,8 @@
 import Foundation
 
-/// Passes events to the application's sequences.
+/// Fans events out to the application's `Events` sequences.
 @RoostActor final class Listeners {
-    /// Only its sequence keeps a listener alive.
+    /// A weak reference, so that a listener ends when the application drops its sequence.
     private struct Slot {
         weak var listener: Listener?
     }
@@ -13,7 +13,7 @@ import Foundation
     init(_ monitor: Monitor) { self.monitor = monitor }
 
     var isEmpty: Bool { slots.allSatisfy { $0.listener == nil } }
-    /// Further items are then left in the server's queue, and replayed later.
+    /// Whether a consumer has fallen behind. For backpressure, further events are then not buffered, but replayed later from the server.
     var isCongested: Bool { slots.contains { $0.listener?.waiting.count ?? 0 >= 2_048 } }
 
     func add() -> Listener {

@@ -1,6 +1,7 @@
 import Foundation
 
-/// Accepts writes durably, and tells their callers the outcome. `Sender` transmits them.
+/// The durable queue of pending writes: sends, and "changes" (edits, recalls, reactions and leaves). It stores entries and reports their
+/// outcomes to callers; `Sender` transmits them. See "The outbox" in docs/clients.md.
 @RoostActor final class Outbox {
     static let maxEntries = 1_000
     static let maxFileBytes = 256 << 20
@@ -68,7 +69,7 @@ import Foundation
 
     func confirm(_ id: String, _ response: JSON) { outcomes.removeValue(forKey: id)?.promise.succeed(response) }
 
-    /// The error stays in the entry, unless that is a change whose caller waits.
+    /// Marks an entry as failed. A change whose caller is still waiting is removed instead, and the caller gets the error.
     func fail(_ id: String, _ error: RoostError) throws {
         if isAwaitedChange(id) { return try remove(id, with: error) }
         try store.transaction { try store.updateEntry(id) { $0.error = error } }
@@ -95,7 +96,7 @@ import Foundation
         for id in outcomes.keys { reject(id, .closed) }
     }
 
-    /// An application that does not show failed changes would otherwise fill the outbox with them.
+    /// Drops a failed change from a full outbox, since the application may never discard those.
     private func makeRoom() throws {
         guard store.entries.count >= Self.maxEntries else { return }
         guard let failed = store.entries.first(where: { $0.operation != .send && $0.error != nil }) else { return }
@@ -113,7 +114,7 @@ import Foundation
         reject(id, error)
     }
 
-    /// Another client finished this entry during its turn at the store.
+    /// Reports the outcome of an entry that another client sent or discarded while it held the store.
     private func settleHandedOver(_ entry: Outgoing) {
         guard entry.operation == .send else { return confirm(entry.id, [:]) }
         guard let row = store.conversation(of: entry.chat).flatMap({ store.rows[$0] }),
@@ -131,7 +132,7 @@ import Foundation
         return copy
     }
 
-    /// Another client may get a turn meanwhile, and delete the copies that no entry names yet.
+    /// Copies files until none is missing: another client may take the store meanwhile, and delete copies that no entry refers to yet.
     private func copy(_ originals: [LocalFile]) async throws {
         while let (original, copy) = zip(originals, copying).first(where: { Disk.isMissing($1.url) }) {
             try await Disk.copy(original.url, to: copy.url)

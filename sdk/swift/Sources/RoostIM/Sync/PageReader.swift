@@ -1,4 +1,4 @@
-/// Reads messages and members' read positions for the loop.
+/// Fetches history pages and members' read positions for the sync loop in `Session`.
 @RoostActor final class PageReader {
     private let store: Store
     private let connection: Connection
@@ -12,7 +12,7 @@
         self.rows = rows
     }
 
-    /// Reads a page of a conversation whose messages an acknowledgement would release.
+    /// Fetches a page of missing `until_delivered` messages, which the server may delete once this device acknowledges them.
     func readKept() async throws {
         if let row = store.rows.values.first(where: \.lacksKeptMessages) { try await extend(row, limit: 200) }
     }
@@ -41,7 +41,7 @@
         guard let page = try await fetch(.before(row.from), of: row, thread: nil, limit: limit) else { return }
         let replaced = try store.messages(in: row, from: max(page.start, row.keptTo + 1), to: row.from - 1, limit: limit + 1)
         var keptTo = 0
-        // The retention may have changed to `until_delivered`, and then these are the only copies.
+        // Before deleting messages that the page lacks, check the retention: under `until_delivered`, these are the only copies.
         if replaced.contains(where: { page.messages.index(ofSeq: $0.seq) == nil }) {
             let response = try await connection.finishUnlessRefused(
                 connection.start("conversation", ["conversation": row.id, "times": true]))

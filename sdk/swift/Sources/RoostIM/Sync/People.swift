@@ -9,7 +9,7 @@
     private var watched: Set<String> = []
     private var subscribed: Set<String> = []
     /// The pushes that arrive while watches are requested, which may be newer than the responses.
-    private var overtaking: [JSON]?
+    private var pushesDuringWatch: [JSON]?
     private var typingUntil: [String: [String: Int]] = [:]
     private var typedAt: [String: Int] = [:]
 
@@ -33,11 +33,11 @@
         typingUntil = typingUntil.compactMapValues { $0.filter { $0.value > monotonicMs() }.nonEmpty }
         typing.set(typingUntil.mapValues { Set($0.keys) })
         if connection !== online {
-            (connection, subscribed, overtaking) = (online, [], nil)
+            (connection, subscribed, pushesDuringWatch) = (online, [], nil)
             presence.set([:])
         }
-        guard let online, subscribed != watched, overtaking == nil else { return }
-        (subscribed, overtaking) = (watched, [])
+        guard let online, subscribed != watched, pushesDuringWatch == nil else { return }
+        (subscribed, pushesDuringWatch) = (watched, [])
         Task {
             do { try await subscribe(on: online) } catch { online.end(error) }
         }
@@ -49,10 +49,10 @@
         if let id: String = push["typing"].get("conversation"), let user: String = push["typing"].get("user") {
             typingUntil[id, default: [:]][user] = monotonicMs() + 5_000
         } else if let user: String = push["presence"].get("user"), let device: String = push["presence"].get("device") {
-            overtaking?.append(push)
+            pushesDuringWatch?.append(push)
             presence.update { $0[user] = push["presence"].flag("online") ? $0[user]?.union([device]) : $0[user]?.subtracting([device]) }
         } else if let user: String = push["profile"].get("user"), let profile: Profile = push["profile"].get("profile") {
-            overtaking?.append(push)
+            pushesDuringWatch?.append(push)
             learn([user: profile])
         }
     }
@@ -82,8 +82,8 @@
         }
         presence.set(devices)
         learn(found)
-        let pushes = overtaking ?? []
-        overtaking = nil
+        let pushes = pushesDuringWatch ?? []
+        pushesDuringWatch = nil
         for push in pushes { handle(push) }
     }
 
@@ -92,13 +92,13 @@
         profiles.update { known in
             for (user, profile) in found { known[user] = profile.nonEmpty }
         }
-        // The store reports a failed commit.
+        // The error can be ignored here, since the store records it as its `fault`.
         try? store.saveProfiles()
     }
 }
 
 extension Profile {
-    /// Stands for a user who has none.
+    /// The placeholder for a user without a profile.
     static let empty = Profile(unchecked: [:])
 
     fileprivate var nonEmpty: Profile? { self == .empty ? nil : self }

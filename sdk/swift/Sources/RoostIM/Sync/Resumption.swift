@@ -1,4 +1,5 @@
-/// Moves the store's position when the queue cannot or should not be resumed there.
+/// Decides how to continue the user's delivery queue after `connect`: resume at the stored position, skip a long backlog, or resync fully.
+/// See "Skipping ahead" and "Starting over" in docs/clients.md.
 @RoostActor struct Resumption {
     let engine: Engine
     let connection: Connection
@@ -38,7 +39,7 @@
         store.header.takeMark(from: hello)
         store.header.logoutKey = hello.get("logout_key") ?? store.header.logoutKey
         store.header.limits = hello.get("limits") ?? store.header.limits
-        // A node that issues no logout key reports no previous owner either.
+        // Older nodes send neither a logout key nor the previous owner's deletion time.
         if hello.has("logout_key") { store.header.ownerSince = max(store.header.ownerSince ?? 0, ownerSince) }
     }
 
@@ -81,7 +82,7 @@
             takeHeader()
             store.header.replayAfter = isRestored || cursor == 0 ? nil : store.header.replayAfter ?? store.after
             store.header.after = cursor > 0 && cursor >= head - 1 ? cursor : tail
-            // The list by activity has the order that an older node's summaries lack.
+            // Fetch the list again by activity, since an older node's summaries have no times to sort by.
             (store.header.isListStale, store.header.hasSkipped) = (true, false)
         }
         for id in failed { engine.outbox.reject(id, error) }
@@ -89,7 +90,7 @@
         engine.shownTo = 0
     }
 
-    /// By ID, since a row can be on no page of the list by activity.
+    /// Fetches all conversations in ID order. Paging by activity could miss one that moves to the front.
     private func readList() async throws -> ([String: Conversation], applied: Int) {
         var (listed, page) = ([String: Conversation](), JSON.null)
         repeat {
@@ -113,7 +114,7 @@
         return kept
     }
 
-    /// Whether a restore removed a group, whose ID another may have now.
+    /// Whether a restore from backup removed a group, whose ID may now belong to another.
     private nonisolated static func isLost(_ old: Conversation?, _ new: Conversation?) -> Bool {
         guard let new else { return old?.kind != .direct }
         guard let old else { return false }

@@ -1,8 +1,9 @@
-/// Reads summaries and their profiles for the loop, singly or as pages of the list.
+/// Refreshes stale conversations (rows) for the sync loop in `Session`. It fetches their summaries and profiles individually, or by
+/// scanning the server's conversation list.
 @RoostActor final class RowReader {
     private struct Scan {
         let invalidations: Int
-        /// The stored rows that no page has had.
+        /// The stored conversations that no page of this scan has included yet.
         var unseen: Set<String>
         var next = JSON.null
         var rank = Int.unbounded
@@ -13,7 +14,7 @@
 
     /// Whether the list has been current on this connection.
     private(set) var hasListed: Bool
-    /// How often an item made the list stale, and how many of those a complete scan has covered.
+    /// How many times a queue item invalidated the list, and that count at the start of the last complete scan.
     private(set) var invalidations = 0
     private(set) var covered = 0
 
@@ -36,7 +37,7 @@
         invalidations += 1
     }
 
-    /// Reads the rows that are due, or one page of the list.
+    /// Refreshes the stale conversations, or fetches one page of the list.
     func read() async throws {
         let (now, clock) = (store.now, monotonicMs())
         throttled = throttled.filter { $0.value > clock }
@@ -50,7 +51,7 @@
         try await refreshProfiles()
     }
 
-    /// No item reports a changed profile, so each connection reads those of the list's first page.
+    /// Fetches missing profiles, and once per connection those at the top of the list, since no queue item reports a profile change.
     private func refreshProfiles() async throws {
         let front =
             hasRefreshedProfiles ? [] : store.rows.values.sorted { max($0.rank, $0.openedAt) > max($1.rank, $1.openedAt) }.prefix(50)

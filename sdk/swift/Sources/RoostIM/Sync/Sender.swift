@@ -8,11 +8,12 @@
     private let calls: Calls
     private let transfers: Transfers
     private var uploads: [String: Task<Void, Never>] = [:]
-    // The following belong to one connection.
+    // The following state is reset for each connection.
     private var connection: Connection?
     private var uploadedAgain: Set<String> = []
     private var inFlight: Set<String> = []
-    /// For a send, `seq` is that of its message. For a change, it is the queue position that shows its effect.
+    /// The responses to entries that are still in the outbox. For a send, `seq` is the message's. For another write, it is the position in
+    /// the delivery queue at which its effect is visible.
     private var responses: [String: (conversation: String?, seq: Int)] = [:]
 
     init(store: Store, link: Link, outbox: Outbox, calls: Calls, transfers: Transfers) {
@@ -49,13 +50,13 @@
         change(to: nil)
     }
 
-    /// A confirmed change is not repeated, since a second `leave` would undo a later `join`.
+    /// Switches connections. Confirmed changes are removed first, since a repeated `leave` would undo a later `join`.
     private func change(to new: Connection?) {
         try? remove(responses.filter { $0.value.conversation == nil }.map(\.key))
         (connection, inFlight, responses, uploadedAgain) = (new, [], [:], [])
     }
 
-    /// Also starts the uploads whose turn has come.
+    /// The entries that can be transmitted now. Also starts the uploads of entries that are next in their conversation.
     private func nextEntries() -> [Outgoing] {
         var (lanes, ready) = (Set<Chat>(), [Outgoing]())
         for entry in store.entries where entry.error == nil && responses[entry.id] == nil {
@@ -105,7 +106,7 @@
             }
         } catch let error as RoostError where error.code != .badFrame {
             if error.isRetryable { return }
-            // An upload may have expired. Repeating one that has not costs a single request.
+            // An upload may have expired, so repeat them. One that is still valid costs only a single request.
             if error.code == .notFound, !entry.fileIDs.isEmpty, uploadedAgain.insert(entry.id).inserted {
                 return try store.transaction { try store.updateEntry(entry.id) { ($0.fileIDs, $0.triedMs) = ([], nil) } }
             }
@@ -113,7 +114,7 @@
             guard isDone, isRepeat else { return try outbox.fail(entry.id, error) }
         }
         if entry.operation == .send { return try confirm(entry, response.decoded()) }
-        // A reaction or a leave names no item, and may cause none.
+        // The response to a reaction or leave has no queue position, and there may be no item. Wait for the queue's tail instead.
         responses[entry.id] = (nil, response.get("seq") ?? .unbounded)
         guard !response.has("seq") else { return }
         let tail = try await connection.tail()
@@ -128,7 +129,7 @@
         try store.transaction { store.update(sent.conversation) { $0.peer = entry.fields.get("to") ?? $0.peer } }
     }
 
-    /// Looks for a message whose `client_id` the server may have forgotten.
+    /// Looks for the message in the history instead of resending it, since the server's deduplication window may have passed.
     private func find(_ entry: Outgoing, on connection: Connection) async throws -> JSON {
         var before: Int?
         while let id = store.conversation(of: entry.chat) {
@@ -153,7 +154,7 @@
                 done += uploaded.size
             }
             try Task.checkCancellation()
-            // The store reports a failed commit, and the next connection repeats this step.
+            // The store records a failed commit as its `fault`, and the next connection repeats this step.
             try? store.transaction { try store.updateEntry(entry.id) { $0.fileIDs = ids } }
         } catch {
             if Task.isCancelled { return }

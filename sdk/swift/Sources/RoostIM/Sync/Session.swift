@@ -1,4 +1,5 @@
-/// "The loop" of docs/clients.md, for one connection. Since it awaits each read, no item is applied while one is in flight.
+/// The sync loop of one connection: applies the items pushed from the user's delivery queue, acknowledges them, and fetches whatever is
+/// stale or missing. It awaits each read, so no item is applied while one is in flight. See "The loop" in docs/clients.md.
 @RoostActor final class Session {
     let connection: Connection
     let rows: RowReader
@@ -13,7 +14,7 @@
     private var acknowledged = 0
     private var acknowledgeAtMs = Int.min
     private var isAcknowledging = false
-    /// The queue's tail when the list was complete after skipping ahead.
+    /// After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched.
     private var listedTail: Int?
     private var replayLimit = 16
     private var readAtMs = Int.min
@@ -34,7 +35,7 @@
     var hasBacklog: Bool { store.after < tail || !connection.inbox.isEmpty }
     var owesAcknowledgement: Bool { connection.ended == nil && acknowledgeable > acknowledged }
 
-    /// Returns when the window is full of items that must not be acknowledged.
+    /// Runs the loop. Returns, to reconnect, when the flow-control window is full of items that must not be acknowledged yet.
     func run() async throws {
         while true {
             try connection.check()
@@ -51,7 +52,8 @@
         }
     }
 
-    /// Whether acknowledgements may wait for long. While the list is being read, a new connection would only restart that.
+    /// Whether acknowledgements may be withheld for long. False while fetching the list after a skip, which reconnecting would only
+    /// restart.
     private var isHeldBack: Bool {
         store.header.hasSkipped ? store.after < listedTail ?? 0 : engine.access.isInBackground || store.header.replayAfter != nil
     }
@@ -115,7 +117,7 @@
         try await replay()
     }
 
-    /// A conversation that moved to the front between two pages of the list is only known from its item.
+    /// Whether all conversations are known after a skip. One that moved to the front between two list pages appears only through its item.
     private func knowsAllRows() async throws -> Bool {
         guard store.header.hasSkipped else { return true }
         if listedTail == nil { listedTail = try await connection.tail() }

@@ -1,17 +1,18 @@
 @RoostActor protocol StoreAccessDelegate: AnyObject {
     /// The store is about to be released.
     func stopWork(_ reason: RoostError)
-    /// Another client has given way.
+    /// Another client has handed the store over to this one.
     func didTakeOver()
 }
 
-/// Opens the store under its lock, and releases both before the process is suspended.
+/// Manages when this client holds the store: opens it under its lock, and in the background releases it when another client asks or the
+/// process is about to be suspended.
 @RoostActor final class StoreAccess {
     var isInBackground: Bool { didSet { announce() } }
     weak var delegate: (any StoreAccessDelegate)?
     /// The number of calls that need the store.
     private(set) var users = 0
-    /// Whether another client interrupted its work, which continues when the store is free.
+    /// Whether this client handed the store to another. Its unfinished work continues when the store is free.
     private(set) var hasGivenWay = false
     /// How long background work has made no progress.
     var stalledMs = 0
@@ -29,7 +30,7 @@
         isInBackground = options.inBackground
     }
 
-    /// The store is open when the operation starts. It stays so, unless another client or the system intervenes.
+    /// Runs an operation with the store open. A handover or the end of background time can still close the store meanwhile.
     func withStore<Value: Sendable>(_ operation: @RoostActor () async throws -> Value) async throws -> Value {
         users += 1
         defer {
@@ -87,7 +88,7 @@
         hasGivenWay = true
     }
 
-    /// Tells other clients and the system how the lock is held.
+    /// Updates the foreground lock that other clients probe, and requests background time while holding the store in the background.
     private func announce(isHeld: Bool = false) {
         guard isHeld || store.isOpen else { return }
         lock?.setForeground(!isInBackground)

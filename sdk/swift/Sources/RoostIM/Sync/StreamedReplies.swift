@@ -1,4 +1,4 @@
-/// The text so far of the streamed replies that are on screen.
+/// Assembles the partial text of the streamed replies on screen from pushed pieces, and fills gaps with `partial` requests.
 @RoostActor final class StreamedReplies {
     struct Place: Hashable {
         let conversation: String
@@ -41,7 +41,7 @@
         replies[place]?.askAtMs = fits ? monotonicMs() + 3_000 : .min
     }
 
-    /// Returns false after a gap.
+    /// Appends a piece's new bytes. Returns false if the piece starts beyond the known text.
     @discardableResult private func append(_ body: String, offset: Int, at place: Place) -> Bool {
         guard let length = replies[place]?.text.count, offset <= length else { return false }
         replies[place]?.text += body.utf8.dropFirst(length - offset)

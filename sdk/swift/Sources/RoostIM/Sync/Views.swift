@@ -1,4 +1,4 @@
-/// Publishes the list and the timelines, with the effects of waiting writes and without expired messages.
+/// Publishes the conversation list and the timelines, with pending writes applied and expired messages hidden.
 @RoostActor final class Views {
     let conversations = Live<[Conversation]>([])
     let outbox = Live<[Outgoing]>([])
@@ -7,9 +7,9 @@
     private(set) var windows: [Window] = []
 
     private let store: Store
-    /// The times at which the published list is right.
+    /// The time range in which no expiry changes the published list.
     private var listValidity = 0..<0
-    /// The changes that have not failed, by conversation.
+    /// The pending edits, recalls, reactions and leaves, by conversation.
     private var changes: [Chat: [Outgoing]] = [:]
 
     init(_ store: Store) {
@@ -21,7 +21,7 @@
         Set(windows.flatMap { window in window.streaming.map { .init(conversation: window.conversation ?? "", seq: $0) } })
     }
 
-    /// Where the timelines begin that show a conversation's newest messages. Others keep their messages in memory.
+    /// By conversation, the lowest `seq` that eviction must spare for timelines at the newest message. Other timelines rely on memory.
     var onScreen: [String: Int] {
         Dictionary(windows.filter { !$0.hasNewer && $0.thread == nil }.map { ($0.conversation ?? "", $0.floor) }, uniquingKeysWith: min)
     }
@@ -56,7 +56,7 @@
     }
 
     func publish(_ window: Window) {
-        // The store reports a failed read.
+        // The error can be ignored here, since the store records it as its `fault`.
         try? window.refresh()
         var timeline = Timeline()
         if let row = window.row {

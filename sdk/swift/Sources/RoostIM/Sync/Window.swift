@@ -1,6 +1,7 @@
 let pageSize = 50
 
-/// The messages of one timeline, decoded in memory. It has every stored message from `floor` to `top`, and perhaps others from pages.
+/// A sliding window of decoded messages for one open timeline. It has every stored message with a `seq` from `floor` to `top`, and possibly
+/// fetched messages that are not stored.
 @RoostActor final class Window {
     enum Page: Equatable {
         case before(Int)
@@ -13,7 +14,7 @@ let pageSize = 50
     private(set) var conversation: String?
     /// The `seq` of each streamed reply.
     private(set) var streaming: Set<Int> = []
-    /// The page that it needs from a node.
+    /// The next page that must be fetched to fill the window, if any.
     private(set) var lacking: Page?
 
     private let store: Store
@@ -21,12 +22,12 @@ let pageSize = 50
     private var messages: [Message] = []
     private var top: Int
     private(set) var floor = Int.unbounded
-    /// Like a row's: from here to `top`, the messages are complete and current. Eviction does not raise it.
+    /// The messages from this `seq` to `top` are complete and current. Unlike `Row.from`, eviction does not raise it.
     private var from = Int.unbounded
-    /// How many messages it should show up to `top`, and how many more after it.
+    /// The target number of messages up to `top`, and the number still to add after `top`.
     private var wanted: Int
     private var wantedNewer: Int
-    /// No message expires earlier, under the row's `expiryRule`.
+    /// A lower bound on the messages' expiry times, valid for the retention settings in `expiryRule`.
     private var firstExpiry = Int.unbounded
     private var expiryRule: [Int?] = []
 
@@ -54,7 +55,7 @@ let pageSize = 50
         return shown
     }
 
-    /// How many messages to ask for, so that it grows by no more than was wanted.
+    /// How many messages to request, so that the window does not exceed its target length.
     var pageLimit: Int {
         let shown = visible
         let missing = lacking == .after(top) ? wantedNewer : max(0, wanted - shown.count) + shown.position(of: from)
@@ -65,7 +66,7 @@ let pageSize = 50
 
     func extendNewer(by count: Int) { wantedNewer = max(wantedNewer, min(count, maxLength)) }
 
-    /// After skipping ahead, the messages that it had scrolled back to are far away.
+    /// Shrinks the target to one page after skipping a backlog, since the messages that the user had scrolled to are now far back.
     func forgetScrolling() {
         if !hasNewer { wanted = min(wanted, pageSize) }
     }
@@ -76,9 +77,9 @@ let pageSize = 50
         for change in changes { apply(change) }
     }
 
-    /// Takes what the store has, and finds out what is lacking.
+    /// Loads messages from the store, and updates `lacking`.
     func refresh() throws {
-        // A deleted user's row gets another `peer`, and stays on screen.
+        // Keep the current conversation if the lookup fails: deleting a user changes the row's `peer`.
         if let id = store.conversation(of: chat), id != conversation {
             conversation = id
             reset()
@@ -101,7 +102,7 @@ let pageSize = 50
         }
     }
 
-    /// Takes a page that stays in memory only.
+    /// Adds a fetched page to the window without storing it.
     func take(_ page: HistoryPage, for request: Page) {
         guard request == lacking, let row else { return }
         switch request {
@@ -114,7 +115,7 @@ let pageSize = 50
         }
     }
 
-    /// The store's purge does not reach the messages that are only in memory.
+    /// Removes the expired messages that are only in memory, which the store's purge does not reach.
     func purge(nodeTime: Int) {
         guard firstExpiry <= nodeTime, let row, !row.isStale else { return }
         for message in messages where message.seq < row.from && row.expiry(of: message) <= nodeTime {
