@@ -41,7 +41,7 @@ class Type:
     empty: str = "None"
 
     def nullable(self) -> Type:
-        """The same, or None."""
+        """The optional form of this type."""
         if self.name.endswith(" | None"):
             return self
         guarded = "None if (value := {0}) is None else " + self.convert.format("value")

@@ -68,7 +68,7 @@ class Generator:
         raise ValueError(f"no type for {schema}")
 
     def reference(self, name: str) -> tuple[str, str]:
-        """The same for a named schema, which is then generated too."""
+        """Like `type_of` for a named schema, which is also queued for generation."""
         schema = self.schemas[name]
         if name == "Retention":
             return name, ".forever"

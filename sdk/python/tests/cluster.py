@@ -34,7 +34,7 @@ class Cluster(RestartingCluster):
         self.backend = Backend(self.addresses, token=self.token("shop", "--backend"))
 
     def token_of(self, user: str) -> Callable[[], str]:
-        """What fetches a user's token from the backend, as an application does."""
+        """A function that fetches a user's token from the backend, as an application does."""
         return lambda: self.backend.create_token(user).token
 
     def back_up(self, copy: Path) -> None:
@@ -44,13 +44,13 @@ class Cluster(RestartingCluster):
         self.start()
 
     def restore(self, copy: Path) -> None:
-        """Puts the copies back: what came after them is gone."""
+        """Restores the data folders from a copy, losing all later writes."""
         self.stop()
         shutil.rmtree(self.folder)
         shutil.copytree(copy, self.folder)
         self.start()
 
     def close(self) -> None:
-        """Ends it for good."""
+        """Stops the cluster permanently."""
         self.backend.close()
         self.stop()

@@ -1,4 +1,4 @@
-"""A node that says what a test wants, for what real ones do once in years."""
+"""A scripted fake node, for behavior that is rare on real ones."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def message(seq: int, text: str, **more: Any) -> Json:
 
 
 class FakeNode:
-    """Answers by a script, and keeps what it was asked."""
+    """Responds according to a script, and records the requests."""
 
     def __init__(self, script: Script) -> None:
         self._script = script
@@ -74,7 +74,7 @@ class FakeNode:
         await eventually(check)
 
     async def until_asked(self, operation: str, times: int = 1) -> Json:
-        """The fields of such a request, once it came so often."""
+        """Waits until an operation was requested often enough, and returns its fields."""
 
         def found() -> list[Json]:
             return [fields for name, fields in self.asked if name == operation]

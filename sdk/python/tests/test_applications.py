@@ -1,4 +1,4 @@
-"""What applications are built with: keys, lists, threads, signals, live profiles and reports."""
+"""Tests conversation keys, lists, threads, signals, live profiles and reports."""
 
 from __future__ import annotations
 
@@ -175,7 +175,7 @@ def test_profiles_are_watched_across_connections(cluster: Cluster, named: Named)
             changes = client.profile_changes()
 
             async def rename(user: str, name: str) -> None:
-                # It blocks, so the client cannot connect meanwhile.
+                # This call blocks the event loop, so the client cannot connect meanwhile.
                 cluster.backend.act(user, "set_profile", name=name)
                 change = await asyncio.wait_for(anext(changes), DEADLINE_S)
                 assert change == ProfileChange(user, Profile(name))

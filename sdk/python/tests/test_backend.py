@@ -1,4 +1,4 @@
-"""The HTTP API, in both faces, while nodes die."""
+"""Tests the blocking and asyncio HTTP clients, including while nodes are killed."""
 
 from __future__ import annotations
 
@@ -206,7 +206,7 @@ def test_a_back_end_hears_of_what_happens_as_soon_as_it_does(
 
     async def hear(place: str) -> list[Event]:
         async with AsyncBackend(cluster.addresses, token=cluster.token("e", "--backend")) as calls:
-            # Longer than a node that is alive may otherwise be silent.
+            # The long poll outlasts the normal response timeout.
             heard = asyncio.create_task(calls.events(place, wait_s=60, conversation=room))
             await asyncio.sleep(6)
             await calls.send("hi", sender=ann, conversation=room)

@@ -1,4 +1,4 @@
-"""A bot answers each message once, however often it is killed, and other bots not for ever."""
+"""A bot answers each message once despite being killed, and does not loop with other bots."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_each_message_is_answered_once_though_bot_and_nodes_are_killed(
                 bot = subprocess.Popen(command, stderr=log)
             if number == 20:
                 cluster.kill(cluster.leader())
-        # Answers come in order: what is doubled comes before the answer to a last question.
+        # Replies are ordered, so any duplicate arrives before the reply to one last question.
         for person in people:
             cluster.backend.send(str(questions), sender=person, to=echo)
         wanted = Counter({str(number): 2 for number in range(questions + 1)})

@@ -61,7 +61,7 @@ def test_nothing_is_lost_doubled_or_out_of_order_while_each_node_is_killed(
     people = [named(name) for name in ("ann", "ben", "cleo")]
 
     async def talk(me: str, room: str, killing: asyncio.Task[None]) -> tuple[list[str], list[str]]:
-        """Writes until the killing is over, and reads what all wrote."""
+        """Sends until all nodes have been killed once, and reads everyone's messages."""
         sent: list[str] = []
         async with AsyncClient(cluster.addresses, token=cluster.token_of(me)) as client:
 

@@ -44,7 +44,7 @@ def wheel(work: Path) -> str:
 
 
 def git_url(_: Path) -> str:
-    """What is committed, not what is being written."""
+    """A git URL, which installs the committed state and not the working tree."""
     return f"git+file://{CHECKOUT}#subdirectory=sdk/python"
 
 

@@ -1,4 +1,4 @@
-"""What conversations show, who may be there, and what people are to each other."""
+"""Tests conversation details, membership, and relations between users."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_each_call_asks_what_the_protocol_has_and_gives_what_it_answers() -> Non
     people = [f"user-{number}" for number in range(101)]
 
     def calls(client: AsyncClient) -> list[tuple[Awaitable[Any], Any, str, Json]]:
-        """Each call, what it returns, and what the node is asked for it."""
+        """Each call, with its expected result and request."""
         bens = {"conversation": "g", "user": "ben"}
         place = {"conversation": "g", "seq": 7}
         shown = Conversation(

@@ -1,4 +1,4 @@
-"""Who is online, when a push and a response arrive together."""
+"""Tests presence when a push and a response arrive together."""
 
 from __future__ import annotations
 

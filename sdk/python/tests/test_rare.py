@@ -1,4 +1,4 @@
-"""What real nodes do once in years: a restore, a summary of items, a forgotten `client_id`."""
+"""Rare events, on a fake node: a restore, summarized items, and an expired `client_id`."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_an_item_may_stand_for_many_sequences() -> None:
             assert await client.next() == OtherItem(150, new, 100)
             assert isinstance(await client.next(), MessageItem)
 
-            # A hole, however, is a broken connection: the next one goes on where the items ended.
+            # A gap, however, ends the connection. The next one resumes after the last item.
             skipped = [message(153, "after a hole")]
             await node.push(items={"items": skipped, "tail": 153, "applied": 6, "mark": "m3"})
             again = await node.until_asked("connect", 2)
@@ -129,7 +129,7 @@ def test_past_the_dedup_window_a_message_is_looked_for_before_it_is_sent_again()
             found = {"id": "d-1", "kind": "direct", "with": "ben"}
             return {"conversations": [found], "more": False, "next": None, "applied": 6}
         if operation == "history":
-            # One message a page, and one an hour: it ends where none can be the one any more.
+            # One message per page, an hour apart: the search must stop once they are too old.
             seq = fields.get("before", 43) - 1
             assert seq > 35
             at_ms = days_ago + (seq - 40) * 3_600_000

@@ -1,4 +1,4 @@
-"""The README's examples, run as they stand; only the node's address is another."""
+"""Runs the README's examples unchanged, except for the node's address."""
 
 from __future__ import annotations
 

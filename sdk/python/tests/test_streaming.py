@@ -36,7 +36,7 @@ from roost_im.bot import Handler
 
 Named = Callable[[str], str]
 
-# It yields each line of its input.
+# A bot that streams each line of its standard input.
 BOT = """
 import sys
 from roost_im import Bot

@@ -1,4 +1,4 @@
-"""Events and queue pages, and the released paths of the backends' types in `wire`."""
+"""Event and queue page types. Also re-exports the backend's `wire` types, for compatibility."""
 
 from __future__ import annotations
 

@@ -164,7 +164,7 @@ async def cancellable(work: Future[R], abandoned: threading.Event) -> R:
 
 
 def in_loop(progress: Progress | None) -> Progress | None:
-    """A callback for a thread, which calls this one in the running event loop."""
+    """Wraps a progress callback, so that a worker thread's calls run in the event loop."""
     if progress is None:
         return None
     loop = asyncio.get_running_loop()

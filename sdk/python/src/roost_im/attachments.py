@@ -12,7 +12,7 @@ PICTURE = "roost-file:"
 
 @dataclass(frozen=True, slots=True)
 class FileRef:
-    """A file's ID, and where its reader sees it.
+    """A file's ID, with the message or picture through which the user may access it.
 
     `conversation` and `seq` name a message; `conversation` alone, or the user in `profile`, a
     picture. Without any of them it is the user's own upload.
@@ -28,7 +28,7 @@ class FileRef:
 class Attachment:
     """A file that was uploaded, or that a message has. `thumbnail`: whether it has one.
 
-    All but `id` and `size` is what the uploader said: `name` is never safe to use as a path.
+    Fields other than `id` and `size` are untrusted: `name` is never safe to use as a path.
     `conversation` and `seq` name the message that it came with. Comparisons ignore those two.
     """
 

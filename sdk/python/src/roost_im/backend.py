@@ -116,8 +116,8 @@ class Backend(Files):
         self, user: str, *, device: str | None = None, ttl_s: int | None = None
     ) -> Token:
         """A token for a user, valid for an hour or `ttl_s`; bound to a device if one is named."""
-        wish = given(user=user, device=device, ttl_s=ttl_s)
-        made = self._http.request("POST", path("tokens"), wish)
+        params = given(user=user, device=device, ttl_s=ttl_s)
+        made = self._http.request("POST", path("tokens"), params)
         return Token.parse(made)
 
     def create_conversation(
@@ -141,7 +141,7 @@ class Backend(Files):
         `order-17`, identifies a group or channel for as long as it exists: a later call with
         that key returns it unchanged.
         """
-        wish = given(
+        params = given(
             kind=kind,
             members=list(members),
             owner=owner,
@@ -150,7 +150,7 @@ class Backend(Files):
             key=key,
             **change_fields(None, name, picture, data, terms),
         )
-        return str(self._http.request("POST", path("conversations"), wish)["conversation"])
+        return str(self._http.request("POST", path("conversations"), params)["conversation"])
 
     def conversation(self, conversation: str) -> ConversationInfo:
         """A conversation with all of its members."""
@@ -252,8 +252,8 @@ class Backend(Files):
 
         Omitted fields are unchanged, and an empty string clears a field.
         """
-        wish = change_fields(version, name, picture, data, terms)
-        changed = self._http.request("PATCH", path("conversations", conversation), wish)
+        params = change_fields(version, name, picture, data, terms)
+        changed = self._http.request("PATCH", path("conversations", conversation), params)
         return Changed.parse(changed)
 
     def add_member(self, conversation: str, user: str) -> None:
@@ -326,7 +326,7 @@ class Backend(Files):
         """
         if (to is None) == (conversation is None):
             raise TypeError("send takes either `to` or `conversation`")
-        wish = given(
+        params = given(
             sender=sender,
             client_id=client_id or uuid.uuid4().hex,
             content_type=content_type,
@@ -337,18 +337,18 @@ class Backend(Files):
             **content_fields(body, files),
         )
         if to is None:
-            return self._send(str(conversation), wish)
+            return self._send(str(conversation), params)
         known = self._direct.get((sender, to))
         if known is not None:
             try:
-                return self._send(known, wish)
+                return self._send(known, params)
             except NotFound:
                 pass  # it was deleted: make another one
         made = self.create_conversation([to], kind="direct", owner=sender)
         if len(self._direct) >= DIRECT:
             self._direct.clear()
         self._direct[sender, to] = made
-        return self._send(made, wish)
+        return self._send(made, params)
 
     def send_system(
         self,
@@ -371,7 +371,7 @@ class Backend(Files):
 
         Only with `notify` does it count as unread and cause a notification.
         """
-        wish = given(
+        params = given(
             sender=sender,
             client_id=client_id or uuid.uuid4().hex,
             content_type=content_type,
@@ -382,11 +382,11 @@ class Backend(Files):
             **extra_fields(reply_to, mentions, data, silent=False),
             **content_fields(body, files),
         )
-        return self._send(conversation, wish)
+        return self._send(conversation, params)
 
-    def _send(self, conversation: str, wish: Json) -> Sent:
+    def _send(self, conversation: str, params: Json) -> Sent:
         messages = path("conversations", conversation, "messages")
-        return Sent.parse(self._http.request("POST", messages, wish))
+        return Sent.parse(self._http.request("POST", messages, params))
 
     def history(
         self,
@@ -439,9 +439,9 @@ class Backend(Files):
             logging.getLogger("roost_im").warning(
                 "%s; with neither, it searches everything", choice
             )
-        wish = given(conversation=conversation, sender=sender, from_ms=from_ms, to_ms=to_ms)
-        wish |= given(text=text, user=reader, after=after, limit=limit, local=local or None)
-        return SearchPage.parse(self._http.request("POST", path("search"), wish))
+        params = given(conversation=conversation, sender=sender, from_ms=from_ms, to_ms=to_ms)
+        params |= given(text=text, user=reader, after=after, limit=limit, local=local or None)
+        return SearchPage.parse(self._http.request("POST", path("search"), params))
 
     def edit_message(
         self,
@@ -452,13 +452,17 @@ class Backend(Files):
         data: Mapping[str, str] | None = None,
     ) -> None:
         """Replaces the body, the `data` or both of any user's message."""
-        wish = {"client_id": uuid.uuid4().hex, **edit_fields(body, data)}
-        self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
+        params = {"client_id": uuid.uuid4().hex, **edit_fields(body, data)}
+        self._http.request(
+            "PATCH", path("conversations", conversation, "messages", str(seq)), params
+        )
 
     def stop(self, conversation: str, seq: int, *, body: str | None = None) -> None:
         """Permanently stops a streaming message, with its text so far or with `body`."""
-        wish = given(client_id=uuid.uuid4().hex, body=body, interrupted=body is None, final=True)
-        self._http.request("PATCH", path("conversations", conversation, "messages", str(seq)), wish)
+        params = given(client_id=uuid.uuid4().hex, body=body, interrupted=body is None, final=True)
+        self._http.request(
+            "PATCH", path("conversations", conversation, "messages", str(seq)), params
+        )
 
     def readers(
         self,
@@ -565,9 +569,9 @@ class Backend(Files):
         response is lost, use `renew_webhook_secret`. `max_bot_chain` limits consecutive bot
         replies; 0 means no limit.
         """
-        wish = given(url=url, user=user, kinds=list(kinds), paused=paused)
-        wish |= given(max_bot_chain=max_bot_chain)
-        secret = self._http.request("PUT", path("webhooks", webhook), wish)["secret"]
+        params = given(url=url, user=user, kinds=list(kinds), paused=paused)
+        params |= given(max_bot_chain=max_bot_chain)
+        secret = self._http.request("PUT", path("webhooks", webhook), params)["secret"]
         return None if secret is None else str(secret)
 
     def renew_webhook_secret(self, webhook: str) -> str:

@@ -184,7 +184,7 @@ class Bot(Files):
         del self._lanes[conversation]
 
     async def _whole(self, message: Message) -> Message | None:
-        """A message once it has stopped streaming; None if it is gone by then."""
+        """Waits until a message has stopped streaming. Returns None if it is gone by then."""
         if not message.streaming:
             return message
         try:
@@ -222,7 +222,7 @@ class Bot(Files):
             self._refused(item, error)
 
     async def _stream(self, item: MessageItem, places: Iterator[int], parts: Parts) -> None:
-        # Among several members, the quote says who may stop the reply.
+        # In a group, quote the question: that permits its sender to stop the reply.
         is_direct = item.message.conversation.startswith("d-")
         start = START if is_direct else {**START, "reply_to": item.message.seq}
         stream = Stream(self.client._link, lambda: self.client._answer(item, next(places), start))

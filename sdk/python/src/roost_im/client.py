@@ -255,7 +255,7 @@ class AsyncClient(Operations, AsyncFiles):
         # A previous process may have sent it, though not before the incoming message.
         client_id, tried_ms = f"re-{item.seq}-{place}", item.message.at_ms
         if item.message.thread is not None:
-            # If all of the thread is gone or hidden, the answer is outside the thread.
+            # If the whole thread is deleted or hidden, reply outside it.
             with suppress(NotFound, ClientIdReused):
                 in_thread = {**fields, "thread": item.message.thread}
                 return await self._send(Outgoing(client_id, in_thread, tried_ms))

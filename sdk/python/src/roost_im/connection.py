@@ -100,7 +100,7 @@ class Connection:
         self._trouble = 0
         self._connected = False
         self._max_frame_bytes = MAX_FRAME_BYTES
-        # Why it ended, once it has.
+        # Resolves with the reason when the connection ends.
         self.end: asyncio.Future[End] = self._loop.create_future()
         # Whether it did any work beyond connecting.
         self.useful = False
@@ -139,7 +139,7 @@ class Connection:
             # The response may share a TLS record with the first items.
             await asyncio.wait_for(self.request("connect", fields), timeout + self._traffic.extra_s)
         except BaseException as error:
-            # Also if the response has just arrived: nobody else will get this connection.
+            # Close even if the response has just arrived, since no caller will get this connection.
             self.finish(End("cut", "it did not come to a connection"))
             if isinstance(error, asyncio.TimeoutError):
                 self._traffic.gave_up()
@@ -147,7 +147,7 @@ class Connection:
                 raise OSError(str(error)) from error
             raise
         if not self.end.done():
-            # Not earlier: a node answers no ping while it admits a client.
+            # Start probing only now: a node answers no ping while it handles `connect`.
             self._tasks += map(asyncio.create_task, [self._watch(), self._keep_alive()])
         return self
 
@@ -195,7 +195,7 @@ class Connection:
             if not answer.done():
                 answer.set_exception(Lost(end.message))
         self._closing = asyncio.create_task(self._close())
-        # Also if the event loop ends first, and cancels that.
+        # Abort the socket even if the event loop ends first and cancels the close.
         self._closing.add_done_callback(lambda _: self._socket.transport.abort())
 
     async def closed(self) -> None:

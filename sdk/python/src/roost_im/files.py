@@ -176,8 +176,8 @@ class Files:
         wanted = [{**file, **reading} for file in file_fields(files)]
         urls: list[FileUrl | None] = []
         for start in range(0, len(wanted), URLS):
-            wish = {"files": wanted[start : start + URLS]}
-            signed = http.request("POST", path("file-urls"), wish, sleep=sleep)
+            params = {"files": wanted[start : start + URLS]}
+            signed = http.request("POST", path("file-urls"), params, sleep=sleep)
             origin, valid_ms = http.origin, signed["valid_ms"]
             urls += [
                 FileUrl(origin + url, url, valid_ms) if url else None for url in signed["urls"]

@@ -47,7 +47,7 @@ Sleep = Callable[[float], None]
 
 def path(*parts: str) -> str:
     """Builds an API path, escaping arbitrary IDs."""
-    # urllib3 and proxies resolve them, so the request would reach another route.
+    # urllib3 and proxies resolve dot segments, so the request would reach another route.
     if {".", ".."} & set(parts):
         raise BadRequest("bad_request", "the IDs `.` and `..` cannot be part of a URL")
     return "/v1/" + "/".join(quote(part, safe="") for part in parts)

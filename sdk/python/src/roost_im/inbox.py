@@ -34,65 +34,65 @@ class Inbox:
         self._news = asyncio.Event()
         self._error: RoostError | None = None
         # The newest item received.
-        self._came: Position | None = None
+        self._received: Position | None = None
         # Issued tickets, starting at the oldest unfinished one.
         self._taken: deque[Ticket] = deque()
         # The consumed position, and the acknowledged one.
         self.done: Position | None = None
-        self._told = 0
+        self._acknowledged = 0
         self.moved = asyncio.Event()
-        # The node will soon wait for an acknowledgement.
+        # Set when the flow-control window is filling up, to acknowledge without delay.
         self.hurry = asyncio.Event()
 
     def begin(self, position: Position | None) -> None:
         """Resumes from a saved position."""
-        self._came = self.done = position
+        self._received = self.done = position
 
     def resume(self) -> Json:
         """The fields of `connect` that say what to push next."""
         if len(self._waiting) >= self._window:
             # Without a consumer, each new connection would buffer another window of items.
             self._waiting.clear()
-            self._came = self._taken[-1].position if self._taken else self.done
-        if self._came is None:
+            self._received = self._taken[-1].position if self._taken else self.done
+        if self._received is None:
             return {}
-        mark = {} if self._came.mark is None else {"mark": self._came.mark}
-        return {"after": self._came.after, **mark}
+        mark = {} if self._received.mark is None else {"mark": self._received.mark}
+        return {"after": self._received.after, **mark}
 
     def is_new(self, ok: Json) -> bool:
         """Whether neither this device nor the `connect` response has a queue position."""
-        return self._came is None and ok["cursor"] == 0 and ok["tail"] > 0
+        return self._received is None and ok["cursor"] == 0 and ok["tail"] > 0
 
     def skip(self, ok: Json) -> None:
         """Skips all items that predate the `connect` response."""
-        self._came = self.done = Position(ok["tail"], ok.get("mark"), ok["applied"])
+        self._received = self.done = Position(ok["tail"], ok.get("mark"), ok["applied"])
         self.moved.set()
 
     def connected(self, ok: Json) -> None:
         """Handles the `connect` response."""
         mark, applied = ok.get("mark"), ok["applied"]
         if ok["resumed"]:
-            after = ok["cursor"] if self._came is None else self._came.after
-            self._came = Position(after, mark, applied)
+            after = ok["cursor"] if self._received is None else self._received.after
+            self._received = Position(after, mark, applied)
             return
         restored = bool(ok.get("restored"))
         if restored:
             self._waiting.clear()
             self._taken.clear()
             self.done = None
-        self._came = Position(ok["head"] - 1, mark, applied)
-        self._put(Skipped(ok["head"], restored, missed=ok.get("missed", 0)), self._came)
+        self._received = Position(ok["head"] - 1, mark, applied)
+        self._put(Skipped(ok["head"], restored, missed=ok.get("missed", 0)), self._received)
 
     def pushed(self, items: Json) -> bool:
         """Handles a push. Returns False if there is a gap before it."""
         for item in items["items"]:
-            after = -1 if self._came is None else self._came.after
+            after = -1 if self._received is None else self._received.after
             if item["seq"] <= after:
                 continue
             if item["seq"] - item.get("count", 1) > after:
                 return False
-            self._came = Position(item["seq"], items.get("mark"), items["applied"])
-            self._put(parse_item(item), self._came)
+            self._received = Position(item["seq"], items.get("mark"), items["applied"])
+            self._put(parse_item(item), self._received)
         return True
 
     def _put(self, delivery: Delivery, position: Position) -> None:
@@ -131,7 +131,7 @@ class Inbox:
         await self._keeper.run(self._keeper.store.save, position)
         self.done = position
         self.moved.set()
-        if position.after - self._told >= self._window // 2:
+        if position.after - self._acknowledged >= self._window // 2:
             self.hurry.set()
 
     def to_acknowledge(self) -> int | None:
@@ -140,5 +140,5 @@ class Inbox:
             return None
         self.moved.clear()
         self.hurry.clear()
-        self._told = self.done.after
-        return self._told
+        self._acknowledged = self.done.after
+        return self._acknowledged

@@ -183,7 +183,7 @@ def parse_item(item: Json) -> Item:
     try:
         return OtherItem(seq, item, count) if parse is None else parse(seq, count, item)
     except KeyError:
-        # A summary of many sequences may lack what a single one has.
+        # An item that summarizes several may lack the fields of a single one.
         return OtherItem(seq, item, count)
 
 

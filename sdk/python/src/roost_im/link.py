@@ -101,7 +101,7 @@ class Link:
         except Lost:
             return None
         except Refused as error:
-            # The limit on searches may last a minute, and nobody waits so long for results.
+            # A rate-limited search is not retried: the limit may last a minute, too long to wait.
             if not error.retry or (operation, error.code) == ("search", "rate_limited"):
                 raise
             if error.code != "rate_limited":  # which is about the user, not about the node
@@ -170,7 +170,7 @@ class Link:
         self._session.stopped(error)
 
     def _ran(self, task: asyncio.Task[None]) -> None:
-        """A bug must not leave everybody waiting."""
+        """Stops the link if its task crashed, so that callers do not wait forever."""
         if not task.cancelled() and (error := task.exception()) is not None:
             log.error("the client stopped at a bug of its own", exc_info=error)
             self._stop(Closed("failed", repr(error)))

@@ -12,10 +12,10 @@ from roost_im.mailbox import Mailbox
 from roost_im.model import Json, Profile
 from roost_im.operations import read_profiles
 
-# A reader that falls further behind misses the oldest.
+# Buffer sizes. A reader that falls further behind misses the oldest pushes.
 KEPT = 1000
 KEPT_PIECES = 256
-# Without a piece for this long, the text is read: large conversations get no pieces.
+# Poll for the text after this long without a piece, since large conversations get no pieces.
 POLL_S = 3.0
 
 
@@ -101,7 +101,7 @@ class Live:
                 follower.put_nowait(piece)
 
     async def follow(self, conversation: str, seq: int) -> AsyncGenerator[str, None]:
-        """A message's whole text each time it grows, and at last the stored one."""
+        """Yields a streaming message's whole text each time it grows, and then the final text."""
         news: asyncio.Queue[Piece | None] = asyncio.Queue()
         self._followers[news] = (conversation, seq)
         text, piece, streaming = b"", None, True
@@ -114,7 +114,7 @@ class Live:
                     place = {"conversation": conversation, "seq": seq}
                     ok = await self._link.call("partial", place, sequences=True)
                     found, streaming = ok["body"].encode(), ok["streaming"]
-                    # Another node may have less of it.
+                    # Keep the longer text, since a node may have less of it after a failover.
                     text = max(text, found, key=len) if streaming else found
                 if text != before:
                     yield text.decode(errors="replace")

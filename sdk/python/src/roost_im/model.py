@@ -1,4 +1,4 @@
-"""Pages, the fields of requests, and the released paths of the users' types in `wire`."""
+"""Pages and request encoders. Also re-exports the client's `wire` types, for compatibility."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ class Notices:
         await self._link.call("presence", {"users": []})
 
     async def _ask(self, users: list[str]) -> tuple[Devices, set[tuple[str, str]]]:
-        """The response, and the users' devices about which a push is at least as new."""
+        """Fetches presence. Also returns the devices for which a push arrived meanwhile."""
         found: Devices = {}
         request = object()
         pushed = self._pushed[request] = set()

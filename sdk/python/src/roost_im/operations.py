@@ -75,8 +75,8 @@ class Operations:
         self, conversation: str, seq: int, *, after: str | None = None, limit: int | None = None
     ) -> Page[Reacting]:
         """Lists a message's reactions and their users."""
-        wish = given(conversation=conversation, seq=seq, after=after, limit=limit)
-        ok = await self._link.call("reactions", wish, sequences=True)
+        params = given(conversation=conversation, seq=seq, after=after, limit=limit)
+        ok = await self._link.call("reactions", params, sequences=True)
         found = [Reacting.parse(one) for one in ok["reactions"]]
         return Page(found, ok["more"], ok["next"])
 
@@ -116,8 +116,8 @@ class Operations:
 
         With `thread`, only the replies in the thread that starts at that message.
         """
-        wish = given(before=before, after=after, limit=limit, thread=thread)
-        ok = await self._link.call("history", {"conversation": conversation, **wish})
+        params = given(before=before, after=after, limit=limit, thread=thread)
+        ok = await self._link.call("history", {"conversation": conversation, **params})
         messages = [Message.parse(conversation, message) for message in ok["messages"]]
         return Page(messages, ok["more"])
 
@@ -141,9 +141,9 @@ class Operations:
         Quotes mark a phrase, and a trailing `*` a prefix. `from_ms` and `to_ms` are both included.
         `after` is the previous page's `next`. Raises `Forbidden` while search is off.
         """
-        wish = given(conversation=conversation, sender=sender, from_ms=from_ms, to_ms=to_ms)
-        wish |= given(text=text, after=after, limit=limit)
-        return SearchPage.parse(await self._link.call("search", wish))
+        params = given(conversation=conversation, sender=sender, from_ms=from_ms, to_ms=to_ms)
+        params |= given(text=text, after=after, limit=limit)
+        return SearchPage.parse(await self._link.call("search", params))
 
     async def partial(self, conversation: str, seq: int) -> PartialText:
         """The text that a streaming message has so far, or the stored text of any other."""
@@ -184,16 +184,16 @@ class Operations:
         `unread` marks it unread until the user reads it. Messages up to `cleared_to` are cleared
         for this user only.
         """
-        wish = given(pinned=pinned, hidden=hidden, unread=unread, cleared_to=cleared_to)
-        fields = {"conversation": conversation, **wish}
+        params = given(pinned=pinned, hidden=hidden, unread=unread, cleared_to=cleared_to)
+        fields = {"conversation": conversation, **params}
         await self._link.call("arrange", fields, sequences=cleared_to is not None)
 
     async def members(
         self, conversation: str, *, after: str | None = None, limit: int | None = None
     ) -> Page[Member]:
         """Lists a conversation's members. Raises `UnknownOperation` on older nodes."""
-        wish = given(conversation=conversation, after=after, limit=limit)
-        ok = await self._link.call("members", wish)
+        params = given(conversation=conversation, after=after, limit=limit)
+        ok = await self._link.call("members", params)
         return Page([Member.parse(member) for member in ok["members"]], ok["more"], ok["next"])
 
     async def create_conversation(
@@ -208,14 +208,14 @@ class Operations:
         terms: Terms | None = None,
     ) -> str:
         """Creates a conversation owned by this user, and returns its ID."""
-        wish = given(
+        params = given(
             kind=kind,
             members=list(members),
             retention=None if ttl_ms is None else {"ttl_ms": ttl_ms},
             client_id=uuid.uuid4().hex,
             **change_fields(None, name, picture, data, terms),
         )
-        return str((await self._link.call("create_conversation", wish))["conversation"])
+        return str((await self._link.call("create_conversation", params))["conversation"])
 
     async def change_conversation(
         self,
@@ -285,8 +285,8 @@ class Operations:
     ) -> None:
         """Replaces the user's whole profile. `picture` is a URL or the user's upload."""
         own = None if data is None else dict(data)
-        wish = given(name=name, picture=picture_field(picture), data=own)
-        await self._link.call("set_profile", wish)
+        params = given(name=name, picture=picture_field(picture), data=own)
+        await self._link.call("set_profile", params)
 
     async def profiles(self, users: Iterable[str]) -> dict[str, Profile]:
         """Fetches users' profiles, omitting empty ones."""
@@ -306,8 +306,8 @@ class Operations:
         `contact=True` sends or accepts a contact request; False withdraws or declines it, or
         removes the contact. `text` accompanies the request, and `remark` is a private nickname.
         """
-        wish = given(contact=contact, text=text, remark=remark, blocked=blocked)
-        await self._link.call("set_relation", {"user": user, **wish})
+        params = given(contact=contact, text=text, remark=remark, blocked=blocked)
+        await self._link.call("set_relation", {"user": user, **params})
 
     async def relations(
         self, *, after: str | None = None, limit: int | None = None
@@ -372,14 +372,14 @@ class Operations:
 
         While they are off, `mentions` lets those through that mention the user.
         """
-        wish = given(conversation=conversation, on=on, mentions=mentions or None)
-        await self._link.call("set_notifications", wish)
+        params = given(conversation=conversation, on=on, mentions=mentions or None)
+        await self._link.call("set_notifications", params)
 
 
 async def read_message(link: Link, conversation: str, seq: int) -> Message | None:
     """One message, if the user sees it."""
-    wish = {"conversation": conversation, "before": seq + 1, "limit": 1}
-    found = (await link.call("history", wish, sequences=True))["messages"]
+    params = {"conversation": conversation, "before": seq + 1, "limit": 1}
+    found = (await link.call("history", params, sequences=True))["messages"]
     return next((Message.parse(conversation, one) for one in found if one["seq"] == seq), None)
 
 
@@ -389,8 +389,8 @@ async def read_profiles(link: Link, users: list[str], *, watch: bool = False) ->
     start, size = 0, PROFILES
     while start < len(users):
         try:
-            wish = given(users=users[start : start + size], watch=watch or None)
-            ok = await link.call("profiles", wish)
+            params = given(users=users[start : start + size], watch=watch or None)
+            ok = await link.call("profiles", params)
         except TooLarge:
             if size == PROFILES_THAT_FIT:
                 raise

@@ -52,8 +52,8 @@ class OwnMessages:
             return found
         before, more = None, True
         while more:
-            wish = given(conversation=conversation, before=before, limit=PAGE)
-            page = await self._link.call("history", wish)
+            params = given(conversation=conversation, before=before, limit=PAGE)
+            page = await self._link.call("history", params)
             for one in page["messages"]:
                 if one["sender"] == user:
                     stored = Sent(conversation, one["seq"], one["at_ms"], duplicate=True)
@@ -67,8 +67,8 @@ class OwnMessages:
         """The direct conversation with a user, if there is one."""
         after, more = None, True
         while more:
-            wish = given(order="activity", after=after, limit=PAGE)
-            page = await self._link.call("conversations", wish)
+            params = given(order="activity", after=after, limit=PAGE)
+            page = await self._link.call("conversations", params)
             for one in page["conversations"]:
                 if one["kind"] == "direct" and one.get("with") == other:
                     return str(one["id"])

@@ -68,7 +68,7 @@ class AsyncTokens:
                 found = await self._fetch()
             else:
                 found = await asyncio.to_thread(self._fetch)
-                # Not in the thread: it would wait for a loop that may be about to end.
+                # Await here: a worker thread would block on an event loop that may be about to end.
                 if inspect.isawaitable(found):
                     found = await found
             self._token = found.strip()

@@ -38,7 +38,8 @@ class Traffic:
         """Bytes have arrived."""
         now = time.monotonic()
         gap = now - self.heard
-        # The wait for a frame's first bytes is transfer only as far as the previous frame was slow.
+        # The wait for a frame's first bytes counts as transfer time only up to the previous frame's
+        # pace. The rest is idle time.
         self._receiving_s += gap if self._in_frame else min(gap, self._pace_s)
         self._pace_s = gap if self._in_frame else 0.0
         self.heard, self._in_frame = now, True

@@ -25,14 +25,14 @@ DISCARD_ANSWER_S = 2.0
 
 
 class LocalError(Exception):
-    """Carries an error of the source or the callback past the handlers for network errors."""
+    """Wraps an error of the source or callback, so that it is not retried as a network error."""
 
     def __init__(self, error: Exception) -> None:
         self.error = error
 
 
 class Upload:
-    """Runs once, in one thread."""
+    """The state of one upload. It runs once, in one thread."""
 
     def __init__(
         self, http: Http, content: Content, metadata: Json, progress: Progress | None, stop: Stop
@@ -95,7 +95,7 @@ class Upload:
     def _advance(self, node: Node, token: str) -> None:
         """Sends the next request's worth of bytes."""
         if self._stale:
-            # The response to a real HEAD has no body that could say why it is refused.
+            # Tunnel HEAD through POST, since a real HEAD response has no body to explain an error.
             override = {"X-HTTP-Method-Override": "HEAD"}
             self._committed(node, self._exchange(node, token, "POST", override))
         start, end = self._offset, min(self._offset + REQUEST_BYTES, self._content.size)

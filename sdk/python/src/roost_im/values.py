@@ -1,4 +1,4 @@
-"""Bodies, times and retention, whose form in Python differs from that in JSON."""
+"""Converts message bodies, times and retention from their JSON form to Python values."""
 
 from __future__ import annotations
 
