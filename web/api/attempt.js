@@ -1,4 +1,5 @@
-// "Try it": sends the request to this node, and shows what came back. The same as a line for a terminal.
+// The API reference's "Try it" form: sends a request to this node, shows the response, and shows the equivalent curl
+// command.
 
 import { copyable } from '../console/parts.js'
 import { el } from '../shared/dom.js'
@@ -12,7 +13,7 @@ import { say, translate } from './words.js'
 /** @typedef {import('./description.js').Parameter} Parameter */
 /** @typedef {import('./main.js').Context} Context */
 
-const PATIENCE = 30_000
+const TIMEOUT_MS = 30_000
 
 /** @param {Context} context @param {Operation} operation */
 export function attempt(context, operation) {
@@ -32,7 +33,10 @@ export function attempt(context, operation) {
     }
   }
 
-  /** What was typed for one operation is there for the next that asks the same. @param {Parameter} parameter */
+  /**
+   * The key under which a parameter's input is remembered, so that operations with the same path prefix share it.
+   * @param {Parameter} parameter
+   */
   const key = ({ in: place, name }) =>
     place === 'path' ? path.slice(0, path.indexOf(`{${name}}`)) : `${operation.id} ${place} ${name}`
   const inputs = parameters.map((parameter) => field(context, parameter, typed.get(key(parameter)) ?? ''))
@@ -123,7 +127,7 @@ export function attempt(context, operation) {
   return { node, speak }
 }
 
-/** Where a parameter is given. @param {Context} context @param {Parameter} parameter @param {string} before */
+/** The input field for a parameter. @param {Context} context @param {Parameter} parameter @param {string} before */
 function field({ description }, { name, schema, required }, before) {
   const it = description.follow(schema)
   if (it.type === 'boolean' && !required) {
@@ -162,13 +166,16 @@ function field({ description }, { name, schema, required }, before) {
   }
 }
 
-/** What came back, and how long it took. @param {string} url @param {RequestInit} options @returns {Promise<Node[]>} */
+/**
+ * Sends the request, and renders its response and duration.
+ * @param {string} url @param {RequestInit} options @returns {Promise<Node[]>}
+ */
 async function send(url, options) {
   const began = performance.now()
   try {
     const response = await fetch(url, {
       ...options,
-      signal: AbortSignal.timeout(PATIENCE),
+      signal: AbortSignal.timeout(TIMEOUT_MS),
       cache: 'no-store',
     })
     const text = await response.text()

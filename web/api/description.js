@@ -1,9 +1,9 @@
-// An OpenAPI 3 document as the page reads it: its operations by tag, with every `$ref` followed.
+// Parses an OpenAPI 3 document for the API reference: its operations by tag, with `$ref`s resolved.
 //
 //   const description = new Description(await response.json())
 //   description.groups[0].operations[0].answers
 //
-// Schemas stay as they are, since they may contain themselves: `follow` opens one when it is looked at.
+// Schemas may be recursive, so `follow` resolves them lazily.
 
 /**
  * @typedef {Record<string, any>} Schema
@@ -22,7 +22,7 @@
  * @property {(Content & { required: boolean, description: string }) | undefined} body
  * @property {Answer[]} answers
  * @property {string[]} callers who may call it, in the document's words; empty for everybody
- * @property {string} words all that the filter looks in, in small letters
+ * @property {string} words the text that the filter searches, in lower case
  */
 
 const METHODS = ['get', 'post', 'put', 'patch', 'delete', 'head', 'options', 'trace']
@@ -49,9 +49,9 @@ export class Description {
   }
 
   /**
-   * A schema, or any other part, with what its `$ref` and `allOf` say in it. Its own words go first; `$name` is
-   * what the reference calls it.
-   * @param {Schema | boolean | undefined} part @param {string[]} [passed] references on the way here
+   * Resolves the `$ref` and `allOf` of a schema or other object. Its own properties win; `$name` is the referenced
+   * name.
+   * @param {Schema | boolean | undefined} part @param {string[]} [passed] the references already followed, to stop at a cycle
    * @returns {Schema}
    */
   follow(part, passed = []) {
@@ -94,7 +94,7 @@ export class Description {
       summary: it.summary ?? path,
       description: it.description ?? '',
       deprecated: Boolean(it.deprecated),
-      // What an operation says of a parameter replaces what its path says.
+      // An operation's parameter overrides the path's parameter of the same name and location.
       parameters: parameters.filter(
         (one, index) =>
           !parameters.some((other, at) => at > index && other.name === one.name && other.in === one.in),
@@ -109,7 +109,7 @@ export class Description {
     const said = [method, path, operation.id, operation.summary, operation.description]
     const fields = [
       ...operation.parameters.map(({ name }) => name),
-      // All errors look alike.
+      // Index only successful responses, since all errors have the same fields.
       ...[operation.body, ...operation.answers.flatMap(good)].flatMap((one) =>
         one ? [...this.#names(one.schema)] : [],
       ),
@@ -122,7 +122,10 @@ export class Description {
     return Object.entries(content).map(([type, { schema = {} }]) => ({ type, schema }))
   }
 
-  /** Any one of the requirements is enough; one without a scheme lets everybody in. @param {Schema[]} security */
+  /**
+   * Describes who may call an operation. Any one security requirement suffices, and an empty one allows everybody.
+   * @param {Schema[]} security
+   */
   #callers(security) {
     if (security.some((needs) => !Object.keys(needs).length)) return []
     const schemes = this.document.components?.securitySchemes ?? {}

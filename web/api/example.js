@@ -1,7 +1,7 @@
-// Examples made from schemas, such as a body that can be sent as it stands.
+// Generates example values from JSON schemas, such as a request body that is ready to send.
 //
-// What the document gives as an example goes first. Then a field's name says more than its type does: `user` is
-// somebody, `at_ms` is a moment.
+// An example in the schema wins. Otherwise a field's name counts before its type: `user` gets a user ID, and `at_ms` a
+// timestamp.
 
 import { choices, variants } from './schema.js'
 
@@ -42,7 +42,7 @@ const DAY = 86_400_000
  * @param {Description} from @param {Schema | boolean | undefined} schema
  * @param {string} [name] of the field that it is for
  * @param {string[]} [around] the names of the schemas that this one is in
- * @returns {unknown} undefined where it would contain itself without an end
+ * @returns {unknown} undefined where the schema would recurse forever
  */
 export function example(from, schema, name = '', around = []) {
   const it = from.follow(schema)
@@ -54,7 +54,7 @@ export function example(from, schema, name = '', around = []) {
   const [first] = variants(it)
   if (first && !it.properties) return example(from, first, name, within)
   const types = [it.type ?? (it.properties ? 'object' : it.items ? 'array' : 'string')].flat()
-  // Where there may be no text, there mostly is none.
+  // Nullable strings are usually null.
   if (types.includes('null') && types.includes('string') && !(name in BY_NAME)) return null
   const [type] = types
   if (type === 'object') return object(from, it, within)
@@ -73,9 +73,15 @@ function object(from, it, within) {
   const { properties = {}, required = [], additionalProperties: others } = it
   const [chosen, ...instead] = choices(it)
   const left = instead.flat().filter((name) => !chosen.includes(name))
-  /** @param {string} name a text and its bytes are never there together */
+  /**
+   * A text field and its base64 form are mutually exclusive.
+   * @param {string} name
+   */
   const isBytes = (name) => name.endsWith('_base64') && name.replace('_base64', '') in properties
-  /** @param {string} name most things have no end, and whoever tries one wants to keep it */
+  /**
+   * Optional expiry fields are omitted: they are rare, and what a user creates here should last.
+   * @param {string} name
+   */
   const isEnd = (name) => /^(ttl|expires)_/.test(name) && from.follow(properties[name]).default === undefined
   const names = Object.keys(properties).filter(
     (name) => required.includes(name) || !(left.includes(name) || isBytes(name) || isEnd(name)),
@@ -87,7 +93,7 @@ function object(from, it, within) {
 
 /** @param {Schema} it @param {string} name */
 function text({ format = '', maxLength = Infinity }, name) {
-  // The same name twice is the same request: each example is one of its own.
+  // `client_id` is an idempotency key, so each example needs a new one.
   if (name === 'client_id') return Math.random().toString(36).slice(2, 10)
   return String(BY_NAME[name] ?? BY_FORMAT[format] ?? '…').slice(0, maxLength)
 }

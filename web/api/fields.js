@@ -1,4 +1,4 @@
-// Draws what a schema has inside: a row for each field, and what is in that one on demand.
+// Renders a schema's fields as rows, with nested fields that expand on demand.
 
 import { el } from '../shared/dom.js'
 import { prose, word } from './parts.js'
@@ -8,7 +8,7 @@ import { translate } from './words.js'
 /** @typedef {import('./description.js').Description} Description */
 /** @typedef {import('./description.js').Schema} Schema */
 
-/** @param {Description} from @param {Schema} schema @param {boolean} [given] whether it is what a node answers */
+/** @param {Description} from @param {Schema} schema @param {boolean} [given] whether the schema describes a response */
 export function fields(from, schema, given = false) {
   const rows = inside(from, schema).map((field) => row(from, field, given))
   const either = choices(from.follow(schema)).flatMap((names, index) => [
@@ -24,7 +24,7 @@ export function fields(from, schema, given = false) {
 }
 
 /**
- * A parameter or a field. What must be sent is worth a word, and what may be missing in an answer.
+ * The row of a parameter or field. Requests mark the required fields, and responses the optional ones.
  * @param {Description} from
  * @param {{ name: string, schema: Schema, required: boolean, description?: string, place?: string }} field
  * @param {boolean} [given]
@@ -32,7 +32,7 @@ export function fields(from, schema, given = false) {
 export function row(from, { name, schema, required, description, place }, given = false) {
   const it = from.follow(schema)
   const about = description || it.description || ''
-  // Where the text gives the length, it does so in the right unit.
+  // Omit a length limit that the description states, since the description has the right unit.
   const known = limits(it).filter(
     ({ word }) => word !== 'characters' || !about.includes(String(it.maxLength)),
   )
@@ -62,7 +62,10 @@ export function row(from, { name, schema, required, description, place }, given 
   )
 }
 
-/** A schema may contain itself: what is inside is drawn when it is opened. @param {Description} from @param {Schema} schema @param {boolean} given */
+/**
+ * An expander for nested fields. It renders lazily, since a schema may be recursive.
+ * @param {Description} from @param {Schema} schema @param {boolean} given
+ */
 function more(from, schema, given) {
   const node = el('details', {}, el('summary', {}, word('fields')))
   node.ontoggle = () => {

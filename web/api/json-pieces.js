@@ -1,4 +1,4 @@
-// Cuts JSON into indented tokens, without reading it into values: numbers past 2^53 stay what they are.
+// Tokenizes and indents JSON without parsing its values, so that numbers above 2^53 keep their precision.
 
 const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g
 

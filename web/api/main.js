@@ -1,4 +1,4 @@
-// The API's reference, made of what this node says of itself in `/openapi.json`.
+// The API reference page, generated from this node's `/openapi.json`.
 //
 //   /api                      all operations
 //   /api#createConversation   one of them
@@ -15,9 +15,9 @@ import { say, translate } from './words.js'
  * @typedef {object} Context
  * @property {Description} description
  * @property {import('../shared/session.js').ConsoleSession | undefined} session of this tab's console
- * @property {Map<string, string>} typed what was given for parameters, so that nobody types it twice
+ * @property {Map<string, string>} typed remembered parameter values
  *
- * @typedef {{ node: HTMLElement, title: string, speak: () => void }} View `speak` follows the language
+ * @typedef {{ node: HTMLElement, title: string, speak: () => void }} View `speak` updates its texts after a language change
  */
 
 /** @param {Context} context */
@@ -50,7 +50,7 @@ function run(context) {
     if (first) location.hash = first
   }
 
-  /** @param {boolean} moved whether somebody went to another view */
+  /** @param {boolean} moved whether the user navigated to another view */
   function show(moved) {
     const id = decodeURIComponent(location.hash.slice(1))
     const operation = operations.find((one) => one.id === id)
@@ -110,7 +110,7 @@ function header({ session }, search) {
   )
 }
 
-/** The console's session is a help, not a need: a link that is used up changes nothing here. */
+/** The console's session is optional here, so a failed sign-in is ignored. */
 const session = signIn('console').catch(() => undefined)
 
 async function start() {

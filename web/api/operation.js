@@ -1,4 +1,4 @@
-// One operation: what it does, who may call it, what it takes and what it answers, and beside that a try.
+// An operation's page in the API reference: its description, authorization, parameters, responses and "Try it" form.
 
 import { el, icon } from '../shared/dom.js'
 import { attempt } from './attempt.js'
@@ -16,7 +16,7 @@ export function operationView(context, operation) {
   const { method, path, summary, description, deprecated, parameters, body, answers, callers } = operation
   const trial = attempt(context, operation)
   const good = answers.filter(({ status }) => status < '3')
-  // 200 beside it tells that there was nothing left to do.
+  // Prefer 201: where both exist, 200 means that there was nothing left to do.
   const usual = good.find(({ status }) => status === '201') ?? good[0]
   const jump = el('button', { class: 'button small', type: 'button' }, word('try'))
   jump.onclick = () => {
@@ -65,7 +65,7 @@ export function operationView(context, operation) {
   }
 }
 
-/** All operations, to go on from here. @param {Context} context @param {Operation} current */
+/** The sidebar that links to all operations. @param {Context} context @param {Operation} current */
 function index({ description }, current) {
   const node = el(
     'nav',

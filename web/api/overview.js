@@ -1,4 +1,4 @@
-// All operations by what they are about, with what is common to all of them beside.
+// The API reference's overview: all operations grouped by tag, beside the general notes on the API.
 
 import { el } from '../shared/dom.js'
 import { badge, prose, route, word } from './parts.js'
@@ -44,7 +44,7 @@ export function overview({ description }) {
     el('p', { class: 'hint' }, word('file'), ' ', el('a', { href: '/openapi.json' }, 'openapi.json')),
   )
 
-  /** @param {string} text @returns {string | undefined} the first operation that has all of its words */
+  /** @param {string} text @returns {string | undefined} the ID of the first operation that matches all words of `text` */
   function filter(text) {
     const wanted = text.toLowerCase().split(/\s+/)
     /** @type {string[]} */

@@ -1,14 +1,14 @@
-// Small pieces of the reference.
+// Small UI components of the API reference.
 
 import { el } from '../shared/dom.js'
 
 /**
- * A text of the frame, which follows the language.
+ * An element with a translated UI string.
  * @param {import('./words.js').Word} word @param {string} [classes] @param {'span' | 'h1' | 'h2' | 'h3' | 'p'} [tag]
  */
 export const word = (word, classes, tag = 'span') => el(tag, { class: classes, 'data-text': word })
 
-/** The API's own text, which has one language. `code` stands between backquotes. @param {string} text */
+/** Renders text from the OpenAPI document, which is English only. Backquotes mark code. @param {string} text */
 export const prose = (text) =>
   el(
     'span',
@@ -19,7 +19,7 @@ export const prose = (text) =>
 /** @param {string} method */
 export const badge = (method) => el('span', { class: `method ${method.toLowerCase()}` }, method)
 
-/** A path that breaks between its parts, with its parameters marked. @param {string} path */
+/** Renders a path with its parameters highlighted, and line breaks allowed between segments. @param {string} path */
 export const route = (path) =>
   el(
     'span',

@@ -1,4 +1,4 @@
-// The request that somebody wants to try: as `fetch` sends it, and as a line for a terminal.
+// Builds the request of the "Try it" form, both for `fetch` and as a curl command.
 
 /** @typedef {import('./description.js').Operation} Operation */
 /** @typedef {{ method: string, url: string, headers: Record<string, string>, body?: string }} Request */
@@ -28,7 +28,7 @@ export function request({ method, path, parameters, body: wanted }, value, body 
   }
 }
 
-/** Whom a terminal sends it as: the variable that `roost` itself reads. */
+/** The curl command takes its token from the same variable as the `roost` CLI. */
 const TOKEN = 'Authorization: Bearer $ROOST_TOKEN'
 
 /** @param {Request} request @param {string} origin @param {boolean} asksToken */
@@ -38,10 +38,10 @@ export function curl({ method, url, headers, body }, origin, asksToken) {
     `curl ${method === 'GET' ? '' : `-X ${method} `}${quoted(origin + url)}`,
     ...(asksToken ? [`-H "${TOKEN}"`] : []),
     ...named,
-    // A line break in JSON is never part of a text.
+    // Joining lines is safe, since a JSON string cannot contain a raw line break.
     ...(body ? [`-d ${quoted(body.replaceAll(/\n\s*/g, ' '))}`] : []),
   ].join(' \\\n  ')
 }
 
-/** For a shell, which leaves everything between `'` alone. @param {string} text */
+/** Quotes a text for a POSIX shell. @param {string} text */
 const quoted = (text) => `'${text.replaceAll("'", `'\\''`)}'`

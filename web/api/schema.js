@@ -1,10 +1,9 @@
-// What a schema says, short enough to be read: its type in the notation that TypeScript made common, its limits,
-// and what is in it.
+// Summarizes a JSON schema for display: its type in TypeScript notation, its constraints, and its fields.
 
 /** @typedef {import('./description.js').Schema} Schema */
 /** @typedef {import('./description.js').Description} Description */
 
-/** Fields that are named where an object has no name of its own. */
+/** How many field names are shown for an anonymous object. */
 const NAMED = 3
 
 /**
@@ -41,14 +40,14 @@ function ofType(from, it, type, within) {
 /** @param {string[]} texts */
 const either = (texts) => [...new Set(texts)].join(' | ')
 
-/** Whether an object has any keys, whose values are all of one kind. @param {Schema} it */
+/** Whether a schema is a map: arbitrary keys, with values of one type. @param {Schema} it */
 const isMap = (it) => typeof it.additionalProperties === 'object'
 
-/** The kinds of which it is one. Those that only say which fields there must be are no kinds. @param {Schema} it */
+/** The alternatives of a `oneOf` or `anyOf`, except those that only list required fields. @param {Schema} it */
 export const variants = (it) =>
   /** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter((one) => !isChoice(one))
 
-/** Fields of which one set must be there, such as `body` or else `body_base64`. @param {Schema} it */
+/** Alternative sets of required fields, such as `body` or `body_base64`. @param {Schema} it */
 export const choices = (it) => [
   .../** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter(isChoice).map(({ required }) => required),
   ...Object.entries(it.properties ?? {}).flatMap(([name, { 'x-instead-of': other }]) =>
@@ -60,14 +59,14 @@ export const choices = (it) => [
 const isChoice = (one) => Object.keys(one).join() === 'required'
 
 /**
- * What values there may be: each a text, and the name of a word that belongs to it.
- * @param {Schema} it followed
+ * A schema's constraints and default, each as a text with an optional translation key.
+ * @param {Schema} it a resolved schema
  * @returns {{ text: string, word?: 'characters' | 'items' | 'preset' }[]}
  */
 export function limits(it) {
   /** @type {{ text: string, word?: 'characters' | 'items' | 'preset' }[]} */
   const known = [
-    // That a counter has no minus goes without saying.
+    // A minimum of 0 is not worth showing.
     { text: range(it.minimum || undefined, it.maximum) },
     { text: range(it.exclusiveMinimum, it.exclusiveMaximum, '<') },
     { text: range(it.minLength, it.maxLength), word: 'characters' },
@@ -89,11 +88,11 @@ function range(least, most, less = '≤') {
 }
 
 /**
- * What is inside: the fields of an object, or what else it is made of, if that has an inside too.
+ * A schema's nested entries: an object's fields, or else its component schemas that have nested entries themselves.
  * @typedef {{ name: string, schema: Schema, required: boolean }} Field
  * @param {Description} from @param {Schema | undefined} schema
  * @param {string[]} [around] the names of the schemas that were opened on the way here
- * @returns {Field[]} those without a name are kinds of which it is one
+ * @returns {Field[]} entries without a name are the alternatives of a union
  */
 export function inside(from, schema, around = []) {
   const it = from.follow(schema)

@@ -1,4 +1,4 @@
-// The words of the API's reference. What the API says of itself stays as it is.
+// The API reference's UI strings, in English and Chinese. Text from the OpenAPI document is not translated.
 
 import { words } from '../shared/language.js'
 

@@ -1,16 +1,16 @@
-// A person's network cable: pulled out, it really closes the connections, and lets none through until it is
-// back. The browser's own offline switch leaves open WebSockets alone.
+// Simulates unplugging a demo user's network cable: closes the client's connections, and blocks new ones until it is
+// plugged in again. The browser's own offline mode leaves open WebSockets connected.
 
 export class Cable {
   /** @type {Set<WebSocket>} */
   #sockets = new Set()
-  /** Ends the requests that are under way. */
+  /** Aborts the in-flight requests. */
   #requests = new AbortController()
   out = false
 
   constructor() {
     const cable = this
-    /** What the SDK takes in the place of the browser's own class. */
+    /** Passed to the SDK in place of the browser's `WebSocket`. */
     this.WebSocket = class extends WebSocket {
       /** @param {string | URL} url @param {string | string[]} [protocols] */
       constructor(url, protocols) {
@@ -22,7 +22,7 @@ export class Cable {
     }
   }
 
-  /** What the SDK takes in the place of the browser's own function. @param {string} url @param {RequestInit} init */
+  /** Passed to the SDK in place of the browser's `fetch`. @param {string} url @param {RequestInit} init */
   fetch = (url, init) =>
     fetch(url, {
       ...init,
@@ -38,7 +38,7 @@ export class Cable {
   plug() {
     this.out = false
     this.#requests = new AbortController()
-    // What the browser says when its network is back: who waits for the next try begins at once.
+    // The browser's `online` event makes the SDK skip its backoff and reconnect.
     dispatchEvent(new Event('online'))
   }
 }

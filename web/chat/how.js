@@ -1,4 +1,4 @@
-// "How this page works": the lines of lines.js, each lit up when it runs.
+// The demo's "How this page works" panel: lists the SDK calls of lines.js, and highlights each when it runs.
 
 import { el, glow } from '../shared/dom.js'
 import { LINES, onRun } from './lines.js'
@@ -23,6 +23,6 @@ export function showLines(into) {
   })
 }
 
-/** The SDK's own names stand out. @param {string} code */
+/** Highlights the SDK's class and method names. @param {string} code */
 const coloured = (code) =>
   code.split(/(\bRoost\b|\.\w+(?=\())/).map((part, index) => (index % 2 ? el('b', {}, part) : part))

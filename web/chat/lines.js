@@ -39,7 +39,10 @@ const ran = (name) => {
   for (const watcher of watchers) watcher(name)
 }
 
-/** A person's client, which tells of its calls. @param {import('/sdk/index.js').Options} options */
+/**
+ * Creates a client whose methods report their calls to the watchers.
+ * @param {import('/sdk/index.js').Options} options
+ */
 export function connect(options) {
   ran('start')
   const roost = new Roost(options)

@@ -1,4 +1,4 @@
-// The chat page: signs in, puts each person on a side, and what is behind the page beside them.
+// The demo chat page: signs in, shows each demo user's chat side by side, and adds the "Behind the scenes" panel.
 
 import { isolate } from '/sdk/elements/direction.js'
 import { showUnread, unreadBadge } from '/sdk/elements/unread.js'
@@ -17,7 +17,7 @@ import { say, translate } from './words.js'
 /** @typedef {import('../shared/session.js').ChatSession} ChatSession */
 
 const place = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
-/** Says something to whoever hears the page. @param {string} text */
+/** Announces a text to screen readers. @param {string} text */
 const announce = (text) => {
   place('announcer').textContent = text
 }
@@ -40,11 +40,11 @@ function start({ people: signedIn, nodes, expires_at_ms, dev }) {
   const users = signedIn.map(({ user }) => user)
   const people = signedIn.map((who, index) => {
     const others = users.filter((user) => user !== who.user)
-    // Each begins at another node, since any will do.
+    // Each user starts at a different node, since any node can serve any client.
     const order = nodes.map((_, turn) => nodes[(turn + index) % nodes.length])
     return new Person(who, order, { others, tally })
   })
-  // A screen reader hears one side: the one that was used last.
+  // Only the most recently focused chat makes screen reader announcements.
   const hear = (/** @type {Person} */ heard) => {
     for (const person of people) person.chat.toggleAttribute('quiet', person !== heard)
   }
@@ -77,7 +77,7 @@ function start({ people: signedIn, nodes, expires_at_ms, dev }) {
   )
 }
 
-/** A file that is dropped beside a conversation would be opened in the page's place. */
+/** Keeps the browser from navigating to a file that is dropped outside a conversation. */
 function ignoreStrayDrops() {
   document.ondragover = document.ondrop = (event) => {
     if (event.defaultPrevented || !event.dataTransfer?.types.includes('Files')) return
@@ -86,7 +86,7 @@ function ignoreStrayDrops() {
   }
 }
 
-/** In a narrow window one person fills the page, and these buttons say which. @param {Person[]} people */
+/** The buttons that choose whose chat is shown in a narrow window. @param {Person[]} people */
 function switcher(people) {
   if (people.length < 2) return
   const show = (/** @type {Person} */ shown) => {
@@ -110,7 +110,10 @@ function switcher(people) {
   show(people[0])
 }
 
-/** What stands beside the chat, or above it where there is no room. @param {HTMLElement} lines @param {HTMLElement} [nodes] */
+/**
+ * The "Behind the scenes" panel: beside the chat, or an overlay in a narrow window.
+ * @param {HTMLElement} lines @param {HTMLElement} [nodes]
+ */
 function behind(lines, nodes) {
   const aside = place('behind')
   const [title, how, api] = [el('h2'), el('p'), el('a', { href: '/api' })]
@@ -144,7 +147,10 @@ function behind(lines, nodes) {
   })
 }
 
-/** There is nobody to sign in: says how to get a link. @param {'needLink' | 'usedUp' | 'ended' | 'unreachable'} why */
+/**
+ * Without a session, explains how to get a sign-in link.
+ * @param {'needLink' | 'usedUp' | 'ended' | 'unreachable'} why
+ */
 function explain(why) {
   document.body.classList.add('alone')
   const [title, text] = [el('h2'), el('p')]

@@ -1,4 +1,5 @@
-// `roost dev` only: the nodes, who is connected to which, a button that kills each, and the counter.
+// The demo's cluster panel, for `roost dev` only: each node with its connected users and a kill button, and the message
+// counter.
 
 import { bird, el } from '../shared/dom.js'
 import { onLanguage } from '../shared/language.js'
@@ -10,17 +11,17 @@ import { say } from './words.js'
  * @typedef {{ id: number, address: string, up: boolean, leads: boolean }} Node
  */
 
-/** How often the nodes are looked at, and while one is down or none leads, in milliseconds. */
-const [LOOK, LOOK_SOON] = [1_000, 300]
-/** How long one may take to answer, while there are others. */
-const PATIENCE = 1_500
+/** The poll interval: normally, and while a node is down or there is no leader. */
+const [POLL_MS, FAST_POLL_MS] = [1_000, 300]
+/** The request timeout before trying the next node. */
+const TIMEOUT_MS = 1_500
 
 export class Nodes {
   /** @type {Node[]} */
   #nodes = []
-  /** Killed by a click, and not seen to be down yet. @type {Map<number, number>} */
+  /** The nodes that the user has killed, but that no poll has shown as down yet. @type {Map<number, number>} */
   #killed = new Map()
-  /** Looks at the nodes at once. @type {(now?: undefined) => void} */
+  /** Triggers a poll immediately. @type {(now?: undefined) => void} */
   #wake = () => {}
   /** @type {Map<number, { node: HTMLElement, name: HTMLElement, state: HTMLElement, perch: HTMLElement, kill: HTMLButtonElement }>} */
   #rows = new Map()
@@ -77,13 +78,13 @@ export class Nodes {
       const well = this.#nodes.every(({ up }) => up) && this.#nodes.some(({ leads }) => leads)
       await new Promise((resolve) => {
         this.#wake = resolve
-        setTimeout(resolve, well ? LOOK : LOOK_SOON)
+        setTimeout(resolve, well ? POLL_MS : FAST_POLL_MS)
       })
     }
   }
 
   /**
-   * Asks the nodes one after the other: the one that gave the page may be dead.
+   * Tries a request at each node in turn, since the one that served the page may be dead.
    * @param {string} path
    * @param {object} [body]
    * @param {string} [except] the address of one that is not to be asked
@@ -96,7 +97,7 @@ export class Nodes {
         method: body ? 'POST' : 'GET',
         headers: { Authorization: `Bearer ${token}`, ...(body && { 'Content-Type': 'application/json' }) },
         body: body && JSON.stringify(body),
-        signal: AbortSignal.timeout(PATIENCE),
+        signal: AbortSignal.timeout(TIMEOUT_MS),
       }).catch(() => undefined)
       if (response?.ok) return response.json().catch(() => ({}))
     }
@@ -105,7 +106,7 @@ export class Nodes {
 
   /** @param {Node} node */
   async #kill({ id, address }) {
-    this.#killed.set(id, Date.now() + LOOK)
+    this.#killed.set(id, Date.now() + POLL_MS)
     this.#draw()
     const killed = await this.#ask('/v1/dev/kill', { node: id }, address).catch(() => undefined)
     if (killed) this.announce(say('killed', { id }))
@@ -167,7 +168,9 @@ export class Nodes {
       this.figures.replaceChildren(...next)
   }
 
-  /** One says a number, the other answers with the next once it is there, until the switch is off. */
+  /**
+   * Generates traffic while the switch is on: the two users count up, each replying when the other's number arrives.
+   */
   async #countOn() {
     const [one, other] = this.people
     if (!other) return

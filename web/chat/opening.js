@@ -1,5 +1,5 @@
-// The first lines of a conversation, written by the page and marked as such, so that somebody who types
-// nothing sees one run. It stops as soon as a person writes, and goes on after a reload where it was.
+// Plays a scripted opening conversation, labelled as such, so that a visitor sees the demo work without typing. It
+// stops as soon as a person writes, and resumes after a reload.
 
 import { onRun } from './lines.js'
 import { BY_PAGE } from './person.js'
@@ -7,7 +7,7 @@ import { say } from './words.js'
 
 /** @typedef {import('./person.js').Person} Person */
 
-/** Time to read a line before the next one is written, and to write it, in milliseconds. */
+/** The simulated reading and typing times, in milliseconds. */
 const [READING, WRITING] = [900, 1_100]
 
 /** @param {number} ms */
@@ -45,10 +45,10 @@ export async function open(ada, bo) {
   ]
   await Promise.all([online(ada), online(bo)])
   const history = ada.roost.history({ to: bo.user })
-  // What was said in an earlier visit is on its way from the store or the node.
+  // Wait for the messages of an earlier visit to load.
   while (history.conversation?.tail && !history.value.length && history.more) await pause(20)
   const said = history.value
-  // A person may write on a phone, too.
+  // Stop on any unscripted message, which may also come from a phone.
   history.subscribe((messages) => {
     going &&= messages.slice(-steps.length).every(({ content_type }) => content_type === BY_PAGE)
   })

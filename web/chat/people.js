@@ -1,4 +1,4 @@
-// Names and colours of the demo's people: one colour is one person on the page, wherever it appears.
+// The demo users' display names and colours. Each user has one colour throughout the page.
 
 /** @typedef {import('../shared/session.js').Person} Person */
 
@@ -8,19 +8,19 @@ const DEMO = /^demo-[^-]+-(.+)$/
 /** @type {Person[]} */
 let people = []
 
-/** @param {Person[]} list whom the session signed in */
+/** @param {Person[]} list the session's users */
 export const introduce = (list) => {
   people = list
 }
 
-/** The name of somebody whose profile has none; the id where there is no other. @param {string} user */
+/** The fallback name for a user whose profile has none; as a last resort, the ID. @param {string} user */
 export function nameOf(user) {
   const known = people.find((person) => person.user === user)?.name
   const [, name] = DEMO.exec(user) ?? []
   return known || (name ? name[0].toUpperCase() + name.slice(1) : user)
 }
 
-/** The class that gives this person's colour. The id decides: anybody may go by any name. @param {string} user */
+/** A user's colour class. It depends on the ID, since anybody can choose any display name. @param {string} user */
 export function hueOf(user) {
   const [, name] = DEMO.exec(user) ?? []
   if (name === 'ada' || name === 'bo') return name

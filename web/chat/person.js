@@ -1,4 +1,4 @@
-// One person's side of the page: a client of one's own, the wire it hangs on, and the SDK's chat elements.
+// One demo user's side of the page: a client, its connection status and network switch, and the SDK's chat elements.
 
 import '/sdk/elements.js'
 import { Avatars, avatar } from '/sdk/elements/avatars.js'
@@ -18,7 +18,7 @@ import { say } from './words.js'
  * @typedef {import('/sdk/roost.js').Target} Target
  */
 
-/** The content type of what the page wrote by itself, so that everybody sees it. */
+/** The content type that marks scripted messages, so that every client can label them. */
 export const BY_PAGE = 'text/plain; by=page'
 
 /** @param {Message} message @returns {import('/sdk/elements.js').Annotation} */
@@ -28,12 +28,12 @@ const annotate = ({ content_type, sender }) => ({
 })
 
 export class Person {
-  /** Somebody wrote here: the page leaves the talking to people. */
+  /** Called when the visitor types here, to stop the scripted messages. */
   touched = () => {}
-  /** The number of unread messages changed, or the name. @type {(unread: number) => void} */
+  /** Called when the unread count or the name changes. @type {(unread: number) => void} */
   counted = () => {}
 
-  /** In all conversations. */
+  /** The unread count over all conversations. */
   unread = 0
   heading = el('h2')
   picture = el('span', { hidden: true })
@@ -73,7 +73,7 @@ export class Person {
       ),
       this.chat,
     )
-    // A page with one person is the one on the phone.
+    // A page with a single user is already on the phone, so it needs no phone link.
     this.phone.hidden = !page.others.length
     this.#listen()
   }
@@ -90,7 +90,7 @@ export class Person {
     })
     roost.status.subscribe(() => this.#tell())
     roost.on('message', (message) => page.tally.saw(user, [message]))
-    // What was sent before this device began comes without an event.
+    // Also watch the history: messages sent before this device first connected cause no event.
     for (const to of page.others)
       roost.history({ to }).subscribe((messages) => page.tally.saw(user, messages.slice(-1_000)))
     chat.addEventListener('input', () => this.touched())
@@ -128,7 +128,7 @@ export class Person {
     this.#tell()
   }
 
-  /** Sends a message that the page wrote. @param {Target} target @param {string} body */
+  /** Sends a scripted message. @param {Target} target @param {string} body */
   send(target, body) {
     const sent = this.roost.send({ ...target, body, content_type: BY_PAGE })
     this.#count(target, sent)

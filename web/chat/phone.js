@@ -1,4 +1,4 @@
-// A link, as a QR code too, that signs one person in on a phone.
+// The dialog with a link and QR code that sign a demo user in on a phone.
 
 import { openDialog } from '/sdk/elements/dialog.js'
 import { el } from '../shared/dom.js'

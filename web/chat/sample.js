@@ -61,7 +61,7 @@ async function write(ada, bo) {
   await bo.roost
     .stream(conversation, pieces(say('sampleAnswer')), { content_type: 'text/markdown' })
     .catch((error) => {
-      // The visitor may stop or recall it.
+      // The visitor may stop or recall the streamed reply.
       if (error.code !== 'forbidden' && error.code !== 'not_found') throw error
     })
 }

@@ -1,6 +1,9 @@
 // Draws a picture of mountains, for the sample conversation and for tests.
 
-/** It uses nothing outside itself, so that a test can run it in any page. @param {number} variant @returns {string} a JPEG in base64 */
+/**
+ * This function is self-contained, so that a test can evaluate it in any page.
+ * @param {number} variant @returns {string} a JPEG in base64
+ */
 export function drawScenery(variant) {
   const [width, height] = [720, 360]
   const canvas = Object.assign(document.createElement('canvas'), { width, height })

@@ -1,30 +1,29 @@
-// Counts what this page sent, what arrived at the other side, and what was lost on the way.
+// Counts the demo's sent, received and lost messages.
 //
-// Lost is what the cluster said it had stored, and what did not arrive although the other side got a later
-// message of the same conversation, or was connected for ten seconds since. What is neither here nor lost is on
-// its way.
+// A message is lost if the cluster confirmed it, but the recipient lacks it despite getting a later message of the same
+// conversation or being connected for ten seconds. Any other missing message is in flight.
 
 /**
  * @typedef {import('/sdk/index.js').Message} Message
  * @typedef {{ user: string, message?: Message, connected_ms: number }} Expected
  */
 
-/** How long a stored message may take to somebody who is connected, in milliseconds. */
-const PATIENCE = 10_000
+/** How long a confirmed message may take to reach a connected user. */
+const DELIVERY_TIMEOUT_MS = 10_000
 
 export class Tally {
   sent = 0
   received = 0
-  /** Sent, and not seen at the other side. @type {Set<Expected>} */
+  /** The deliveries that are still expected. @type {Set<Expected>} */
   #open = new Set()
-  /** What arrived before its sender heard that it was stored. @type {Set<string>} */
+  /** The messages that arrived before their sender got the confirmation. @type {Set<string>} */
   #early = new Set()
   /** The newest message that each user got, by conversation. @type {Map<string, number>} */
   #newest = new Map()
   /** Sends without an answer. */
   #unanswered = 0
 
-  /** @param {string[]} readers who is to get it, of those on this page @param {Promise<Message>} sent */
+  /** @param {string[]} readers the recipients on this page @param {Promise<Message>} sent */
   async send(readers, sent) {
     const expected = readers.map((user) => ({
       user,
@@ -41,7 +40,7 @@ export class Tally {
         if (this.#early.has(`${one.user} ${message.client_id}`)) this.#arrived(one)
       }
     } catch {
-      // The cluster refused it, and the person sees that: it was never sent.
+      // A refused message does not count as sent, and its sender sees the error.
       this.sent -= expected.length
       for (const one of expected) this.#open.delete(one)
     }
@@ -49,7 +48,7 @@ export class Tally {
     if (!this.#unanswered) this.#early.clear()
   }
 
-  /** What a user's client got. @param {string} user @param {Message[]} messages */
+  /** Records the messages that a user's client received. @param {string} user @param {Message[]} messages */
   saw(user, messages) {
     if (!this.#open.size) return
     for (const { conversation, seq, client_id, place } of messages) {
@@ -68,7 +67,10 @@ export class Tally {
     if (this.#open.delete(one)) this.received += 1
   }
 
-  /** Some time has passed. @param {number} ms @param {(user: string) => boolean} connected */
+  /**
+   * Adds elapsed time to the expected deliveries whose recipient is connected.
+   * @param {number} ms @param {(user: string) => boolean} connected
+   */
   pass(ms, connected) {
     for (const one of this.#open) if (one.message && connected(one.user)) one.connected_ms += ms
   }
@@ -77,7 +79,7 @@ export class Tally {
     return [...this.#open].filter(({ user, message, connected_ms }) => {
       if (!message) return false
       const newest = this.#newest.get(`${user} ${message.conversation}`) ?? 0
-      return newest > message.seq || connected_ms > PATIENCE
+      return newest > message.seq || connected_ms > DELIVERY_TIMEOUT_MS
     }).length
   }
 }

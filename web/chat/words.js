@@ -1,4 +1,4 @@
-// What the chat page says, in English and Chinese.
+// The demo chat page's UI strings, in English and Chinese.
 
 import { words } from '../shared/language.js'
 

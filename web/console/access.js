@@ -29,7 +29,10 @@ export function changeAccess(api, user, what) {
   })
 }
 
-/** The same for a deletion. @param {import('./api.js').Api} api @param {string} user */
+/**
+ * Asks for confirmation, deletes the user, and resolves with whether it was done.
+ * @param {import('./api.js').Api} api @param {string} user
+ */
 export function deleteUser(api, user) {
   // Neither is chosen at first, so that a second Enter deletes nothing.
   const messages = choices(say('messages'), 'radio', [

@@ -1,19 +1,18 @@
-// The HTTP API for the console: the administrator's token, the next node when one dies, and errors that have
-// a code.
+// The admin console's HTTP client: adds the admin token, fails over between nodes, and throws errors with a code.
 //
 //   const api = new Api(session)
 //   await api.get('/v1/users/bob/devices')
 //   await api.change('DELETE', path`/v1/conversations/${id}/members/${user}`)
 //
-// Where no majority stands, a read is answered from what one node has: an operator needs it then most of all.
+// Without a quorum, reads fall back to one node's local state, since that is when an operator needs them most.
 
-/** How long one node may take, in milliseconds. */
-const PATIENCE = 6_000
-/** For a change: a node says after ten seconds itself that there is no majority for it. */
-const PATIENCE_TO_CHANGE = 12_000
-/** What an error says where nodes don't agree, or have no time to. */
+/** The timeout of a read at one node. */
+const READ_TIMEOUT_MS = 6_000
+/** Longer than the ten seconds after which a node itself reports that a write has no quorum. */
+const WRITE_TIMEOUT_MS = 12_000
+/** The error codes for a missing quorum or a timeout. */
 const UNDECIDED = ['not_available', 'no_answer', 'deadline_exceeded']
-/** How often a change of a setting is tried while others change it too. */
+/** The maximum attempts to update a setting that others change concurrently. */
 const MERGE_ATTEMPTS = 10
 
 /** The `ETag` of the last answer, which the next request sends as `If-Match`. @typedef {{ value?: string | null }} Tag */
@@ -29,14 +28,14 @@ export class ApiError extends Error {
 }
 
 /**
- * A path with ids in it, whatever characters they have.
+ * A template tag that percent-encodes the IDs in a path.
  * @param {TemplateStringsArray} texts @param {(string | number)[]} ids
  */
 export const path = (texts, ...ids) =>
   texts.map((text, index) => text + (index < ids.length ? encodeURIComponent(ids[index]) : '')).join('')
 
 export class Api {
-  /** Where the nodes are, this page's own first. @type {string[]} */
+  /** The nodes' origins in the order to try, initially with this page's own first. @type {string[]} */
   #origins
 
   /**
@@ -50,9 +49,9 @@ export class Api {
     this.#origins = ['', ...others.map((node) => `${location.protocol}//${node}`)]
   }
 
-  /** Whether a majority stands, as far as is known. Without one a node says no after ten seconds only. */
+  /** Whether the cluster is believed to have a quorum. Without one, a node takes ten seconds to refuse a request. */
   serves = true
-  /** Where nobody answers now: asked last. @type {Set<string>} */
+  /** The origins of unreachable nodes, which are tried last. @type {Set<string>} */
   away = new Set()
 
   /** @param {string} path @returns {Promise<any>} */
@@ -68,7 +67,7 @@ export class Api {
   }
 
   /**
-   * Changes something. All that the console changes may be asked for twice.
+   * Sends a write. All of the console's writes are safe to retry.
    * @param {'POST' | 'PUT' | 'PATCH' | 'DELETE'} method @param {string} path @param {unknown} [body] @returns {Promise<any>}
    */
   async change(method, path, body) {
@@ -78,7 +77,7 @@ export class Api {
   }
 
   /**
-   * Changes some fields of a setting, and leaves the others as they are, also where somebody changes them meanwhile.
+   * Updates some fields of a setting by compare-and-swap, which preserves concurrent changes to the others.
    * @param {string} path @param {object} fields @returns {Promise<any>}
    */
   async merge(path, fields) {
@@ -99,18 +98,18 @@ export class Api {
     let unknown = false
     const last = (/** @type {string} */ origin) => Number(this.away.has(origin))
     for (const origin of [...this.#origins].sort((a, b) => last(a) - last(b))) {
-      // Who doesn't answer would know nothing better.
+      // Once a live node has returned an error, unreachable nodes are not worth trying.
       if (this.away.has(origin) && failure.status) break
       try {
-        const patience = method === 'GET' ? PATIENCE : PATIENCE_TO_CHANGE
-        const value = await this.at(origin, path, { method, body, patience, tag })
+        const timeoutMs = method === 'GET' ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS
+        const value = await this.at(origin, path, { method, body, timeoutMs, tag })
         // The node that answers is asked first from now on.
         if (origin !== this.#origins[0])
           this.#origins = [origin, ...this.#origins.filter((other) => other !== origin)]
         return value
       } catch (error) {
         if (!(error instanceof ApiError)) throw error
-        // An answer was lost on the way, and what was to go is gone.
+        // An earlier attempt, whose response was lost, deleted the resource.
         if (unknown && method === 'DELETE' && error.status === 404) return {}
         if (error.status && error.status !== 503) throw error
         unknown ||= !error.status
@@ -124,9 +123,9 @@ export class Api {
    * One request to one node.
    * @param {string} origin empty for this page's own
    * @param {string} path
-   * @param {{ method?: string, body?: unknown, text?: boolean, patience?: number, tag?: Tag }} [options]
+   * @param {{ method?: string, body?: unknown, text?: boolean, timeoutMs?: number, tag?: Tag }} [options]
    */
-  async at(origin, path, { method = 'GET', body, text = false, patience = PATIENCE, tag } = {}) {
+  async at(origin, path, { method = 'GET', body, text = false, timeoutMs = READ_TIMEOUT_MS, tag } = {}) {
     /** @type {Record<string, string>} */
     const headers = { Authorization: `Bearer ${this.token}` }
     if (body !== undefined) headers['Content-Type'] = 'application/json'
@@ -138,7 +137,7 @@ export class Api {
         method,
         headers,
         body: body === undefined ? undefined : JSON.stringify(body),
-        signal: AbortSignal.timeout(patience),
+        signal: AbortSignal.timeout(timeoutMs),
         cache: 'no-store',
       })
       said = text && response.ok ? await response.text() : await response.json()

@@ -1,4 +1,4 @@
-// How a message is told of in one line, and whole. What users wrote goes in as text and comes out as text.
+// Renders a message in the console, as one line or in full. User content is only ever inserted as text.
 
 import { isolate } from '/sdk/elements/direction.js'
 import { size, visibleName } from '/sdk/elements/file.js'
@@ -14,7 +14,7 @@ import { count, say, time } from './words.js'
  * }} Message
  */
 
-/** What there is to see of it in one line. @param {Message} message */
+/** A one-line preview. @param {Message} message */
 export function line(message) {
   if (!message.files?.length) return bodyLine(message)
   const names = say('files_named') + message.files.map(nameOf).map(isolate).join(', ')
@@ -43,7 +43,7 @@ function bodyLine({ body, body_base64: bytes }) {
   return el('span', { class: 'hint' }, say('bytes', { n: count(length) }))
 }
 
-/** All that is known of it. @param {Message} message */
+/** The full message with its metadata. @param {Message} message */
 export function whole(message) {
   /** @type {[string, import('../shared/dom.js').Child][]} */
   const known = [

@@ -1,4 +1,4 @@
-// A line of figures over time, drawn as wide as it has room.
+// An SVG line chart of a time series, stretched to the available width.
 
 const SVG = 'http://www.w3.org/2000/svg'
 
@@ -12,11 +12,11 @@ function shape(name, attributes) {
 const WIDTH = 600
 const HEIGHT = 100
 
-/** A line of fewer figures begins further right. */
+/** The minimum number of points on the x axis. A shorter series is right-aligned. */
 export const LEAST = 30
 
 /**
- * @returns {{ node: SVGElement, draw: (figures: number[], label: string) => void }} the newest figure stands right
+ * @returns {{ node: SVGElement, draw: (figures: number[], label: string) => void }} the newest value is on the right
  */
 export function chart() {
   const node = /** @type {SVGElement} */ (
@@ -39,7 +39,7 @@ export function chart() {
     node,
     draw(figures, label) {
       const places = Math.max(LEAST, figures.length)
-      // Below ten a second, single messages would look like a storm.
+      // Scale to at least ten a second, or single messages would look like spikes.
       const most = Math.max(10, ...figures) * 1.1
       const points = figures.map((figure, index) => {
         const x = WIDTH - ((figures.length - 1 - index) * WIDTH) / (places - 1)

@@ -1,4 +1,4 @@
-// The cluster at a glance: how it is in one sentence, what to do about it, its figures, and its nodes.
+// The console's cluster overview: a health summary, problems with their remedies, metrics, and the nodes.
 
 import { el } from '../shared/dom.js'
 import { chart, LEAST } from './chart.js'
@@ -47,7 +47,7 @@ export function clusterView({ api, watch }) {
 }
 
 /**
- * The whole state in one sentence. What exactly is wrong stands below it.
+ * The cluster's health in one sentence. The findings below it have the details.
  * @param {import('./findings.js').Finding[]} found the worst first @param {Cluster} cluster
  */
 export function verdict(found, { serves, view }) {
@@ -75,7 +75,7 @@ function sum({ nodes, up, voters, needed, leader, at, serves }) {
   return parts.filter(Boolean).join(' · ')
 }
 
-/** The figures of the whole cluster, with the last minutes of what was sent. */
+/** The cluster-wide metrics, with a chart of the recent send rate. */
 function ledger() {
   const now = el('strong', { class: 'big numbers' }, '–')
   const picture = chart()
@@ -113,7 +113,7 @@ function ledger() {
 
 /**
  * @param {Cluster['nodes']} nodes @param {(node: Cluster['nodes'][number]) => number | undefined} figure
- * @returns {number | undefined} nothing where no node says anything
+ * @returns {number | undefined} the sum over the live nodes, or `undefined` if none reports a value
  */
 function total(nodes, figure) {
   const known = nodes.filter((node) => node.up).flatMap((node) => figure(node) ?? [])

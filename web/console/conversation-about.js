@@ -1,4 +1,4 @@
-// What a conversation shows besides its messages, what it lets its members do, and who may not be there.
+// The console's card for a conversation's details: name, picture, custom data, pins, permissions and banned users.
 
 import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
@@ -29,7 +29,7 @@ export function aboutOf(api, conversation, { open, changed }) {
     list,
   )
 
-  /** @param {string} name today's */
+  /** @param {string} name the current name */
   async function rename(name) {
     const field = el('input', { class: 'field', name: 'name', value: name, autocomplete: 'off', dir: 'auto' })
     const done = await ask({

@@ -1,4 +1,5 @@
-// A conversation: its messages, which can be taken back, its members, and what it shows and allows. It can be ended.
+// The console's conversation page: messages, members and details, with actions to recall a message and delete the
+// conversation.
 
 import { openDialog } from '/sdk/elements/dialog.js'
 import { isolate } from '/sdk/elements/direction.js'
@@ -14,7 +15,7 @@ import { count, duration, say, time } from './words.js'
 
 /** @typedef {import('./body.js').Message} Message */
 
-const EVERY = 4_000
+const POLL_MS = 4_000
 
 /** @param {import('./main.js').Context} context @param {string} conversation @param {URLSearchParams} query */
 export function conversationView({ api }, conversation, query) {
@@ -120,7 +121,7 @@ export function conversationView({ api }, conversation, query) {
     }
   }
 
-  /** The newest message says how far the conversation has come, without its members. */
+  /** Polls for new messages. Fetching only the newest one avoids loading the member list. */
   async function follow() {
     const page = await api.get(`${base}/messages?limit=1`).catch(() => undefined)
     const newest = page?.messages.at(-1)?.seq ?? 0
@@ -148,7 +149,7 @@ export function conversationView({ api }, conversation, query) {
   describe().then(() => {
     if (query.has('seq') && heading.isConnected) openPinned(Number(query.get('seq')))
   })
-  const timer = setInterval(() => !document.hidden && follow(), EVERY)
+  const timer = setInterval(() => !document.hidden && follow(), POLL_MS)
   const node = el(
     'div',
     { class: 'record' },

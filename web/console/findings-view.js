@@ -1,4 +1,5 @@
-// What is wrong, each with what it means and what to do. The worst is open, and whatever is urgent.
+// Renders the cluster's problems (findings.js), each with an explanation and a remedy. The worst and all urgent ones
+// start expanded.
 
 import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
@@ -11,7 +12,10 @@ import { FINDINGS } from './words-findings.js'
 
 export class Findings {
   node = el('section', { class: 'findings', hidden: true, ariaLabel: say('todo') })
-  /** What stands there, by kind and what it is about, so that what somebody reads stays open and in its place. @type {Map<string, { node: HTMLDetailsElement, said: string }>} */
+  /**
+   * The rendered findings by kind and subject, so that an update keeps them expanded and in place.
+   * @type {Map<string, { node: HTMLDetailsElement, said: string }>}
+   */
   #shown = new Map()
 
   /** @param {Finding[]} found the worst first */
@@ -20,7 +24,7 @@ export class Findings {
       ({ kind, values }) =>
         `${kind} ${values.code ?? ''} ${values.name ?? ''} ${values.webhook ?? values.node ?? ''}`,
     )
-    // One sender may fail in several ways.
+    // Number duplicate keys, since one push sender may fail in several ways.
     const keys = subjects.map(
       (subject, index) => `${subject} ${subjects.slice(0, index).filter((it) => it === subject).length}`,
     )
@@ -82,6 +86,6 @@ const fill = (text, values) =>
     return typeof value === 'number' && name !== 'node' ? count(value) : shown(String(value))
   })
 
-/** `code` between backquotes, everything else as it is. @param {string} text */
+/** Renders text between backquotes as code. @param {string} text */
 const marked = (text) =>
   text.split('`').map((part, index) => (index % 2 ? el('code', { class: 'code' }, part) : part))

@@ -1,6 +1,7 @@
-// What is wrong with a cluster, or soon will be, and what to do about it: from what its nodes answered.
+// Diagnoses current and impending cluster problems ("findings") from the nodes' status and metrics.
 //
-// A finding names its texts (`words-findings.js`) and gives the values in them. The worst come first.
+// A finding's `kind` selects its texts in words-findings.js, and its `values` fill their placeholders. The worst come
+// first.
 
 import { grown, rate } from './metrics.js'
 
@@ -12,15 +13,15 @@ import { grown, rate } from './metrics.js'
  * @typedef {{ kind: Kind, level: 'bad' | 'warn' | 'info', values: Record<string, string | number> }} Finding
  */
 
-/** Entries that a node may lack before anybody should know. A busy cluster writes some thousands a second. */
+/** The replication lag, in log entries, that causes a warning. A busy cluster writes thousands a second. */
 const BEHIND = 20_000
-/** The part of a disk that should be free, and the part without which it is urgent. */
+/** The fractions of free disk space below which a finding is a warning, and urgent. */
 const SCARCE = 0.1
 const FULL = 0.03
-/** The part of what a node may hold without which it says so itself. */
-const ROOM = 0.2
-/** How many of the newest readings say what is happening now: half a minute. */
-const NOW = 15
+/** The free fraction of a node's storage limit below which the node itself warns. */
+const LOW_CAPACITY = 0.2
+/** How many metric samples count as recent: half a minute. */
+const RECENT_READINGS = 15
 
 const ORDER = { bad: 0, warn: 1, info: 2 }
 
@@ -81,7 +82,7 @@ function ofWarnings(nodes) {
 /** @param {import('./watch.js').Webhook} webhook @returns {Finding[]} */
 function ofWebhook({ id: webhook, url, paused, lag, last_error: error, next_try_ms: next }) {
   if (paused) return [{ kind: 'paused', level: 'warn', values: { webhook, why: paused, lag } }]
-  // An error without a next try is about a reply, and the call was taken.
+  // An error without a scheduled retry concerns the webhook's reply; the delivery itself succeeded.
   return error && next ? [{ kind: 'failing', level: 'warn', values: { webhook, url, error, lag } }] : []
 }
 
@@ -99,7 +100,7 @@ function ofNode(node, { up, needed, serves, voters }) {
   if (!node.up || !view) {
     if (node.heard) add('hidden', 'info')
     else if (node.replica) add('replicaAway', 'warn')
-    // While nothing can be stored, that is said once, and names the way out.
+    // Without a quorum, a single cluster-wide finding reports the outage and its remedy.
     else if (serves) add(up === needed ? 'last' : 'away', 'warn', { spare: up - needed, up, voters })
     return found
   }
@@ -109,22 +110,22 @@ function ofNode(node, { up, needed, serves, voters }) {
   }
   const ahead = view.time?.clock === 'contradicted' ? view.time.ahead_ms : 0
   if (ahead) add(ahead > 0 ? 'ahead' : 'late', 'warn', { seconds: Math.round(Math.abs(ahead) / 1000) })
-  // A node that turns its clients away says why in a warning of its own.
+  // A node that refuses clients reports the reason in its own warning.
   const unfit = view.warnings?.some(({ code }) => code.endsWith('_not_serving'))
   if (serves && node.why && !unfit) add('catching', 'info')
   else if ((node.behind ?? 0) > BEHIND) add('behind', 'warn', { behind: node.behind ?? 0 })
 
   const { disk_free, disk_size } = readings.at(-1) ?? {}
-  // A node that says how much it may hold knows better than its disk.
+  // Prefer the node's reported storage limit to the size of its disk.
   const { used, most: size } = view.room ?? { used: 0, most: disk_size }
   const free = view.room ? Math.max(0, view.room.most - used) : disk_free
-  if (free !== undefined && size && free / size < (view.room ? ROOM : SCARCE))
+  if (free !== undefined && size && free / size < (view.room ? LOW_CAPACITY : SCARCE))
     add(node.replica ? 'replicaDisk' : 'disk', free / size < FULL && !node.replica ? 'bad' : 'warn', {
       free_bytes: free,
       percent: Math.floor((100 * free) / size),
     })
 
-  const recent = readings.slice(-NOW)
+  const recent = readings.slice(-RECENT_READINGS)
   const [first, last] = [recent[0], recent.at(-1)]
   if (!first || !last || recent.length < 2) return found
   if ((rate(recent, 'overloaded_total') ?? 0) > 0.2) add('overloaded', 'warn')

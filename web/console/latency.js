@@ -8,7 +8,7 @@ const time = (ms) =>
   ms == null ? '–' : `${ms.toLocaleString(tag(), { maximumFractionDigits: ms < 10 ? 1 : 0 })} ms`
 
 /**
- * Nothing for a node of an earlier release.
+ * The latency rows. Empty for an older node, which reports none.
  * @param {Pick<import('./watch.js').View, 'latency'>} view @returns {[string, string][]}
  */
 export function latencyFacts({ latency }) {

@@ -6,7 +6,7 @@
 //   #/search                  the search indexes, and searching
 //   #/reports                 what users have reported
 //   #/filter                  the message filter
-//   #/webhooks                who is called with what happens
+//   #/webhooks                the webhooks and their delivery status
 //   #/push                    push senders and WeChat bridges
 //   #/policies                what users may do
 //   #/tokens, #/tokens/USER   a token for a user
@@ -47,10 +47,10 @@ const VIEWS = {
   policies: policiesView,
   tokens: tokensView,
 }
-/** Those that need no id. */
+/** The views that need no ID. */
 const ALONE = ['users', 'search', 'reports', 'filter', 'webhooks', 'push', 'policies', 'tokens']
 
-/** Kept with the page's place in the history: why it has no session. */
+/** Stored in `history.state`, to explain after a reload why there is no session. */
 const ENDED = 'ended'
 
 /** @param {Context} context @returns {View} */
@@ -68,7 +68,7 @@ function run(context) {
   let current
   let header = frame(context)
 
-  /** @param {boolean} moved whether somebody went to another view */
+  /** @param {boolean} moved whether the user navigated to another view */
   const show = (moved) => {
     document.querySelector('dialog')?.close()
     current?.stop()
@@ -85,7 +85,7 @@ function run(context) {
   onLanguage(() => {
     header.stop()
     const next = frame(context)
-    // The switch stands in the header, and keeps the focus.
+    // The language switch is in the header that is being replaced, so restore its focus.
     const switched = header.node.contains(document.activeElement)
     header.node.replaceWith(next.node)
     header = next
@@ -94,7 +94,7 @@ function run(context) {
   })
 }
 
-/** What stands above every view. @param {Context} context */
+/** The header shared by all views. @param {Context} context */
 function frame({ api, watch }) {
   const links = [
     { href: '#/', name: say('cluster'), is: /^(#\/?)?$/ },
@@ -157,13 +157,16 @@ function frame({ api, watch }) {
   return { node, stop, mark, language }
 }
 
-/** `#main` would be taken for a view. @param {Event} event */
+/** Handles the skip link, since the router would treat `#main` as a view. @param {Event} event */
 function skip(event) {
   event.preventDefault()
   document.querySelector('h1')?.focus()
 }
 
-/** Ids of users and of conversations look alike: the cluster knows. @param {Api} api @param {string} id */
+/**
+ * Asks the cluster whether an ID belongs to a user or a conversation, since both look alike.
+ * @param {Api} api @param {string} id
+ */
 async function whose(api, id) {
   const queue = await api.get(`${path`/v1/users/${id}/queue`}?limit=1`).catch(() => undefined)
   if (queue?.tail) return 'users'
@@ -171,7 +174,7 @@ async function whose(api, id) {
   return there ? 'conversations' : 'users'
 }
 
-/** Says how to get in. @param {'sign_in_how' | 'sign_in_old' | 'sign_in_ended' | 'sign_in_away'} why */
+/** Shows how to sign in. @param {'sign_in_how' | 'sign_in_old' | 'sign_in_ended' | 'sign_in_away'} why */
 function ask(why) {
   onLanguage(() =>
     document.body.replaceChildren(
@@ -188,7 +191,7 @@ function ask(why) {
   )
 }
 
-/** A page that starts anew has nothing left of the session. @param {string} why */
+/** Signs out and reloads, so that nothing of the session stays in memory. @param {string} why */
 function end(why) {
   signOut('console')
   history.replaceState(why, '')

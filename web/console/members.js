@@ -11,10 +11,10 @@ import { say } from './words-members.js'
 /** @typedef {{ user: string, role: 'owner' | 'admin' | 'member', read: number, muted_until_ms?: number }} Member */
 /** @typedef {'rights' | 'mute' | 'unmute' | 'ban' | 'remove'} Act */
 
-/** For how long somebody may be muted, in hours; without a number until it is taken back. */
+/** The mute durations, in hours; `undefined` is indefinite. */
 const MUTES = /** @type {const} */ ({ hour: 1, day: 24, week: 168, ever: undefined })
 const HOUR = 3_600_000
-/** No date is later. */
+/** The largest time that a `Date` can hold. */
 const LAST_DATE = 8.64e15
 
 /**
@@ -25,7 +25,7 @@ export function membersOf(api, conversation, changed) {
   const base = path`/v1/conversations/${conversation}`
   const at = (/** @type {string} */ user) => base + path`/members/${user}`
   let tail = 0
-  /** Two people stay the two that they are. */
+  /** A direct conversation's members cannot change. */
   let fixed = true
 
   const list = new Pages({
@@ -50,7 +50,10 @@ export function membersOf(api, conversation, changed) {
   const progress = (seq) =>
     !seq ? say('read_nothing') : seq >= tail ? say('read_all') : say('read', { seq: count(seq) })
 
-  /** What may be done with a member: owner and admins are neither muted nor banned. @param {Member} member @returns {Act[]} */
+  /**
+   * The actions available for a member. The owner and admins cannot be muted or banned.
+   * @param {Member} member @returns {Act[]}
+   */
   function acts({ role, muted_until_ms: muted }) {
     if (fixed) return []
     if (role === 'owner') return ['remove']
@@ -88,7 +91,7 @@ export function membersOf(api, conversation, changed) {
     look.onclick = () => sheet.close()
   }
 
-  /** Asks, and does it. @param {Act} act @param {Member} member */
+  /** Asks for confirmation, and performs the action. @param {Act} act @param {Member} member */
   async function carryOut(act, { user, role }) {
     const choice = el('select', { class: 'field' })
     const options = act === 'rights' ? ['member', 'admin', 'owner'] : act === 'mute' ? Object.keys(MUTES) : []

@@ -1,4 +1,4 @@
-// Reads a node's `/metrics`, and makes rates of two readings.
+// Parses a node's Prometheus `/metrics`, and computes rates from successive samples (readings).
 
 /** @typedef {{ name: string, labels: Record<string, string>, value: number }} Metric */
 
@@ -13,7 +13,7 @@ export function parse(exposition) {
 }
 
 /**
- * What the console shows of one reading. Those with `total` only grow while the process lives.
+ * Extracts the values that the console shows. Those ending in `_total` are counters, which reset on restart.
  * @param {Metric[]} metrics
  */
 export function reading(metrics) {
@@ -51,16 +51,16 @@ export function reading(metrics) {
 /** @typedef {'sent_total' | 'pushed_total' | 'overloaded_total' | 'slow_total' | 'refused_total' | 'cpu_total' | 'written_total'} Counter */
 
 /**
- * How much was counted between two readings. A node that started again counts from zero.
+ * A counter's increase between two readings, allowing for a reset by a restart.
  * @param {Reading} before @param {Reading} after @param {Counter} counter
  */
 export const grown = (before, after, counter) =>
   after[counter] >= before[counter] ? after[counter] - before[counter] : after[counter]
 
-/** How far back a rate looks, in milliseconds: far enough to stand still under a steady load. */
+/** The window for rates, in milliseconds: long enough to be stable under a steady load. */
 const SPAN = 10_000
 
-/** By the second, over the newest readings. @param {Reading[]} readings @param {Counter} counter */
+/** A counter's rate per second over the newest readings. @param {Reading[]} readings @param {Counter} counter */
 export function rate(readings, counter) {
   const last = readings.at(-1)
   if (!last || readings.length < 2) return undefined

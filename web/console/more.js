@@ -1,4 +1,4 @@
-// A list whose entries have their own buttons. It shows one page, and adds the next one on request.
+// A paginated list with a button that loads more, for entries that have their own buttons.
 
 import { el } from '../shared/dom.js'
 import { trouble } from './parts.js'
@@ -47,7 +47,7 @@ export function listWithMore({ label, empty }) {
 
   return {
     node,
-    /** Replaces the list with another one's first page. @param {Load} load */
+    /** Clears the list, and shows the first page from `load`. @param {Load} load */
     show(load) {
       list.replaceChildren()
       failure.replaceChildren()

@@ -1,4 +1,4 @@
-// The nodes: one row each, with more of it on demand.
+// The console's table of nodes, with one expandable row each.
 
 import { el, icon } from '../shared/dom.js'
 import { latencyFacts } from './latency.js'
@@ -9,15 +9,15 @@ import { count, duration, pace, say, size } from './words.js'
 /** @typedef {import('./watch.js').Node} Node */
 /** @typedef {import('./watch.js').Cluster} Cluster */
 
-/** Entries of the log that are on their way at any time. */
-const FEW = 100
+/** A lag below this many log entries is normal, and is shown as up to date. */
+const NORMAL_LAG = 100
 
-/** What a row says, column by column. @type {[Parameters<typeof say>[0], (node: Node) => string][]} */
+/** Each column's label and value. @type {[Parameters<typeof say>[0], (node: Node) => string][]} */
 const COLUMNS = [
   [
     'behind',
     ({ behind = -1, up }) =>
-      behind >= FEW ? say('entries', { n: count(behind) }) : behind >= 0 && up ? say('level') : '–',
+      behind >= NORMAL_LAG ? say('entries', { n: count(behind) }) : behind >= 0 && up ? say('level') : '–',
   ],
   ['received', (node) => perSecond(node, 'sent_total')],
   ['delivered', (node) => perSecond(node, 'pushed_total')],
@@ -152,7 +152,7 @@ function state({ id, asked, up, heard, view, why }, { serves, leader }) {
     return heard ? { text: say('out_of_sight'), level: '' } : { text: say('away'), level: 'bad' }
   if (view.removed) return { text: say('removed'), level: 'warn' }
   if (why) return { text: serves ? say('catching_up') : say('waits'), level: 'warn' }
-  // One that was cut off believes that it leads until it hears of the next.
+  // A partitioned leader claims leadership until it learns of its successor.
   if (view.role === 'leader' && leader && leader.id !== id) return { text: say('catching_up'), level: 'warn' }
   const role = /** @type {Parameters<typeof say>[0]} */ (view.role)
   return { text: say(role), level: view.role === 'leader' ? 'leads' : 'good' }
@@ -192,5 +192,5 @@ function perSecond(node, counter) {
   return n === undefined ? '–' : say('per_second', { n: pace(n) })
 }
 
-/** @param {number | undefined} part of one processor */
+/** @param {number | undefined} part a fraction of one CPU core */
 const percent = (part) => (part === undefined ? '–' : `${count(Math.round(part * 100))} %`)

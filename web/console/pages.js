@@ -1,4 +1,4 @@
-// A list that comes in pages, each with the way to the next: the next one is asked for as its end comes near.
+// An infinite-scroll list over a cursor-paginated API: loads the next page as the user nears the end.
 
 import { Rows } from '/sdk/elements/rows.js'
 import { el } from '../shared/dom.js'
@@ -46,13 +46,13 @@ export class Pages {
     this.#load()
   }
 
-  /** Whether the end of what is here comes into sight. */
+  /** Whether the scroll position is near the end of the loaded items. */
   #near() {
     const { scrollTop, clientHeight, scrollHeight } = this.element
     return scrollTop + 3 * clientHeight > scrollHeight
   }
 
-  /** Begins anew, after something was changed. */
+  /** Reloads from the first page. */
   reload() {
     this.#next = ''
     return this.#load()
@@ -65,7 +65,7 @@ export class Pages {
     try {
       const first = this.#next === ''
       const { items, next } = await this.options.load(this.#next)
-      // What moved to the front between two pages comes twice.
+      // Drop duplicates, since the order may change between two page requests.
       const known = new Set(first ? [] : this.#items.map(this.options.key))
       this.#items = [
         ...(first ? [] : this.#items),

@@ -1,18 +1,15 @@
-// Small pieces that the console's views share: facts, commands to copy, and the question before a change.
+// UI components shared by the console's views: definition lists, copyable text, errors and confirmation dialogs.
 
 import { openDialog } from '/sdk/elements/dialog.js'
 import { el, icon } from '../shared/dom.js'
 import { explain, say } from './words.js'
 
-/**
- * Changes a text only where it is another one, so that what reads the page aloud stays quiet.
- * @param {Node} node @param {string} text
- */
+/** Sets a text only if it changed, so that screen readers do not repeat it. @param {Node} node @param {string} text */
 export function write(node, text) {
   if (node.textContent !== text) node.textContent = text
 }
 
-/** A text to take along, such as a command or a token. @param {string} text @param {string} [name] */
+/** A text with a copy button, such as a command or a token. @param {string} text @param {string} [name] */
 export function copyable(text, name = text) {
   const button = el('button', { class: 'button small', type: 'button' }, icon('copy', 16), say('copy'))
   button.ariaLabel = `${say('copy')}: ${name}`
@@ -30,13 +27,12 @@ export function copyable(text, name = text) {
   return el('div', { class: 'copyable' }, code, button)
 }
 
-/** Names and what they are. @param {[string, import('../shared/dom.js').Child][]} pairs */
+/** A definition list of names and values. @param {[string, import('../shared/dom.js').Child][]} pairs */
 export const facts = (pairs) =>
   el('dl', { class: 'facts' }, ...pairs.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, value)]))
 
 /**
- * Facts that change. Whoever selects a value or goes through them by keyboard keeps their place: only what is new
- * is written.
+ * Updates a definition list in place, which preserves the selection and the keyboard position.
  * @param {HTMLElement} list @param {[string, string][]} pairs
  */
 export function fill(list, pairs) {
@@ -68,14 +64,14 @@ export function small({ name, label, action, numeric = false }, run) {
   return form
 }
 
-/** Goes to a number in a long list. @param {(seq: number) => void} go */
+/** A form that jumps to a sequence number. @param {(seq: number) => void} go */
 export const jump = (go) =>
   small({ name: 'seq', label: say('jump'), action: say('go'), numeric: true }, (value) => {
     const seq = Number(value.replace(/\D/g, ''))
     if (seq) go(seq)
   })
 
-/** In the place of a view that has nothing to show. @param {string} id @param {string} hint */
+/** The "not found" notice for an ID. @param {string} id @param {string} hint */
 export const unknown = (id, hint) =>
   el(
     'section',
@@ -95,9 +91,9 @@ export function trouble(error, again) {
 }
 
 /**
- * Asks before something is changed: says what will happen, does it, and stays open with the reason if it fails.
+ * A confirmation dialog for a change. It calls `run` when confirmed, and stays open with the error if that fails.
  * @param {{ title: string, says: string, field?: Node, action: string, danger?: boolean, run: () => Promise<unknown> }} change
- *   `field` is what there is to choose or to write
+ *   `field` is an optional input
  * @returns {Promise<boolean>} whether it was done
  */
 export function ask({ title, says, field, action, danger = true, run }) {
@@ -127,7 +123,7 @@ export function ask({ title, says, field, action, danger = true, run }) {
       } catch (error) {
         failure.replaceChildren(trouble(error))
         go.disabled = false
-        // It lost the focus while it was disabled.
+        // The button lost the focus while it was disabled.
         if (document.activeElement === document.body) go.focus()
       }
     }

@@ -1,4 +1,4 @@
-// What users may do: the cluster's policies, each with what it says.
+// The console's form for the cluster's policies, which set what users may do.
 
 import { el } from '../shared/dom.js'
 import { trouble } from './parts.js'
@@ -6,7 +6,7 @@ import { say } from './words-policies.js'
 
 const WHOM = /** @type {const} */ (['anyone', 'shared', 'contacts', 'back_end'])
 const OR_NOBODY = /** @type {const} */ (['anyone', 'back_end'])
-/** What there is to choose; the others are numbers, or nothing for no limit. */
+/** The options of the enumerated policies. The others are numbers, or empty for no limit. */
 const CHOICES = {
   direct: WHOM,
   groups: OR_NOBODY,
@@ -57,7 +57,7 @@ export function policiesView({ api }) {
     return el('div', {}, el('label', { class: 'labelled' }, say(name), fields[index]), hint)
   })
   const form = el('form', { class: 'card form', hidden: true }, ...rows, save)
-  /** What the form was filled with. @type {Policies} */
+  /** The policies as last loaded into the form. @type {Policies} */
   let policies = {}
 
   /** @param {Policies} now */

@@ -43,7 +43,10 @@ export function pushView(context) {
 function list({ api, watch }, field, name) {
   const cards = el('div', { class: 'hooks' })
   let shown = ''
-  /** Draws only a change, so that selected text stays selected. @param {unknown} state @param {() => HTMLElement[]} draw */
+  /**
+   * Redraws only on a change, so that selected text stays selected.
+   * @param {unknown} state @param {() => HTMLElement[]} draw
+   */
   function show(state, draw) {
     if (JSON.stringify(state) !== shown) cards.replaceChildren(...draw())
     shown = JSON.stringify(state)

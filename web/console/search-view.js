@@ -19,7 +19,7 @@ import { say } from './words-search.js'
  * @typedef {import('./main.js').Context} Context
  */
 
-/** How much of a message may stand before its first match, in widths of a Latin letter. */
+/** The amount of context before a message's first match, in widths of a Latin letter. */
 const LEAD = 100
 /** @type {Record<string, string>} */
 const LEVELS = { ready: 'good', building: 'warn', paused: 'warn', failed: 'bad', no_answer: 'bad' }

@@ -1,5 +1,5 @@
-// A long list that is numbered without a gap, a queue or a conversation's messages: the newest first, and only
-// what is on the screen is asked for. Ten rows of ten million cost as much as ten rows of ten.
+// A virtualized list of items with consecutive sequence numbers, such as a user's queue or a conversation's
+// messages, newest first. Only the visible rows are fetched, so the cost does not depend on the list's length.
 //
 //   const list = new Sequence({ label, empty, height, load, draw, press })
 //   list.show({ head: 1, tail: 48_211 })          again whenever the tail has grown
@@ -9,12 +9,12 @@ import { Rows } from '/sdk/elements/rows.js'
 import { el } from '../shared/dom.js'
 import { trouble } from './parts.js'
 
-/** Numbers that are loaded together. */
+/** How many sequence numbers are fetched together. */
 const CHUNK = 100
-/** Chunks that are kept; who scrolls back past them loads them again. */
-const KEPT = 60
-/** Browsers draw nothing taller than some 16 million pixels. The rest is reached with `go`. */
-const MOST = 250_000
+/** How many chunks are cached. Evicted ones are fetched again when needed. */
+const MAX_CACHED_CHUNKS = 60
+/** Browsers limit an element's height to about 16 million pixels. `go` reaches the rows beyond this limit. */
+const MAX_ROWS = 250_000
 
 /**
  * @template {{ seq: number }} Item
@@ -34,13 +34,13 @@ export class Sequence {
   #empty = el('p', { class: 'nothing', hidden: true })
   node = el('div', { class: 'list' }, this.element, this.#empty)
   #head = 1
-  /** Nothing is known yet. */
+  /** The newest sequence number; -1 until it is known. */
   #tail = -1
   /** The highest number in the list. */
   #top = -1
   /** @type {Map<number, Map<number, Item>>} */
   #chunks = new Map()
-  /** The chunk that was asked for last: what was scrolled past is not loaded. */
+  /** The most recently requested chunk. Chunks that were only scrolled past are not loaded. */
   #wanted = -1
   #busy = false
 
@@ -69,13 +69,13 @@ export class Sequence {
     this.#head = head
     this.#tail = tail
     if (!followed) return
-    // Who reads further down stays there when something new comes in above.
+    // If the user has scrolled down, keep their position when rows are added above.
     const reads = this.element.scrollTop > this.options.height
     this.#list(tail)
     if (reads) this.element.scrollTop += added * this.options.height
   }
 
-  /** Reads a row anew, after it was changed. @param {number} seq */
+  /** Refetches a row after a change. @param {number} seq */
   reload(seq) {
     this.#forget(seq)
     this.rows.refresh()
@@ -84,14 +84,14 @@ export class Sequence {
   /** @param {number} seq */
   go(seq) {
     const to = Math.max(this.#head, Math.min(this.#tail, seq))
-    if (to > this.#top || to <= this.#top - MOST) this.#list(Math.min(this.#tail, to + MOST / 2))
+    if (to > this.#top || to <= this.#top - MAX_ROWS) this.#list(Math.min(this.#tail, to + MAX_ROWS / 2))
     this.element.scrollTop = (this.#top - to) * this.options.height
   }
 
   /** @param {number} top */
   #list(top) {
     this.#top = top
-    const length = Math.max(0, Math.min(MOST, top - this.#head + 1))
+    const length = Math.max(0, Math.min(MAX_ROWS, top - this.#head + 1))
     this.#empty.hidden = length > 0
     this.element.hidden = !length
     this.rows.show(Array.from({ length }, (_, index) => top - index))
@@ -120,16 +120,16 @@ export class Sequence {
 
   async #load() {
     this.#busy = true
-    // All rows of one drawing ask first; the last one speaks for them.
+    // Let all rows of this render make their requests first. The last one wins.
     await Promise.resolve()
     while (this.#wanted >= 0) {
       const number = this.#wanted
       this.#wanted = -1
       try {
         this.#chunks.set(number, await this.#fetch(number * CHUNK, (number + 1) * CHUNK))
-        if (this.#chunks.size > KEPT) this.#chunks.delete([...this.#chunks.keys()][0])
+        if (this.#chunks.size > MAX_CACHED_CHUNKS) this.#chunks.delete([...this.#chunks.keys()][0])
         this.node.querySelector('.trouble')?.remove()
-        // Rows that are still on the screen without their content ask again.
+        // Visible rows that still lack their content request it again.
         this.rows.refresh()
       } catch (error) {
         this.#wanted = -1

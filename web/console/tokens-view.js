@@ -1,4 +1,4 @@
-// Makes a token for a user by hand.
+// The console's form that issues a token for a user.
 
 import { el } from '../shared/dom.js'
 import { copyable, trouble } from './parts.js'
@@ -50,8 +50,8 @@ export function tokensView({ api }, user = '') {
     go.disabled = true
     const [who, where] = [name.value, device.value]
     try {
-      const wish = { user: who, ttl_s: Number(ttl.value), ...(where && { device: where }) }
-      const { token, expires_at_ms: end } = await api.change('POST', '/v1/tokens', wish)
+      const params = { user: who, ttl_s: Number(ttl.value), ...(where && { device: where }) }
+      const { token, expires_at_ms: end } = await api.change('POST', '/v1/tokens', params)
       result.replaceChildren(
         el(
           'section',

@@ -1,4 +1,4 @@
-// A user: the devices and how far behind they are, the conversations, and the queue.
+// The console's user page: the devices with their delivery lag, the conversations, and the delivery queue.
 
 import { openDialog } from '/sdk/elements/dialog.js'
 import { isolate } from '/sdk/elements/direction.js'
@@ -26,11 +26,11 @@ import { count, say, time } from './words.js'
  * }} Conversation
  */
 
-/** How often the devices and the queue's end are looked at, in milliseconds. */
-const EVERY = 4_000
-/** What a device may leave for later before it is worth a word. */
+/** The poll interval for the devices and the queue's tail. */
+const POLL_MS = 4_000
+/** The number of unacknowledged items at which a device's lag is highlighted. */
 const FAR = 1_000
-/** Beyond every queue's end: the answer then has no items, only where the queue begins and ends. */
+/** A cursor past any queue's end, so that the response has only the queue's head and tail. */
 const BEYOND = Number.MAX_SAFE_INTEGER
 
 /** @param {import('./main.js').Context} context @param {string} user */
@@ -80,7 +80,7 @@ export function userView({ api }, user) {
         api.get(`${path`/v1/users/${user}/queue`}?after=${BEYOND}&limit=1`),
       ])
       queue.list.show({ head, tail })
-      // Who reads further down stays there.
+      // Reload the list only if the user has not scrolled down.
       if (tail !== newest && newest >= 0 && !conversations.element.scrollTop) conversations.reload()
       newest = tail
       write(
@@ -118,7 +118,7 @@ export function userView({ api }, user) {
   }
 
   look()
-  const timer = setInterval(() => !document.hidden && look(), EVERY)
+  const timer = setInterval(() => !document.hidden && look(), POLL_MS)
   return { node, title: user, stop: () => clearInterval(timer) }
 }
 
@@ -289,7 +289,7 @@ function tell(item) {
   return [kind, el('span', { class: 'text' }, known ? describe(item) : fields(item).slice(0, FIELDS_SHOWN))]
 }
 
-/** What an item without a message says. @param {Item} item */
+/** Describes an item that has no message. @param {Item} item */
 function describe({ kind, conversation = '', read, user = '', change, reaction, relation }) {
   if (read) return say('read_up_to', { user: read.user, seq: count(read.seq) })
   if (change === 'joined' || change === 'left') return say(change, { user })

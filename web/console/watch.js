@@ -1,11 +1,10 @@
-// Asks every node how it is, every two seconds, and keeps the last minutes of its figures.
+// Polls every node's status and metrics every two seconds, and keeps the last five minutes of samples.
 //
 //   const watch = new Watch(api)
 //   const stop = watch.subscribe((cluster) => …)      now and after each round
 //
-// Nothing is asked while the page is hidden. Each node is asked by itself, since a node only knows what it
-// hears: this browser may reach one that the others lost, and the other way round. What it finds helps other
-// requests to the right node.
+// Polling pauses while the page is hidden. Each node is polled directly, since this browser may reach a node that its
+// peers cannot, and vice versa. The results also steer the console's other requests to live nodes.
 
 import { grown, parse, reading } from './metrics.js'
 
@@ -45,14 +44,14 @@ import { grown, parse, reading } from './metrics.js'
  * @property {string} peer its address for the other nodes
  * @property {boolean} voter
  * @property {boolean} [replica] whether it never votes
- * @property {boolean} asked whether it had the time to answer
+ * @property {boolean} asked whether its first poll has finished
  * @property {boolean} up whether it answered the last time it was asked
- * @property {boolean} heard away for this browser, and yet it takes over what the leader writes
+ * @property {boolean} heard unreachable from this browser, but still replicating from the leader
  * @property {View} [view] what it answered last
  * @property {string} [why] why it can't serve, in its words; empty if it can
  * @property {Reading[]} readings of its metrics, the oldest first
  * @property {number} [behind] entries of the log that it still has to apply; unknown without a leader
- * @property {number} [matched_when_lost] how far it had come when it stopped answering
+ * @property {number} [matched_when_lost] its match index when it stopped answering
  *
  * @typedef {object} Cluster
  * @property {Date} at
@@ -61,14 +60,14 @@ import { grown, parse, reading } from './metrics.js'
  * @property {View} [view] the newest
  * @property {number[]} flow messages a second in each round, the newest last
  * @property {number} voters how many nodes have a vote
- * @property {number} needed how many of them have to run
- * @property {number} up how many of them do
- * @property {boolean} serves whether anything can be stored
+ * @property {number} needed the quorum size
+ * @property {number} up how many voters are up
+ * @property {boolean} serves whether the cluster accepts writes
  * @property {Webhook[]} [webhooks] unknown until a node has told
  */
 
-const EVERY = 2_000
-const PATIENCE = 1_800
+const POLL_MS = 2_000
+const TIMEOUT_MS = 1_800
 /** Rounds that are kept: five minutes. */
 const KEPT = 150
 
@@ -103,7 +102,7 @@ export class Watch {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** Asks at once, after something was changed. */
+  /** Polls immediately, such as after a change. */
   look() {
     return this.#round()
   }
@@ -122,14 +121,14 @@ export class Watch {
       [...this.#nodes.values()].map(async (node) => {
         await this.#ask(node)
         node.asked = true
-        // Who opens the page sees what is known, and doesn't wait for a node that is away.
+        // In the first round, publish each response at once instead of waiting for unreachable nodes.
         if (begins) this.#conclude()
       }),
     )
-    this.#webhooks = (await this.#called()) ?? this.#webhooks
+    this.#webhooks = (await this.#fetchWebhooks()) ?? this.#webhooks
     this.#conclude()
     clearTimeout(this.#timer)
-    if (!document.hidden) this.#timer = setTimeout(() => this.#round(), EVERY)
+    if (!document.hidden) this.#timer = setTimeout(() => this.#round(), POLL_MS)
   }
 
   /** @param {Node} node */
@@ -137,7 +136,7 @@ export class Watch {
     return node.id === this.#home ? '' : `${location.protocol}//${node.address}`
   }
 
-  /** The first answer tells who belongs to the cluster. */
+  /** Discovers the cluster's members from the first node that responds. */
   async #find() {
     const others = this.addresses.map((address) => `${location.protocol}//${address}`)
     for (const origin of ['', ...others]) {
@@ -150,13 +149,13 @@ export class Watch {
 
   /** @param {string} origin @returns {Promise<View | undefined>} */
   #view(origin) {
-    return this.api.at(origin, '/v1/cluster', { patience: PATIENCE }).catch(() => undefined)
+    return this.api.at(origin, '/v1/cluster', { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
   }
 
   /** @param {Node} node */
   async #ask(node) {
     const origin = this.#origin(node)
-    const options = { patience: PATIENCE, text: true }
+    const options = { timeoutMs: TIMEOUT_MS, text: true }
     const [view, metrics, ready] = await Promise.all([
       this.#view(origin),
       this.api.at(origin, '/metrics', options).catch(() => ''),
@@ -165,7 +164,7 @@ export class Watch {
         (error) => error.message || error.code,
       ),
     ])
-    // Another node may have come to this page's address.
+    // A different node may now be serving this page's address.
     node.up = view?.node === node.id
     if (!view || !node.up) return
     node.view = view
@@ -173,16 +172,13 @@ export class Watch {
     if (metrics) node.readings = [...node.readings.slice(1 - KEPT), reading(parse(metrics))]
   }
 
-  /**
-   * The webhooks as the node knows them that calls, which is the leader as a rule; as another one does where that
-   * gives no answer.
-   */
-  async #called() {
+  /** Fetches the webhooks' status from the node that delivers them, usually the leader, or else from any other. */
+  async #fetchWebhooks() {
     /** @type {Webhook[] | undefined} */
     let found
     const able = [...this.#nodes.values()].filter((node) => node.up && !node.why)
     for (const node of able.sort((a, b) => leads(b) - leads(a))) {
-      const options = { patience: PATIENCE }
+      const options = { timeoutMs: TIMEOUT_MS }
       const told = await this.api.at(this.#origin(node), '/v1/webhooks', options).catch(() => undefined)
       if (told && told.called_by === told.node) return told.webhooks
       found ??= told?.webhooks
@@ -215,7 +211,7 @@ export class Watch {
     const answering = [...this.#nodes.values()].filter((node) => node.up && node.view)
     const members = answering.filter(({ view }) => !view?.removed)
     const newest = members.sort((a, b) => (b.view?.term ?? 0) - (a.view?.term ?? 0))
-    // One that was cut off may still believe that it leads, in an older term.
+    // A partitioned node may still claim leadership in an older term.
     const leader = newest.find(({ view }) => view?.role === 'leader' && view.leader === view.node)
     const view = (leader ?? newest[0])?.view
     if (view) this.#members(view)
@@ -246,8 +242,8 @@ export class Watch {
 const leads = ({ view }) => Number(view?.role === 'leader')
 
 /**
- * How far a node is behind, of figures that were taken at one moment each: what the leader has and the node
- * not yet, and what the node has and not yet applied.
+ * Computes a node's lag: the entries not yet replicated to it, plus those it has not applied. Each difference comes
+ * from a single response, so that its two indexes are from the same moment.
  * @param {Node} node @param {View | undefined} leader
  */
 function measure(node, leader) {
@@ -260,7 +256,7 @@ function measure(node, leader) {
   node.heard = !node.up && matched !== undefined && matched > (node.matched_when_lost ?? matched)
 }
 
-/** How many messages a second all nodes together took in since they were last asked. @param {Node[]} nodes */
+/** The cluster-wide rate of sent messages per second since the previous poll. @param {Node[]} nodes */
 function flow(nodes) {
   const rates = nodes.map(({ up, readings }) => {
     const [before, after] = readings.slice(-2)

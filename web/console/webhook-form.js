@@ -36,7 +36,7 @@ export async function createWebhook(api, place) {
 
   async function create() {
     const name = id.value.trim()
-    // The same request would change an existing one.
+    // Check the ID first, since the same PUT would overwrite an existing webhook.
     /** @type {{ webhooks: { id: string }[] }} */
     const { webhooks } = await api.get('/v1/webhooks')
     if (webhooks.some((known) => known.id === name)) throw new ApiError('webhook_exists', name)

@@ -1,4 +1,5 @@
-// The webhooks: who is called with what happens, how that goes, and buttons to create, pause, replay and remove them.
+// The console's webhooks page: each one's URL, events and delivery status, with buttons to create, pause, replay and
+// remove.
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
@@ -11,7 +12,7 @@ import { say } from './words-webhooks.js'
 
 /** @param {import('./main.js').Context} context */
 export function webhooksView({ api, watch }) {
-  /** What stands there, by id. @type {Map<string, ReturnType<typeof card>>} */
+  /** The rendered cards, by webhook ID. @type {Map<string, ReturnType<typeof card>>} */
   const shown = new Map()
   const list = el('div', { class: 'hooks' })
   const none = el(
@@ -37,7 +38,7 @@ export function webhooksView({ api, watch }) {
   )
 
   const stop = watch.subscribe(({ webhooks }) => {
-    // Nobody could say yet.
+    // No node has reported the webhooks yet.
     if (!webhooks) return
     none.hidden = webhooks.length > 0
     for (const [id, { node }] of shown)
@@ -116,8 +117,8 @@ function card(id, api, changed) {
       turn.ariaLabel = `${turn.textContent} ${id}`
       turn.onclick = async () => {
         turn.disabled = true
-        const wish = { url, user, kinds, paused: !paused }
-        const refused = await api.change('PUT', base, wish).then(
+        const params = { url, user, kinds, paused: !paused }
+        const refused = await api.change('PUT', base, params).then(
           () => [],
           (error) => [trouble(error)],
         )

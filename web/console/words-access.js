@@ -1,4 +1,4 @@
-// The words of signing out, suspending and deleting.
+// UI strings for signing out, suspending and deleting users.
 
 import { words } from '../shared/language.js'
 

@@ -1,4 +1,4 @@
-// The words of the lists of files.
+// UI strings for the file lists.
 
 import { words } from '../shared/language.js'
 

@@ -1,4 +1,4 @@
-// The words of the filter's view.
+// UI strings for the message filter's page.
 
 import { words } from '../shared/language.js'
 

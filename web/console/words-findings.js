@@ -1,5 +1,5 @@
-// The words for what may be wrong: what is so, what it means, and what to do, for somebody who is no database
-// administrator. A line of `todo` that begins with `$ ` is a command.
+// The texts of the problems that findings.js detects: a title, an explanation and a remedy, written for non-experts. A
+// line of `todo` that begins with `$ ` is a command.
 
 import { REPLICA_FINDINGS } from './words-replicas.js'
 

@@ -1,4 +1,4 @@
-// The words for a conversation's members, for what it shows, and for what it lets them do.
+// UI strings for a conversation's members, details and permissions.
 
 import { words } from '../shared/language.js'
 

@@ -1,4 +1,4 @@
-// The words of the lists of reports and of users.
+// UI strings for the lists of reports and users.
 
 import { words } from '../shared/language.js'
 

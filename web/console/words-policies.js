@@ -1,4 +1,4 @@
-// The words of the policies' view.
+// UI strings for the policies page.
 
 import { words } from '../shared/language.js'
 

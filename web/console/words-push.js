@@ -1,4 +1,4 @@
-// The words of the view of push senders and WeChat bridges.
+// UI strings for the page of push senders and WeChat bridges.
 
 import { words } from '../shared/language.js'
 

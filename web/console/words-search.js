@@ -1,4 +1,4 @@
-// The words of the search view.
+// UI strings for the search page.
 
 import { words } from '../shared/language.js'
 

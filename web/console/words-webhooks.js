@@ -1,4 +1,4 @@
-// The words of the webhooks' view.
+// UI strings for the webhooks page.
 
 import { words } from '../shared/language.js'
 

@@ -1,4 +1,4 @@
-// The console's words, and how it writes numbers, sizes and times.
+// The console's common UI strings, and its formatting of numbers, sizes and times.
 
 import { tag, words } from '../shared/language.js'
 
@@ -111,7 +111,7 @@ const EN = {
     'Leadership moves from node {leader} to node {node}. Messages are delayed by less than a second, and none are lost.',
   none_yet: 'none yet',
 
-  // Finding
+  // Lookup
   user: 'User',
   conversation: 'Conversation',
   recent: 'Queue',
@@ -447,13 +447,13 @@ export const { say } = words(EN, ZH)
 /** @param {number | null | undefined} n */
 export const count = (n) => (n == null ? '–' : n.toLocaleString(tag()))
 
-/** A rate: exact where it is small. @param {number | undefined} n */
+/** Formats a rate, with a decimal below 10. @param {number | undefined} n */
 export const pace = (n) =>
   n === undefined ? '–' : n.toLocaleString(tag(), { maximumFractionDigits: n < 10 ? 1 : 0 })
 
 export { size } from '/sdk/elements/file.js'
 
-/** As exact as an operator needs it: to the second, and the day where it is another one. @param {number | Date} at */
+/** Formats a time to the second, with the date unless it is today. @param {number | Date} at */
 export function time(at) {
   const date = new Date(at)
   const today = date.toDateString() === new Date().toDateString()
@@ -479,7 +479,7 @@ export function duration(seconds) {
   return Math.round(seconds / step).toLocaleString(tag(), { style: 'unit', unit, unitDisplay: 'long' })
 }
 
-/** What an error means, for people. @param {any} error */
+/** The user-facing text for an error. @param {any} error */
 export function explain(error) {
   const known = /** @type {keyof typeof EN} */ (`e_${error?.code}`)
   return known in EN ? say(known) : say('e_other', { message: error?.message ?? String(error) })

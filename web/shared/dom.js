@@ -1,4 +1,4 @@
-// Builds elements with the helpers of the SDK's chat elements, and adds what only the pages draw.
+// DOM helpers for the web pages: those of the SDK's chat elements, plus a highlight effect and the logo's bird.
 
 import { drawing } from '/sdk/elements/dom.js'
 
@@ -6,10 +6,10 @@ export { drawing, el, icon } from '/sdk/elements/dom.js'
 
 /** @typedef {import('/sdk/elements/dom.js').Child} Child */
 
-/** How long something is lit up, in milliseconds. */
+/** The duration of a highlight, in milliseconds. */
 const GLOW = 1_600
 
-/** Lights something up, and lets it fade. @param {HTMLElement} node @param {string} colour */
+/** Highlights an element with a fading background. @param {HTMLElement} node @param {string} colour */
 export function glow(node, colour) {
   const calm = matchMedia('(prefers-reduced-motion: reduce)').matches
   node.animate(
@@ -22,8 +22,8 @@ const BIRD =
   'M11.5 9C8 9 5.5 11.5 5.3 15.5L3 29l5-5.3c5 .8 8.5-3.2 8.5-8.2l2-1.3-2.3-1C15.5 10.5 13.8 9 11.5 9Z'
 
 /**
- * One of the mark's birds, in the colour of the text around it. It looks to the right, and the wire that it sits
- * on is six of 22 parts above its lower end.
+ * A bird from Roost's logo, in the current text colour. It faces right, and its perch is 6/22 of the height above the
+ * bottom.
  * @param {number} [height] in pixels
  */
 export function bird(height = 22) {

@@ -1,7 +1,7 @@
-// English and Chinese: which one, the switch between them, and the words of a page.
+// Localization of the web pages in English and Chinese: language detection, the switch, and translation.
 //
 //   const { say, translate } = words({ send: 'Send', left: '{n} left' }, { send: '发送', left: '还剩 {n} 条' })
-//   say('left', { n: 3 })                      the text in today's language
+//   say('left', { n: 3 })                      the text in the current language
 //   translate(document.body)                   fills elements that name their words:
 //       <button data-text="send"></button>     its text
 //       <input data-placeholder="send">        also data-label (aria-label) and data-title
@@ -26,7 +26,7 @@ function first() {
   return navigator.languages.find((name) => /^(en|zh)\b/.test(name))?.startsWith('zh') ? 'zh' : 'en'
 }
 
-/** Some browsers refuse storage, and say so by throwing. */
+/** The saved choice. Some browsers throw when storage is forbidden. */
 function stored() {
   try {
     return localStorage.getItem(KEY)
@@ -51,7 +51,7 @@ export function setLanguage(next) {
   try {
     localStorage.setItem(KEY, next)
   } catch {
-    // It holds until the page is closed.
+    // Without storage, the choice lasts until the page is closed.
   }
   for (const listener of [...listeners]) listener()
 }
@@ -70,7 +70,7 @@ export function onLanguage(listener) {
  */
 export function words(en, zh) {
   /**
-   * @param {keyof Words} key one that has no text, such as a newer node's word, stands for itself
+   * @param {keyof Words} key an unknown key, such as a value from a newer node, is returned as it is
    * @param {Record<string, string | number>} [values] for `{names}` in the text
    */
   const say = (key, values = {}) =>

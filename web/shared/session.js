@@ -1,11 +1,11 @@
-// Signs a page in with the secret of its link, and keeps what it got for this tab.
+// Signs a page in by exchanging the secret in its link for a session, which is kept for this tab.
 //
 //   const session = await signIn('chat')         or 'console'
 //   if (!session) …                              no link and no session: say how to get a link
 //
 // It throws a `SignInError` where a node refused: `code` is `unauthorized` for a link that was used up or is
 // too old. `signOut(page)` forgets the session. The secret leaves the address bar before anything else
-// happens; the session is kept in `sessionStorage`, so a reload goes on and another tab knows nothing.
+// happens; the session is kept in `sessionStorage`, so it survives a reload and is private to the tab.
 
 /**
  * @typedef {{ user: string, name: string, token: string }} Person
@@ -13,8 +13,8 @@
  * @typedef {{ page: 'console', user: string, token: string, nodes: string[], expires_at_ms: number }} ConsoleSession
  */
 
-/** How long a node that does not answer is asked again, in milliseconds. */
-const PATIENCE = 10_000
+/** How long to keep retrying an unavailable node. */
+const RETRY_TIMEOUT_MS = 10_000
 
 export class SignInError extends Error {
   /** @param {string} code @param {string} message */
@@ -28,7 +28,7 @@ export class SignInError extends Error {
 const secret = new URLSearchParams(location.hash.slice(1)).get('k')
 if (secret) history.replaceState(history.state, '', location.pathname + location.search)
 
-// A fresh link that is opened in this very tab changes the part after `#` only.
+// Opening a new link in this tab changes only the fragment, which does not reload the page by itself.
 addEventListener('hashchange', () => {
   if (new URLSearchParams(location.hash.slice(1)).has('k')) location.reload()
 })
@@ -64,7 +64,7 @@ async function exchange(secret) {
     }).catch(() => undefined)
     if (response?.ok) return response.json()
     // A node that has just started may not know its leader yet.
-    if ((!response || response.status >= 500) && Date.now() - began < PATIENCE) {
+    if ((!response || response.status >= 500) && Date.now() - began < RETRY_TIMEOUT_MS) {
       await new Promise((resolve) => setTimeout(resolve, 300))
       continue
     }

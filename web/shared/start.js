@@ -1,8 +1,8 @@
-// Asks for all of a page's modules at once, as soon as it has painted: earlier they would hold up the style sheets.
-// Until then they wait in the `<template>` of its head.
+// Loads all of a page's modules in parallel after the first paint; any earlier, they would delay the style sheets.
+// Until then, their tags are inert in a `<template>` in the page's head.
 
 const { content } = /** @type {HTMLTemplateElement} */ (document.querySelector('head template'))
 const run = () => document.head.append(content)
-// Nobody sees a hidden tab, and it never paints.
+// A hidden tab never paints, so do not wait.
 if (document.hidden) run()
 else requestAnimationFrame(() => setTimeout(run))

@@ -1,4 +1,4 @@
-// The schemas of `POST /v1/users/{user}/requests`, held against the protocol's golden requests and replies.
+// Checks the schemas of `POST /v1/users/{user}/requests` against the protocol's golden requests and replies.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'

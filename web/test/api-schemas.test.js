@@ -1,4 +1,4 @@
-// What the API's reference makes of schemas, also of those that openapi.json doesn't have yet.
+// Tests how the API reference presents schemas, including forms that openapi.json does not use yet.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -39,7 +39,7 @@ test("an operation is found by a field's name, and carried out with the console'
   const [, id] = /"conversation": "(.+)"/.exec(await page.locator('.result').innerText()) ?? []
   assert.match(await nodes.run('group', 'list', '--as', 'alice'), new RegExp(`\\b${id}\\b`))
 
-  // What was typed once is there for the next operation that asks the same.
+  // A typed parameter is remembered for the next operation that has it.
   await page.getByRole('link', { name: 'getConversation' }).click()
   await page.getByLabel('id', { exact: true }).fill(id)
   await page.getByRole('link', { name: 'listMembers' }).click()

@@ -1,4 +1,4 @@
-// What the console finds about scheduled backups.
+// Tests the console's findings about scheduled backups.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

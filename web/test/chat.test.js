@@ -42,7 +42,7 @@ class Side {
     await this.field.press('Enter')
   }
 
-  /** A message as a screen reader tells it, with who wrote it and its ticks. @param {RegExp} told */
+  /** Finds a message by its accessible name, which includes the sender and the delivery status. @param {RegExp} told */
   message(told) {
     return this.element.getByRole('article', { name: told })
   }

@@ -104,7 +104,7 @@ test('an operator says what users may do', async () => {
     return { direct, user_rate }
   }
   assert.deepEqual(await save('Contacts', '600'), { direct: 'contacts', user_rate: 600 })
-  // What somebody else changes while the page is open stays.
+  // A concurrent change by someone else is preserved.
   await nodes.run('policy', 'connection_rate=900')
   assert.deepEqual(await save('Anyone', ''), { direct: 'anyone', user_rate: null })
   assert.match(await nodes.run('policy'), /connection_rate=900/)
@@ -249,7 +249,7 @@ test('the console shows the nodes, and says what to do when one is killed', asyn
     .filter({ has: page.getByRole('heading', { name: 'Node 3 is not responding' }) })
     .getByText('Restart it. It catches up automatically.')
   await until('the console says so', async () => {
-    // `roost dev` starts it again: it is killed until somebody sees that.
+    // `roost dev` restarts the node, so keep killing it until the page shows it as down.
     await fetch(`http://${nodes.addresses[0]}/v1/dev/kill`, {
       method: 'POST',
       headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },

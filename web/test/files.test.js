@@ -102,7 +102,7 @@ const pixels = (image) =>
 /** @param {Locator} link */
 const hrefOf = (link) => until('its URL', () => link.getAttribute('href'))
 
-/** Takes what a page says of failures that a test has caused off its complaints. @param {RegExp} expected */
+/** Removes the errors that a test caused on purpose from the page's recorded errors. @param {RegExp} expected */
 function excuse(expected) {
   const said = complaints(page)
   said.splice(0, Infinity, ...said.filter((text) => !expected.test(text)))

@@ -1,4 +1,4 @@
-// Every view of the chat page and the console, in a narrow and a wide window: nothing stands out at the side.
+// Every view of the chat page and the console, in a narrow and a wide window: nothing overflows horizontally.
 // ROOST_TEST_ALL adds a third width, the dark scheme and Chinese. ROOST_SCREENSHOTS names a folder that gets a
 // picture of each.
 
@@ -18,7 +18,7 @@ const WORD = 'Donaudampfschifffahrtsgesellschaft'.repeat(3)
 
 const { nodes, browser } = await begin(ALL ? 3 : 1)
 
-/** Looks at what a page shows now, in all widths and colours. @param {Page} page @param {string} name */
+/** Checks the current page at all widths and in all colour schemes. @param {Page} page @param {string} name */
 async function look(page, name) {
   for (const width of WIDTHS) {
     await page.setViewportSize({ width, height: width > 400 ? 900 : 740 })
@@ -153,7 +153,7 @@ async function arrange(id) {
   )
 }
 
-/** What somebody sees who has no link. @param {string} path @param {string} locale */
+/** Checks the page that a visitor without a sign-in link sees. @param {string} path @param {string} locale */
 async function door(path, locale) {
   const page = await visit(browser, `http://${nodes.addresses[0]}/${path}`, { locale })
   await page.locator('main .code').waitFor()

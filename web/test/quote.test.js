@@ -1,4 +1,4 @@
-// How the chat page finds what a message answers.
+// Tests how the chat finds the message that a reply quotes.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// What the console finds about replicas.
+// Tests the console's findings about non-voting replicas.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

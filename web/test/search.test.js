@@ -50,7 +50,7 @@ test('an operator searches, rebuilds an index, and turns search off and on', asy
   await dialog.getByText('😀<b>ＲＥＦＵＮＤ</b> please').waitFor()
   await page.goBack()
 
-  // So few messages are indexed before anybody looks.
+  // Fake the "building" state, since this few messages are indexed before the page polls.
   const building = {
     ...(await nodes.ask('GET', '/v1/search/status', undefined, token)),
     state: 'building',

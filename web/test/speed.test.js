@@ -1,8 +1,8 @@
-// How soon the pages show something, and whether long lists scroll without a jerk, in real Chromium.
+// Measures the pages' first paint and the scrolling of long lists, in real Chromium.
 //
-// Times are printed, never asserted. The test is for their causes: modules are preloaded, and long lists render only
-// the rows near the view and leave no gap. With ROOST_TEST_ALL=1, ROOST_LONG=1 is the benchmark: it takes as much as
-// anybody has, for some minutes, and says what docs/performance.md quotes.
+// Times are printed, never asserted. The test checks their causes: modules are preloaded, and long lists render only
+// the rows near the viewport and leave no gap. With ROOST_TEST_ALL=1, ROOST_LONG=1 runs the benchmark that
+// docs/performance.md quotes, which uses a very large account and takes some minutes.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
@@ -12,17 +12,17 @@ import { ALL, begin, complaints, nightly, until, visit } from './support.js'
 /** @typedef {import('playwright-core').Locator} Locator */
 
 const [MESSAGES, CONVERSATIONS] = process.env.ROOST_LONG ? [100_000, 2_000] : ALL ? [2_000, 500] : [600, 250]
-/** Of each page, for the median of its first paint. */
+/** How often each page is loaded, for the median of its first paint. */
 const VISITS = ALL ? 3 : 1
 /** Most rows that a list may have in the document, however long it is. */
 const MOST_ROWS = 200
-/** Requests that fill the node at a time. */
+/** Concurrent requests while creating the test data. */
 const PARALLEL = 64
 
 const { nodes, browser } = await begin(1)
 /** @type {import('../shared/session.js').ChatSession} */
 let session
-/** Where the two of the session wrote to each other. */
+/** The conversation between the session's two users. */
 let conversation = ''
 before(async () => {
   const secret = new URL(await nodes.link()).hash.slice('#k='.length)
@@ -60,7 +60,7 @@ test('a page asks for all of its modules at once', async () => {
 })
 
 test('a long conversation and a long list scroll with few rows and no gap in the chat page', async () => {
-  // The session is put into the tab, since the page's own way there would begin a conversation by itself.
+  // Inject the session, since signing in through the page would start the scripted conversation.
   const page = await visit(browser, `http://${nodes.addresses[0]}/api`)
   await page.evaluate((kept) => sessionStorage.setItem('roost-chat', kept), JSON.stringify(session))
   await page.goto(`http://${nodes.addresses[0]}/`)
@@ -78,7 +78,7 @@ test('a long conversation and a long list scroll with few rows and no gap in the
   /** @type {number[]} */
   const times = []
   const allThere = async () => {
-    // Beyond the oldest that is there, so that those before it come.
+    // Scroll past the oldest loaded message, so that older ones load.
     times.push(...(await scroll(log, -1e9, 20)).times)
     return (await size(log.getByRole('article'))) === MESSAGES
   }
@@ -105,7 +105,10 @@ nightly('they do in the console', async () => {
   await page.close()
 })
 
-/** Has the first of two people write to many groups, and both to each other: where. @param {string[]} people */
+/**
+ * Fills many groups of the first user, and the two users' own conversation, whose ID it returns.
+ * @param {string[]} people
+ */
 async function fill([ada, bo]) {
   const token = await nodes.run('token', 'shop', '--backend')
   /** @param {number} count @param {(number: number) => Promise<unknown>} make */
@@ -116,8 +119,8 @@ async function fill([ada, bo]) {
     }
     await Promise.all(Array.from({ length: PARALLEL }, work))
   }
-  const begin = (/** @type {object} */ wish) =>
-    nodes.ask('POST', '/v1/conversations', { owner: ada, client_id: randomUUID(), ...wish }, token)
+  const begin = (/** @type {object} */ params) =>
+    nodes.ask('POST', '/v1/conversations', { owner: ada, client_id: randomUUID(), ...params }, token)
   const send = (
     /** @type {string} */ conversation,
     /** @type {string} */ sender,
@@ -172,7 +175,7 @@ const scroll = (element, step, frames) =>
     { step, frames },
   )
 
-/** What so large a part of the times does not exceed. @param {number[]} times @param {number} most */
+/** A quantile of the times. @param {number[]} times @param {number} most */
 const part = (times, most) => times.toSorted((a, b) => a - b)[Math.ceil(most * times.length) - 1]
 
 /** @param {string} what @param {Awaited<ReturnType<typeof scroll>>} seen */

@@ -1,4 +1,4 @@
-// What the tests of the pages share: nodes of their own, a real browser, and pages that complain about nothing.
+// Shared setup for the web tests: a private cluster, a real browser, and the recording of page errors.
 //
 //   const { nodes, browser } = await begin()                `roost dev` with three nodes; both end with the tests
 //   const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
@@ -44,7 +44,7 @@ class Nodes extends DevCluster {
       const said = await response.json()
       if (response.ok && method !== 'GET' && this.addresses.length > 1) await this.catchUp()
       if (response.ok) return said
-      // Nodes that have just started can't do all yet.
+      // A node that has just started may return retryable errors.
       if (!said.error?.retry) throw new Error(`${method} ${path}: ${JSON.stringify(said)}`)
     })
   }
@@ -73,7 +73,7 @@ function launch() {
   return chromium.launch({ executablePath, args: ['--disable-background-networking'] })
 }
 
-/** What a browser says of a node that is down or not ready, which is no mistake of the page. */
+/** Browser errors about a node that is down or not ready, which are not the page's fault. */
 const DOWN =
   /net::ERR_(CONNECTION_|EMPTY_RESPONSE|SOCKET_NOT_CONNECTED)|^WebSocket connection to .* failed|status of 503 .*\/readyz$/
 
@@ -110,15 +110,18 @@ export async function visit(browser, url, options) {
     'addEventListener("error", ({ error, message }) => error || console.error(message))',
   )
   await page.goto(url)
-  // It runs once it has painted.
+  // A page starts its scripts only after its first paint.
   await page.locator('main > *').first().waitFor({ state: 'attached' })
   return page
 }
 
-/** Errors, warnings and broken policies since the page was opened; not that a node is down. @param {Page} page */
+/**
+ * The errors, warnings and CSP violations since the page was opened, except those about a node being down.
+ * @param {Page} page
+ */
 export const complaints = (page) => said.get(page) ?? []
 
-/** How much of the page stands out at the side of the window, in pixels. @param {Page} page */
+/** The page's horizontal overflow, in pixels. @param {Page} page */
 export const overhang = (page) =>
   page.evaluate(() => {
     const { scrollWidth, clientWidth } = document.documentElement
