@@ -26,7 +26,7 @@ async def seqs(rig: Rig, name: str, expected: range | list[int], **fields: Any) 
 
 
 async def case_timeline_around(rig: Rig) -> None:
-    """It costs two pages, is live, slides both ways, and leaves no hole in another timeline."""
+    """A timeline around a message costs two pages, is live, pages both ways, and leaves no gap."""
     [group] = await rig.groups(1)
     await rig.fill([group], 400)
     await rig.open()
@@ -50,7 +50,7 @@ async def case_timeline_around(rig: Rig) -> None:
 
 
 async def case_live_thread(rig: Rig) -> None:
-    """It reads only its replies, and follows new and recalled ones."""
+    """A thread's timeline fetches only its replies, and follows new and recalled ones."""
     [group] = await rig.groups(1)
     for _ in range(3):
         await rig.fill([group], 99)
@@ -69,7 +69,7 @@ async def case_live_thread(rig: Rig) -> None:
 
 
 async def case_receipts_and_names(rig: Rig) -> None:
-    """Both come without a watch, follow changes, and are there offline."""
+    """Read receipts and names load without a watch, follow changes, and are available offline."""
     conversation = (await rig.receive("one"))["conversation"]
     await rig.act(rig.peer, "set_profile", name="Bob")
     await rig.begin()
@@ -87,7 +87,7 @@ async def case_receipts_and_names(rig: Rig) -> None:
 
 
 async def case_first_page(rig: Rig) -> None:
-    """It shows before the second arrives. No history is read, and a join reads no list."""
+    """The list's first page shows early. No history is fetched, and a join fetches no list."""
     await rig.fill(await rig.groups(120), 3)
     rig.rewrite = lambda frame: (
         [] if len(frame.get("ok", {}).get("conversations", [])) == 70 else [frame]
@@ -159,7 +159,7 @@ async def case_eviction(rig: Rig) -> None:
 
 
 async def case_late_corruption(rig: Rig) -> None:
-    """Opening reads no old message. Its damage is found when it is shown, and spares the outbox."""
+    """A corrupt old message is detected when shown, not at opening, and the outbox survives."""
     conversation = await rig.begin()
     await rig.fill([conversation], 200)
     await rig.receive("damaged")
@@ -196,7 +196,7 @@ async def case_older_node(rig: Rig) -> None:
 
 
 async def case_deleted_while_away(rig: Rig) -> None:
-    """No item reports what a passing retention deleted, and refused writes hold up no read."""
+    """Deletions by a temporary retention are noticed, and refused writes do not block reads."""
     conversation = await rig.begin()
     await rig.receive("second")
     await rig.ask("sync")

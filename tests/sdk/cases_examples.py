@@ -21,14 +21,14 @@ def example(rig: Rig, name: str) -> list[str]:
 
 
 def output(rig: Rig, *command: str) -> str:
-    """What a program prints. It must succeed, and end by itself."""
+    """Runs a program, which must exit successfully by itself, and returns its output."""
     done = execute(rig.store.parent, *command, timeout=DEADLINE_S)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 async def case_readme(rig: Rig) -> None:
-    """Its first example is the file that runs here. Kotlin's adds Java and the packaging."""
+    """Runs the README's first example. For Kotlin, also checks Java use and the packaging."""
     folder, node = SDK / rig.adapter, rig.cluster.addresses[0]
     readme = (folder / "README.md").read_text()
     [source] = folder.glob("example*/[Hh]ello.*")
@@ -92,7 +92,7 @@ async def case_terminal_chat(rig: Rig) -> None:
 
 
 async def case_pasted_chat(rig: Rig) -> None:
-    """The terminal chat keeps the lines just before its end."""
+    """The terminal chat does not lose lines that are pasted just before it exits."""
     command = [*example(rig, "chat"), rig.cluster.addresses[0], rig.user, rig.token, rig.peer]
     chat = await asyncio.create_subprocess_exec(*command, stdin=-1, stdout=-1, cwd=rig.store.parent)
     try:

@@ -90,7 +90,7 @@ async def case_expired_upload(rig: Rig) -> None:
 
 
 async def case_discard_during_upload(rig: Rig) -> None:
-    """The next message no longer waits for it."""
+    """Discarding a message during its upload unblocks the next message."""
     wire = await rig.wired()
     await rig.begin()
     wire.bytes_per_s, wire.attempts = 100_000, 0
@@ -102,7 +102,7 @@ async def case_discard_during_upload(rig: Rig) -> None:
 
 
 async def case_failed_change(rig: Rig) -> None:
-    """Its effect is undone. The error goes to the caller, or else stays in the outbox."""
+    """A failed change is undone. Its error goes to the caller, or else stays in the outbox."""
     place = {"conversation": await rig.begin(), "seq": 1}
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
     with refused("blocked"):
@@ -121,7 +121,7 @@ async def case_failed_change(rig: Rig) -> None:
 
 
 async def case_repeated_leave(rig: Rig) -> None:
-    """It has succeeded, although its first response was lost."""
+    """A retried `leave` succeeds when the first attempt's response was lost."""
     await rig.open()
     group = await rig.ask("create", members=[rig.peer])
     await rig.ask("sync")
@@ -132,7 +132,7 @@ async def case_repeated_leave(rig: Rig) -> None:
 
 
 async def case_killed_download(rig: Rig) -> None:
-    """It continues after a kill and after a network change, and leaves no partial file."""
+    """A download resumes after a kill and a network change, and leaves no partial file."""
     wire, target = await rig.wired(), rig.store.with_name("copy")
     await rig.open()
     sent = await rig.ask("send", to=rig.peer, paths=[photo(rig, 3_000_000, "video")])
@@ -162,7 +162,7 @@ async def case_killed_download(rig: Rig) -> None:
 
 
 async def case_network_changes(rig: Rig) -> None:
-    """They are not taken for a slow link, whose allowance would reach 400 s."""
+    """Network changes are not mistaken for a slow link, which would raise timeouts to 400 s."""
     wire = await rig.wired()
     await rig.begin()
     await rig.ask("close")
@@ -231,7 +231,7 @@ async def case_turns_in_a_race(rig: Rig) -> None:
 
 
 async def case_background_acknowledges_nothing(rig: Rig) -> None:
-    """Not even when more than a window of items passes."""
+    """A background client sends no `ack`, even when more than a window of items arrives."""
     await rig.begin(background=True)
     groups = await rig.groups(1)
     for count in (700, 700, 1_500):

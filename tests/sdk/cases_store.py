@@ -36,7 +36,7 @@ async def case_golden_store(rig: Rig) -> None:
 
 
 async def case_refused_stores(rig: Rig) -> None:
-    """One that is open, another user's or newer is refused by name, and stays as it is."""
+    """A locked, foreign or newer store is refused with its own error code, and left unchanged."""
     await rig.open(offline=True)
     with refused("store_locked"):
         await rig.open()
@@ -60,7 +60,7 @@ async def case_refused_stores(rig: Rig) -> None:
 
 
 async def case_corrupt_store(rig: Rig) -> None:
-    """It is set aside, reported and synchronized again."""
+    """A corrupt store is moved aside and reported, and the client syncs again."""
     await rig.begin()
     await rig.receive("second")
     await rig.shows(bodies, ["first", "second"])
@@ -104,7 +104,7 @@ async def case_full_store(rig: Rig) -> None:
 
 
 async def case_store_reuses_space(rig: Rig) -> None:
-    """Six megabytes pass through it."""
+    """The store reuses its space while six megabytes pass through it."""
     await rig.begin()
     await rig.reopen(offline=True)
     for _ in range(100):
@@ -116,7 +116,7 @@ async def case_store_reuses_space(rig: Rig) -> None:
 
 
 async def case_limits(rig: Rig) -> None:
-    """What is past a limit never enters the outbox, and what is at all limits is stored."""
+    """A message over any limit never enters the outbox, and one exactly at the limits is stored."""
     await rig.open(offline=True)
     large: list[Json] = [{"body": "汉" * 21_846}, {"body_base64": "////" * 21_846}]
     large += [{"content_type": "x" * 129}, {"mentions": ["a"] * 51}, {"data": {"k": "v" * 2_048}}]
@@ -143,7 +143,7 @@ async def case_limits(rig: Rig) -> None:
 
 
 async def case_full_outbox(rig: Rig) -> None:
-    """It holds 1,000 messages."""
+    """The outbox holds at most 1,000 messages."""
     await rig.open(offline=True)
     await asyncio.gather(*(rig.ask("accept", to=rig.peer, body=str(n)) for n in range(1_000)))
     with refused("outbox_full"):
@@ -151,7 +151,7 @@ async def case_full_outbox(rig: Rig) -> None:
 
 
 async def case_refused_send(rig: Rig) -> None:
-    """It stays across a restart, holds up no other, and can be retried."""
+    """A refused send survives a restart, blocks no other message, and can be retried."""
     await rig.begin()
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
     with refused("blocked"):
@@ -193,7 +193,7 @@ async def case_unknown_outcome(rig: Rig) -> None:
 
 
 async def case_logout(rig: Rig) -> None:
-    """It removes the device and the store. Offline it says that the device remains."""
+    """A logout removes the device and the store. Offline, it reports that the device remains."""
     await rig.wired()
     await rig.begin()
     await rig.ask("set_push", token="push-token", service="fcm")  # noqa: S106 - made up
@@ -210,7 +210,7 @@ async def case_logout(rig: Rig) -> None:
 
 
 async def trim_queue(rig: Rig) -> None:
-    """Leaves the user's newest item."""
+    """Trims the user's queue to its newest item."""
     admin = rig.cluster.admin_token
     await asyncio.to_thread(
         request, rig.cluster.addresses[0], "PUT", f"/v1/users/{rig.user}/queue", {"items": 1}, admin
@@ -219,7 +219,7 @@ async def trim_queue(rig: Rig) -> None:
 
 
 async def case_until_delivered(rig: Rig) -> None:
-    """A new device keeps and counts what it releases, also after its queue was trimmed."""
+    """A new device keeps and counts messages deleted on delivery, even after a queue trim."""
     group = await rig.act(
         rig.user, "create_conversation", kind="group", members=[], retention="until_delivered"
     )
@@ -244,7 +244,7 @@ async def case_until_delivered(rig: Rig) -> None:
 
 
 async def case_until_delivered_later(rig: Rig) -> None:
-    """A device that was away when that retention was set keeps its copy, trimmed queue or not."""
+    """A device keeps its copy if `until_delivered` was set while it was offline."""
     await rig.open()
     texts: list[str] = []
     for text in ("resumed", "trimmed"):
@@ -275,7 +275,7 @@ async def until_released(rig: Rig, group: Json) -> None:
 
 
 async def case_until_delivered_meanwhile(rig: Rig) -> None:
-    """A device keeps its copy if that retention was set and unset while it was away."""
+    """A device keeps its copy if `until_delivered` was set and unset while it was offline."""
     await rig.open(cache_bytes=1)
     texts: list[str] = []
     for text in ("resumed", "skipped", "trimmed"):
@@ -304,7 +304,7 @@ async def case_until_delivered_meanwhile(rig: Rig) -> None:
 
 
 async def case_until_delivered_unread(rig: Rig) -> None:
-    """Any number of released messages count as unread."""
+    """Messages that the server deleted on delivery still count as unread, however many."""
     await rig.open()
     await rig.ask("sync")
     [conversation] = await rig.groups(1)
@@ -352,7 +352,10 @@ async def reuse_name(rig: Rig) -> None:
 
 
 async def case_reused_name_copies(rig: Rig) -> None:
-    """Only copies outlast their device but not their user, also if no owner was recorded."""
+    """Device-only messages survive the device's removal, but not the user's deletion.
+
+    This also holds for a store that recorded no owner.
+    """
 
     def older_node(frame: Json) -> list[Json]:
         for field in ("logout_key", "previous_owner_deleted_at_ms"):
@@ -389,7 +392,7 @@ async def case_reused_name_copies(rig: Rig) -> None:
 
 
 async def case_malformed_ids(rig: Rig) -> None:
-    """Half an emoji reaches neither another user, nor a request that each connection repeats."""
+    """An ID with a lone surrogate reaches neither another user nor an endlessly retried request."""
     await rig.begin()
     with refused("bad_request"):
         await rig.ask("accept", to="x\ud83d")

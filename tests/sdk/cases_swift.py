@@ -21,7 +21,7 @@ def locks(rig: Rig) -> list[str]:
 
 
 async def case_readme(rig: Rig) -> None:
-    """Its first example is the file that runs here."""
+    """Runs the README's first example."""
     folder = SDK / "swift"
     source = (folder / "Examples/Hello/main.swift").read_text()
     assert (folder / "README.md").read_text().split("```")[1] == f"swift\n{source}"
@@ -61,7 +61,7 @@ async def case_golden_store(rig: Rig) -> None:
 
 
 async def case_no_lock_while_suspended(rig: Rig) -> None:
-    """In the background, it holds locks only while the system grants it time."""
+    """A background client holds file locks only while the system grants it time."""
     state = itemgetter("status", "activities")
     wire = await rig.wired()
     await rig.begin()
@@ -88,7 +88,7 @@ async def case_no_lock_while_suspended(rig: Rig) -> None:
 
 
 async def case_stalled_background(rig: Rig) -> None:
-    """Without a network, it gives up its locks by itself, and keeps the message."""
+    """An offline background client releases its locks by itself, and keeps the message."""
     await rig.open(offline=True, background=True)
     await rig.ask("accept", to=rig.peer, body="waiting")
     assert locks(rig)
@@ -116,7 +116,7 @@ async def case_malformed_ids(rig: Rig) -> None:
 
 
 async def case_timeline_around(rig: Rig) -> None:
-    """It costs two pages, is live, slides both ways, and leaves no hole in another timeline."""
+    """A timeline around a message costs two pages, is live, pages both ways, and leaves no gap."""
     [group] = await rig.groups(1)
     await rig.fill([group], 400)
     await rig.open()
@@ -141,7 +141,7 @@ async def case_timeline_around(rig: Rig) -> None:
 
 
 async def case_slow_listener(rig: Rig) -> None:
-    """What it has no room for stays on the server, while the list goes on. It gets each item."""
+    """A slow listener gets every item: its backlog stays on the server while the list updates."""
     groups = await rig.groups(1)
     await rig.open()
     await rig.ask("sync")

@@ -130,7 +130,7 @@ async def case_many_conversations(rig: Rig) -> None:
 
 
 async def case_restore(rig: Rig) -> None:
-    """What names a message fails, and a plain send goes on."""
+    """After a restore, pending writes that refer to a message fail, and a plain send succeeds."""
     conversation = await rig.begin()
     await rig.reopen(offline=True)
     await rig.ask("accept", conversation=conversation, body="quote", reply_to=1)
@@ -154,7 +154,7 @@ async def case_restore(rig: Rig) -> None:
 
 
 async def case_expiry_offline(rig: Rig) -> None:
-    """A message disappears without a node."""
+    """An expired message disappears while offline."""
     await rig.begin()
     await rig.receive("brief", ttl_ms=3_000)
     await rig.ask("sync")
@@ -163,7 +163,7 @@ async def case_expiry_offline(rig: Rig) -> None:
 
 
 async def case_wrong_clock(rig: Rig) -> None:
-    """What a fast clock hides returns with a node's time."""
+    """Messages hidden by a fast clock reappear once a node reports the time."""
 
     def ahead(frame: Json) -> list[Json]:
         if "resumed" not in frame.get("ok", {}):
@@ -186,7 +186,7 @@ async def case_wrong_clock(rig: Rig) -> None:
 
 
 async def case_background(rig: Rig) -> None:
-    """It connects only to send, to read and to synchronize."""
+    """A background client connects only to send, to mark as read and to sync."""
     conversation = await rig.begin(background=True)
     await rig.shows(status, "suspended")
     await rig.until(

@@ -74,7 +74,7 @@ async def main(cluster: Cluster, folder: Path) -> None:
     times: dict[str, list[float]] = {name: [] for name in ["python", *chosen.adapters]}
     turns = [(name, folder / f"reader.{n}") for n, name in enumerate([*times] * chosen.rounds)]
     for name, store in turns:
-        # A new device of these would start at the tail.
+        # Connect once beforehand, since these SDKs start a new device at the queue's tail.
         if name != "python":
             await catch_up(cluster, name, store, 0)
     sends = messages(groups, chosen.items // GROUPS + 1)[: chosen.items]

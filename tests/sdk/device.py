@@ -1,4 +1,4 @@
-"""A device of a script: an adapter's process, its wire to the nodes, and what it reported."""
+"""A simulated device: an SDK adapter's process, its network link, and the events it reported."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import Any
 from wire import Wire
 
 Json = dict[str, Any]
-# An item for each page that a client takes at once: far more than any line.
+# The limit on one line of the adapter's output, far above any real one.
 LINE_BYTES = 4 << 20
 
 
@@ -27,14 +27,14 @@ class Gone(Exception):
 
 
 class Device:
-    """One process after the other, under the same name."""
+    """One device ID, used by successive adapter processes."""
 
     def __init__(
         self, command: list[str], user: str, name: str, token: Callable[[], str], wire: Wire
     ) -> None:
         self.user = user
         self.wire = wire
-        # What it showed, in order; and from where on each process began.
+        # The events that the adapter reported, in order.
         self.seen: list[Json] = []
         self.crashed = False
         self._command = command
@@ -108,7 +108,7 @@ class Device:
     async def until_seen(
         self, what: str, look: Callable[[list[Json]], bool], seconds: float
     ) -> None:
-        """Waits until it has shown something."""
+        """Waits until the reported events satisfy `look`."""
         try:
             async with self._news:
                 await asyncio.wait_for(self._news.wait_for(lambda: look(self.seen)), seconds)
@@ -119,12 +119,12 @@ class Device:
 
     @staticmethod
     def _kill(process: asyncio.subprocess.Process) -> None:
-        """Kills the program with all that it has started: the command may only lead to it."""
+        """Kills the whole process group, since the command may be only a launcher."""
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
 
     async def crash(self) -> None:
-        """Kills the program; what it was at may come again."""
+        """Kills the adapter. Items that it was processing may be redelivered."""
         assert self._process is not None
         self.crashed = True
         self._kill(self._process)
@@ -132,7 +132,7 @@ class Device:
         await self._reading
 
     async def close(self) -> None:
-        """Has the program end in order."""
+        """Shuts the adapter down gracefully."""
         if self._process is not None and self._process.returncode is None:
             assert self._process.stdin is not None
             self._process.stdin.close()

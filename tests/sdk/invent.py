@@ -1,4 +1,4 @@
-"""Scripts that nobody wrote: people write while all that can go wrong does, in a random order."""
+"""Generates random test scripts, in which users send messages while faults are injected."""
 
 from __future__ import annotations
 

@@ -45,7 +45,7 @@ class Victim:
         self.group: str | None = None
 
     async def send(self) -> None:
-        """Until it is killed."""
+        """Sends messages until the process is killed."""
         with suppress(Gone):
             while True:
                 body = f"out {next(self.numbers)}"
@@ -77,7 +77,7 @@ class Victim:
             await work
 
     async def kill_after(self, seconds: float) -> None:
-        """With SIGKILL."""
+        """Sends SIGKILL to the client after a delay."""
         await asyncio.sleep(seconds)
         await self.client.host.crash()
 

@@ -42,7 +42,7 @@ async def python_feed(nodes: list[str], token: str, after: str) -> str:
 
 
 async def javascript_feed(nodes: list[str], token: str, after: str) -> str:
-    """The same from the JavaScript SDK."""
+    """The ID of the next event, from the JavaScript SDK."""
     script = HERE.parent.parent / "sdk" / "js" / "test" / "feed-reader.js"
     process = await asyncio.create_subprocess_exec("node", script, token, after, *nodes, stdout=-1)
     try:
@@ -74,7 +74,7 @@ class Outage:
         return device
 
     async def until_all(self, what: str, look: Callable[[list[int]], bool]) -> None:
-        """Waits until every client's connections show something."""
+        """Waits until every client's connection attempts satisfy `look`."""
 
         def check() -> None:
             late = [name for name, relay in self.relays.items() if not look(relay.visits)]
@@ -83,7 +83,7 @@ class Outage:
         await eventually(check, LEAVE_S)
 
     async def run(self, adapters: list[str]) -> None:
-        """Raises if a client stays, hurries or loses something."""
+        """Raises if a client stays on the node, retries too fast or loses a message."""
         cluster = self.cluster
         pairs = [
             (await self.device(adapter, f"sender-{n}"), await self.device(adapter, f"idle-{n}"))
@@ -123,7 +123,7 @@ class Outage:
 
 
 async def main(adapters: list[str]) -> None:
-    """Starts a cluster for it."""
+    """Runs the outage on a new cluster."""
     with tempfile.TemporaryDirectory() as folder:
         outage = Outage(Cluster(Path(folder), long_timeouts=False))
         try:

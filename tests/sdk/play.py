@@ -1,8 +1,8 @@
-"""Plays a script: its steps one after the other, and what must hold in the end.
+"""Runs a test script's steps against an SDK, and then checks the invariants.
 
-What must hold is the same for all scripts: each message whose sender got an answer is stored once,
-in the order in which its sender wrote, and nothing else is; each device has shown what others
-wrote since it connected, once and in the order in which it is stored.
+All scripts have the same invariants. Each confirmed message is stored exactly once, in its sender's
+order, and nothing else is stored. Each device has reported the others' messages since it connected,
+exactly once and in stored order.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from wire import Wire
 from roost_im import MessageItem
 
 SECONDS = 30.0
-# Between two messages of one writer: what happens meanwhile matters, not how many there are.
+# The pause between a writer's messages. The faults in between matter, not the throughput.
 PACE_S = 0.01
 
 
@@ -37,7 +37,7 @@ class Written:
 
 @dataclass
 class Play:
-    """One script on its way. Names in it become users' names that no other script has."""
+    """One run of a script. Its names are mapped to user IDs that are unique to the run."""
 
     cluster: Cluster
     command: list[str]
@@ -53,7 +53,7 @@ class Play:
     stop_writing: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def run(self, steps: list[Json]) -> None:
-        """All steps, then the end."""
+        """Runs all steps, and checks the invariants."""
         try:
             for step in map(dict, steps):
                 action = next(iter(step))
@@ -85,17 +85,17 @@ class Play:
         """A conversation that the script made, or a user."""
         return {"conversation": self.groups[to]} if to in self.groups else {"to": self.user(to)}
 
-    # The steps, in the words of the scripts.
+    # One `do_` method for each kind of step.
 
     async def do_about(self, text: str) -> None:
-        """What the script shows."""
+        """Does nothing: this step only describes the script."""
 
     async def do_connect(self, name: str) -> None:
         """A device starts; after a crash, again."""
         await asyncio.wait_for((await self.device(name)).start(), SECONDS)
 
     async def device(self, name: str) -> Device:
-        """The device of that name, which is created at first."""
+        """The device with this name, created on first use."""
         if name not in self.devices:
             user = self.user(name)
             wire = await Wire.to(self.cluster.addresses)
@@ -179,15 +179,15 @@ class Play:
         )
 
     async def do_offline(self, name: str) -> None:
-        """A device loses its network, without a word to anybody."""
+        """A device silently loses its network."""
         self.devices[name].wire.offline()
 
     async def do_online(self, name: str) -> None:
-        """It has its network again."""
+        """A device regains its network."""
         self.devices[name].wire.online()
 
     async def do_rest(self, seconds: float) -> None:
-        """Nothing happens, until nobody waits for an answer."""
+        """Pauses, so that pending requests finish."""
         await asyncio.sleep(seconds)
 
     async def do_cut(self, name: str) -> None:
@@ -200,7 +200,7 @@ class Play:
         await asyncio.to_thread(self.cluster.wait_ready)
 
     async def do_freeze(self, which: str, seconds: float | None = None) -> None:
-        """Stops a node for a while, or until it is to thaw; it keeps its sockets."""
+        """Freezes a node, with its sockets open, for a time or until a `thaw` step."""
         self.frozen[which] = ExitStack()
         self.frozen[which].enter_context(self.cluster.frozen(await self._node(which)))
         if seconds is not None:
@@ -208,7 +208,7 @@ class Play:
             await self.do_thaw(which)
 
     async def do_thaw(self, which: str) -> None:
-        """Has a node go on that was frozen under this name."""
+        """Resumes the node that was frozen under this name."""
         self.frozen.pop(which).close()
         await asyncio.to_thread(self.cluster.wait_ready)
 
@@ -219,7 +219,7 @@ class Play:
         leader = await asyncio.to_thread(self.cluster.leader)
         return leader if which == "leader" else (leader + 1) % len(self.cluster.addresses)
 
-    # What must hold.
+    # The invariants.
 
     async def settle(self) -> None:
         """Waits until all is sent and seen, and compares."""
@@ -305,6 +305,6 @@ class Play:
             ) from None
         found = shown(device.seen)
         if device.crashed:
-            # What it was at came again, in order.
+            # After a crash, items that were in progress may be redelivered, in order.
             found = list(dict.fromkeys(found))
         assert found == right, f"{name} did not see what is stored, once and in order"

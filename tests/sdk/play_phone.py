@@ -1,4 +1,4 @@
-"""The further steps of `scripts/rules`, whose devices have their stores on one phone."""
+"""Extra steps for `scripts/rules`, whose devices have persistent stores on one simulated phone."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from roost_im import Backend
 
 
 class PhonePlay(Play):
-    """Also has a push receiver."""
+    """A script run with persistent stores and a push notification receiver."""
 
     async def run(self, steps: list[Json]) -> None:
-        """All steps, then the end."""
+        """Runs all steps, and checks the invariants."""
         self.pushes: list[Json] = []
         self.files: dict[str, bytes] = {}
         async with AsyncExitStack() as stack:
@@ -178,7 +178,7 @@ class PhonePlay(Play):
         assert len(self.cluster.backend.devices(self.user(name))) == count
 
     async def do_settle(self, _: bool) -> None:
-        """Checks now what must hold in the end, and allows no repeats."""
+        """Checks the final invariants now, without tolerating redeliveries."""
         for device in self.devices.values():
             device.crashed = False
         await self.settle()

@@ -1,4 +1,4 @@
-"""A wire with a limited rate in each direction, which carries QUIC as well."""
+"""A TCP and UDP (QUIC) relay that limits the bandwidth in each direction."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ QUEUE_S = 2.0
 
 
 class Direction:
-    """All connections of a device share it."""
+    """The rate limiter for one direction, shared by all of a device's connections."""
 
     def __init__(self) -> None:
         self.bytes_per_s = math.inf
@@ -62,7 +62,7 @@ class Relay(Wire):
         self._up.bytes_per_s = self._down.bytes_per_s = kbit_per_s * 125
 
     async def close(self) -> None:
-        """Ends it."""
+        """Closes the relay's sockets."""
         await super().close()
         for one in self._sockets:
             if one.fileno() >= 0:
@@ -114,7 +114,7 @@ class Relay(Wire):
     async def _carry(self, source: socket.socket, sink: socket.socket, way: Direction) -> None:
         with suppress(OSError):
             while data := await self._loop.sock_recv(source, self.piece_bytes):
-                await self._there.wait()
+                await self._network_up.wait()
                 for at in range(0, len(data), PACKET_BYTES):
                     await asyncio.sleep(way.reserve(min(PACKET_BYTES, len(data) - at)))
                 await self._loop.sock_sendall(sink, data)
@@ -140,5 +140,5 @@ class Relay(Wire):
             with suppress(OSError):
                 sink.sendto(data, to)
 
-        if self._there.is_set() and way.backlog_s() < QUEUE_S:
+        if self._network_up.is_set() and way.backlog_s() < QUEUE_S:
             self._loop.call_later(way.reserve(len(data)), send)

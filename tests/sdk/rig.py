@@ -1,4 +1,4 @@
-"""What a case works with: a client behind a proxy that counts requests and can change frames."""
+"""The fixture of `cases.py`: a client behind a proxy that counts requests and rewrites frames."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ async def rigged(cluster: Cluster, adapter: str, store: Path) -> AsyncIterator[R
 
 @contextmanager
 def refused(text: str) -> Iterator[None]:
-    """Asserts that the SDK raises an error that starts so."""
+    """Asserts that the SDK raises an error that starts with `text`."""
     try:
         yield
     except Refused as error:

@@ -145,7 +145,7 @@ async def run(cluster: Cluster, adapters: list[str], cases: dict[str, Case]) -> 
 
 
 def main() -> int:
-    """Starts a cluster for them."""
+    """Runs the trials on a new cluster."""
     options = argparse.ArgumentParser(description="Tests SDKs on slow links.")
     options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
     options.add_argument("--all", action="store_true", help="also the cases that take minutes")

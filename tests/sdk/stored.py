@@ -1,4 +1,4 @@
-"""Clients with a store, any number in one adapter's process, and what the server says they show."""
+"""Drives clients with persistent stores through an adapter, and compares them with the server."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def host_of(adapter: str) -> Device:
 
 @asynccontextmanager
 async def hosting(adapter: str) -> AsyncIterator[Device]:
-    """The same, while it runs."""
+    """Runs such an adapter process for the duration of the context."""
     host = host_of(adapter)
     await host.launch()
     try:

@@ -50,7 +50,7 @@ class Run:
         client.options = self.dice.choice([{}, {"cache_bytes": 1}, {"cache_bytes": 2_000}])
 
     async def act(self, user: str, operation: str, /, **fields: Any) -> Json:
-        """Many random steps are refused, such as those of a removed member."""
+        """Acts as a user. Refusals are ignored, since many random steps are invalid."""
         ok: Json = {}
         with suppress(Refused):
             ok = await self.client.act(user, operation, **fields)
@@ -160,7 +160,7 @@ class Run:
         await self.act(user, operation, conversation=dice.choice(self.groups), **fields)
 
     async def on_device(self) -> None:
-        """What works online and offline."""
+        """A random device action that works both online and offline."""
         steps = [("accept", self.message(self.user))] * 4
         steps += [(name, {}) for name in ("view", "background", "foreground")]
         steps += [("read", place) for _, place in self.messages[-2:]]
@@ -174,7 +174,7 @@ class Run:
         await self.client.ask(operation, **fields)
 
     async def change_on_device(self) -> None:
-        """It may be refused, or outlast its client."""
+        """The device changes a message. The change may be refused, or outlive the client."""
         if self.messages:
             sender, place = self.dice.choice(self.messages[-10:])
             operation = self.dice.choice(["edit", "recall"]) if sender == self.user else "react"
@@ -211,7 +211,7 @@ class Run:
                 await step()
 
     async def compare_timelines(self) -> None:
-        """Each is a part of the history without a hole, and knows whether that goes on."""
+        """Each timeline is a contiguous part of the history, and knows whether more exists."""
         for name, start in self.timelines.items():
             shown, history = await self.client.ask("timeline", name=name), []
             with suppress(Refused):

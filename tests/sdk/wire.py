@@ -1,7 +1,7 @@
-"""The network between one device and the nodes, which a script can take away.
+"""A TCP proxy that simulates the network between one device and the nodes.
 
-While it is gone nothing is refused and nothing closed: what is sent is held back, as by a laptop's
-dead Wi-Fi, and goes its way when the network is back.
+While it is offline, no connection is refused or closed. Data is held back, as on a dead Wi-Fi
+link, and is delivered when the network returns.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ Accept = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
 class Wire:
-    """Listens once for each node, and passes on what comes."""
+    """Listens on one port for each node, and forwards its traffic."""
 
     def __init__(self) -> None:
         self.addresses: list[str] = []
@@ -33,14 +33,14 @@ class Wire:
         self.allowed = math.inf
         self.bytes_per_s = math.inf
         self._servers: list[asyncio.Server] = []
-        self._there = asyncio.Event()
-        self._there.set()
+        self._network_up = asyncio.Event()
+        self._network_up.set()
         self._streams: set[asyncio.StreamWriter] = set()
         self._tasks: set[asyncio.Task[None]] = set()
 
     @classmethod
     async def to(cls, nodes: list[str]) -> Wire:
-        """A wire with one end here for each node."""
+        """Starts a proxy for these nodes."""
         self = cls()
         for node in nodes:
             port = free_port()
@@ -53,30 +53,30 @@ class Wire:
     @property
     def is_online(self) -> bool:
         """Whether anything gets through."""
-        return self._there.is_set()
+        return self._network_up.is_set()
 
     def move(self) -> None:
         """Changes to another network: the earlier sockets stay silent for good."""
         self.offline()
-        self._there = asyncio.Event()
+        self._network_up = asyncio.Event()
         self.online()
 
     def offline(self) -> None:
-        """Nothing gets through any more."""
-        self._there.clear()
+        """Holds back all traffic."""
+        self._network_up.clear()
         self.attempts = 0
 
     def online(self) -> None:
-        """All gets through again, also what was held back."""
-        self._there.set()
+        """Resumes forwarding, including the data that was held back."""
+        self._network_up.set()
 
     def cut(self) -> None:
-        """Breaks the connections of now; new ones get through."""
+        """Aborts the current connections. New ones still work."""
         for stream in self._streams:
             stream.transport.abort()
 
     async def close(self) -> None:
-        """Ends it."""
+        """Stops listening, and closes all connections."""
         for server in self._servers:
             server.close()
         self.cut()
@@ -91,16 +91,16 @@ class Wire:
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
             self.attempts += 1
-            there = self._there
-            # It is cancelled by `close`; where that is an error, asyncio complains.
+            network_up = self._network_up
+            # `close` cancels this task, which asyncio would otherwise log as an error.
             with suppress(OSError, asyncio.CancelledError):
-                await there.wait()
+                await network_up.wait()
                 node_reader, node_writer = await asyncio.open_connection(*node.split(":"))
                 self._streams |= {writer, node_writer}
                 self.newest = number
                 await asyncio.gather(
-                    self._pass(reader, node_writer, there, down=False),
-                    self._pass(node_reader, writer, there, down=True),
+                    self._pass(reader, node_writer, network_up, down=False),
+                    self._pass(node_reader, writer, network_up, down=True),
                 )
                 self._streams -= {writer, node_writer}
             writer.transport.abort()
@@ -111,7 +111,7 @@ class Wire:
         self,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        there: asyncio.Event,
+        network_up: asyncio.Event,
         *,
         down: bool,
     ) -> None:
@@ -120,13 +120,13 @@ class Wire:
                 await asyncio.sleep(len(data) / self.bytes_per_s)
                 while down and self.received + len(data) > self.allowed:  # noqa: ASYNC110
                     await asyncio.sleep(0.05)
-                await there.wait()
+                await network_up.wait()
                 self.received += len(data) * down
                 writer.write(data)
                 await writer.drain()
-            if there is not self._there:
-                await there.wait()
+            if network_up is not self._network_up:
+                await network_up.wait()
         except OSError:
-            pass  # broken on one side: it shall be on the other as well
+            pass  # one side broke, so close the other too
         finally:
             writer.close()
