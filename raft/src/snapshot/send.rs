@@ -41,16 +41,16 @@ const BACKOFF_STEP: Duration = Duration::from_millis(100);
 type Sent<T> = Result<T, StreamingError<TypeConfig>>;
 
 impl SnapshotSource {
-    /// Brings a follower up to `target`. openraft retries a failure immediately and silently, so this logs the first in
+    /// Brings a follower up to `last_log_id`. openraft retries a failure immediately and silently, so this logs the first in
     /// a row and backs off.
     pub(crate) async fn send_or_back_off(
         &self,
         peer: &mut Peer,
         vote: Vote,
-        target: Option<LogId>,
+        last_log_id: Option<LogId>,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let (target, began) = (peer.target(), Instant::now());
-        let sent = self.send(peer, vote, target).await;
+        let sent = self.send(peer, vote, last_log_id).await;
         let before = self.failures.lock().remove(&target).unwrap_or(0);
         if let Err(error) = &sent {
             self.failures.lock().insert(target, before.saturating_add(1));
@@ -195,7 +195,7 @@ async fn install(
     }
 }
 
-/// Appends the committed entries from after `reached` up to `target`. Without any, the follower still confirms that it has them.
+/// Appends the committed entries from after `reached` up to `last_log_id`. Without any, the follower still confirms that it has them.
 async fn send_log(
     peer: &mut Peer,
     vote: Vote,
