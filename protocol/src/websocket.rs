@@ -98,7 +98,7 @@ pub enum WebSocketError {
     Violation(&'static str),
 }
 
-/// A frame's header, and how many bytes it takes itself.
+/// A parsed frame header. `bytes` is the header's own length.
 struct Header {
     fin: bool,
     opcode: Opcode,
@@ -110,7 +110,7 @@ struct Header {
 /// Cuts a client's bytes into messages.
 #[derive(Debug, Default)]
 pub struct WebSocketDecoder {
-    /// The message under way, if it came in fragments: whether it is text, and its bytes so far.
+    /// The fragmented message being reassembled: whether it is text, and its bytes so far.
     fragments: Option<(bool, BytesMut)>,
 }
 
@@ -141,7 +141,7 @@ impl WebSocketDecoder {
         }
     }
 
-    /// Whether a message has begun in fragments, and its last one is not here.
+    /// Whether a fragmented message still awaits its final frame.
     pub fn within_message(&self) -> bool {
         self.fragments.is_some()
     }

@@ -1,4 +1,4 @@
-//! A node's envelopes with the headers of their transport.
+//! Encodes a node's envelopes (responses and pushes) and adds the WebSocket or QUIC frame header.
 
 use std::cell::RefCell;
 

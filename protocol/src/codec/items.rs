@@ -25,7 +25,7 @@ pub(crate) fn encode(encoding: Encoding, push: &ItemsPush, out: &mut Vec<u8>) {
     CACHE.with_borrow_mut(|cache| cache.push(encoding, push, out));
 }
 
-/// A message's slot follows from its conversation and sequence.
+/// A direct-mapped cache, indexed by a hash of the conversation and message sequence.
 struct Cache(Vec<Slot>);
 
 #[derive(Default)]

@@ -41,7 +41,7 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// A request that has an id, and could not be read any further.
+    /// The error for a request of which only the ID could be decoded.
     pub(crate) fn unreadable(id: u64, message: &str) -> Self {
         let message = message.to_owned();
         Self::Refused { id, operation: None, code: ErrorCode::BadRequest, message }
@@ -49,7 +49,7 @@ impl DecodeError {
 }
 
 impl Encoding {
-    /// Appends a request; as a QUIC frame if it is to be `framed`.
+    /// Appends an encoded request to `out`, with a QUIC length prefix if `framed` is set.
     pub fn write_request(self, id: u64, request: &Request, framed: bool, out: &mut BytesMut) {
         let header = framed.then(|| FrameHeader::reserve(out));
         self.encode(&Outgoing(id, request), (&mut *out).writer());

@@ -1,8 +1,8 @@
 //! Decodes a [`Frame`] on the client.
 //!
-//! A reply's shape depends on the request that it answers, which only the client knows. The decoder asks for it by id. A
-//! node writes the id first, so that one pass does; if `ok` comes before `id`, the caller reads the frame a second time
-//! with the id known.
+//! A response's type depends on its request, which the decoder looks up by ID. Nodes write `id`
+//! first, so one pass suffices. If `ok` precedes `id`, the frame is decoded again with the ID
+//! known.
 
 use std::fmt;
 

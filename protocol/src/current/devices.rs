@@ -17,7 +17,7 @@ use crate::wire::serialize::{is_zero, text_enum};
 use crate::wire::value::Value;
 
 text_enum! {
-    /// What a device is, which decides how it is reached.
+    /// A device's type, which determines delivery.
     DeviceKind {
         /// A mobile or desktop app; online while connected.
         #[default]
@@ -89,7 +89,7 @@ impl fmt::Debug for Token {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Connect {
-    /// Who the client is.
+    /// The user's access token.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub token: Token,
     /// Which of the user's devices it is.
@@ -102,7 +102,7 @@ pub struct Connect {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub window: Option<u32>,
-    /// An applied index that the client saw: the node answers once it has applied that much.
+    /// A log index that the node must apply before it responds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
@@ -141,7 +141,7 @@ impl FromFields for Connect {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Connected {
-    /// Whom the token names.
+    /// The authenticated user.
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub user: CompactString,
     /// Which device this connection is.
@@ -154,7 +154,7 @@ pub struct Connected {
     pub tail: u64,
     /// The highest sequence that the device has acknowledged.
     pub cursor: u64,
-    /// Whether the pushes go on after `after` (or the cursor) without a hole. If not, they start at
+    /// Whether pushes resume from `after` (or the cursor) without a gap. If not, they start at
     /// `head`.
     pub resumed: bool,
     /// How many items the device missed because the queue was trimmed. 0 if `restored` is set.
@@ -172,7 +172,7 @@ pub struct Connected {
     pub mark: Option<CompactString>,
     /// The node's clock, in milliseconds since the Unix epoch.
     pub server_time_ms: u64,
-    /// The bounds in force.
+    /// The effective limits.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub limits: Limits,
@@ -186,7 +186,7 @@ pub struct Connected {
     pub previous_owner_deleted_at_ms: Option<u64>,
 }
 
-/// The bounds in force on a connection, as `connect` answers them.
+/// A connection's limits, as returned by `connect`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -219,7 +219,7 @@ pub struct Limits {
     /// The window of this connection: how many items may be pushed ahead of the acknowledged one.
     #[cfg_attr(feature = "schema", schema(required))]
     pub window: u64,
-    /// How long a client id names the same send, in milliseconds.
+    /// The deduplication window for client IDs, in milliseconds.
     #[cfg_attr(feature = "schema", schema(required))]
     pub dedup_window_ms: u64,
     /// Silence after which the connection is closed, in milliseconds.
@@ -245,7 +245,7 @@ impl Default for Limits {
     }
 }
 
-/// Asks for nothing.
+/// Checks liveness.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -257,7 +257,7 @@ impl FromFields for Ping {
     }
 }
 
-/// The node is there.
+/// The response to `ping`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]

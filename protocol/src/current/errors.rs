@@ -11,7 +11,7 @@ pub use crate::wire::code::{CloseCode, ErrorCode};
 pub struct ErrorBody {
     /// What kind of failure.
     pub code: ErrorCode,
-    /// What went wrong, for people. It never quotes a message or a token.
+    /// A human-readable description. It never quotes a message or a token.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub message: String,
@@ -26,7 +26,7 @@ pub struct ErrorBody {
 }
 
 impl ErrorBody {
-    /// An error with its code's own `retry`.
+    /// An error whose `retry` is the default for `code`.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), retry: code.retry(), retry_after_ms: None }
     }
@@ -47,7 +47,7 @@ pub struct Closing {
     /// One of [`CloseCode`]'s texts, or one of a later version.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub code: CompactString,
-    /// The same for people.
+    /// A human-readable reason.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub message: String,
@@ -55,14 +55,14 @@ pub struct Closing {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub reconnect: bool,
-    /// How long to wait before, in milliseconds.
+    /// The reconnect delay, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub retry_after_ms: Option<u64>,
 }
 
 impl Closing {
-    /// A notice with its code's own `reconnect`.
+    /// A close notice whose `reconnect` is the default for `code`.
     pub fn new(code: CloseCode, message: impl Into<String>) -> Self {
         Self {
             code: CompactString::const_new(code.as_str()),

@@ -1,4 +1,4 @@
-//! A message's files. Their bytes travel over HTTP; here they are only named.
+//! Metadata of message attachments. File contents are transferred over HTTP.
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use crate::wire::limits::MAX_FILES_PER_MESSAGE;
 use crate::wire::size::text;
 use crate::wire::value::Value;
 
-/// A file that a message has.
+/// A message attachment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]

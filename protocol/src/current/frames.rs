@@ -40,7 +40,7 @@ impl Serialize for Frame {
 
 macro_rules! pushes {
     ($($variant:ident($fields:ident) = $name:literal;)*) => {
-        /// An envelope that no request asked for. Only items are stored, and pushed again after a reconnection.
+        /// An unsolicited envelope. Only items are stored and redelivered after a reconnection.
         #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
         #[non_exhaustive]
         pub enum Push {

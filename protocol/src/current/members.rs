@@ -12,7 +12,7 @@ use crate::wire::size::{MEMBER_FIELDS, text};
 text_enum! {
     /// A member's rights in a conversation.
     Role {
-        /// Made the conversation; may do all.
+        /// Has every permission.
         Owner = "owner",
         /// May add and remove members.
         Admin = "admin",
@@ -28,7 +28,7 @@ text_enum! {
         /// The user became a member.
         #[default]
         Joined = "joined",
-        /// The user left by its own will.
+        /// The user left voluntarily.
         Left = "left",
         /// Somebody else removed the user.
         Removed = "removed",
@@ -64,11 +64,11 @@ request! {
     #[derive(Default)]
     pub struct Members {
         conversation: id,
-        /// The last page's `next`.
+        /// The previous page's `next`.
         after: page_cursor,
-        /// Most members wanted.
+        /// Maximum page size.
         limit: page_limit,
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
     }
 }
@@ -82,7 +82,7 @@ pub struct MembersPage {
     pub members: Vec<Member>,
     /// Whether there are more.
     pub more: bool,
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.
@@ -125,7 +125,7 @@ request! {
     }
 }
 
-/// The membership is changed.
+/// The result of a membership change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -144,19 +144,19 @@ request! {
     pub struct SetRole {
         conversation: id,
         user: id,
-        /// What the member is from now on.
+        /// The new role.
         role: word(Role),
     }
 }
 
 request! {
-    /// Keeps a member from writing for a while, or no longer.
+    /// Mutes or unmutes a member. Muted members cannot write.
     pub struct Mute {
         conversation: id,
         user: id,
         /// Until when, in milliseconds since the Unix epoch; indefinitely by default.
         until_ms: optional_number,
-        /// Whether the member is muted from now on.
+        /// False unmutes the member.
         on: true_by_default,
     }
 }
@@ -173,11 +173,11 @@ impl Default for Mute {
 }
 
 request! {
-    /// Keeps a user out of a conversation, or no longer.
+    /// Bans a user from a conversation, or lifts the ban.
     pub struct Ban {
         conversation: id,
         user: id,
-        /// Whether the user is banned from now on.
+        /// False lifts the ban.
         on: true_by_default,
     }
 }

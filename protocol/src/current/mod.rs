@@ -1,7 +1,8 @@
 //! The protocol's current types, one module for each feature. The server uses no others, and new programs should do the same.
 //!
-//! [`operations!`](crate::operations) declares every operation. Structs may gain fields, so other crates create them with
-//! [`build!`](crate::build) or from their `Default`. The error envelope and the lists of words, such as [`Role`], are closed.
+//! [`operations!`](crate::operations) declares every operation. Structs may gain fields, so other
+//! crates create them with [`build!`](crate::build) or from their `Default`. The error envelope and
+//! the string enums, such as [`Role`], are exhaustive.
 
 mod errors;
 mod responses;

@@ -10,12 +10,12 @@ use crate::wire::request::request;
 use crate::wire::schema;
 
 request! {
-    /// Says how the device is notified while it is away.
+    /// Registers the device for push notifications.
     #[derive(Default)]
     pub struct SetPush {
-        /// What its push service calls the application there; none to be notified no more.
+        /// The device's push token. Omit it to unregister.
         token: optional_text(PushToken, MAX_PUSH_TOKEN_BYTES),
-        /// The service, by the application's own name for it.
+        /// The application's name for the push service.
         service: optional_id,
     }
 }

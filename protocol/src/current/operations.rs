@@ -1,4 +1,4 @@
-//! The table of operations, and the requests and responses that follow from it.
+//! The table of operations, and the request and response enums generated from it.
 
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -23,8 +23,9 @@ use crate::wire::fields::{Fields, FromFields as _, Refusal};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// Declares every operation, and hands the rows to the macro `$consumer`. This crate makes [`Request`] and the codecs of
-/// them, and the server its checks and its dispatch. It is not part of the stable interface.
+/// Passes the table of all operations to the macro `$consumer`. From it, this crate generates
+/// [`Request`] and the codecs, and the server its checks and dispatch. Not part of the stable
+/// interface.
 ///
 /// A row is `Variant(Fields) = "name" => Response`, and then these columns, of which none may be left out:
 ///
@@ -36,7 +37,8 @@ use crate::wire::schema;
 /// | `budget` | which of its user's rate limits it counts towards. Every write also counts towards the node's command budget |
 /// | `since` | the state machine version that it needs. Optional fields may need a later one |
 ///
-/// An operation that is no write has `None` or `Handler` in the middle three: its handler checks what depends on stored state.
+/// Operations other than writes have `None` or `Handler` for `policy`, `filter` and `budget`: their
+/// handlers run the checks that depend on stored state.
 #[macro_export]
 macro_rules! operations {
     ($consumer:ident) => {
@@ -246,8 +248,8 @@ impl RequestKind {
 }
 
 impl Request {
-    /// Whether it changes something by a sequence that the caller learned earlier. After a restore, that may be another
-    /// message's or item's.
+    /// Whether the request's change refers to a sequence that the caller learned earlier. After a
+    /// restore from backup, that sequence may identify a different message or item.
     pub fn names_sequence(&self) -> bool {
         match self {
             Self::Send(send) => send.reply_to.or(send.thread).is_some(),

@@ -16,7 +16,7 @@ use crate::wire::schema;
 use crate::wire::size::text;
 
 request! {
-    /// Asks which devices of users are connected, and to be told when that changes.
+    /// Lists the users' connected devices and subscribes to changes.
     #[derive(Default)]
     pub struct QueryPresence {
         users: users,
@@ -68,7 +68,7 @@ pub fn presence_bound(online: &BTreeMap<CompactString, Vec<OnlineDevice>>) -> us
     online.iter().map(user).sum()
 }
 
-/// A device came or went.
+/// A device connected or disconnected.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]

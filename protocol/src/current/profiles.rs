@@ -14,16 +14,16 @@ use crate::wire::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 
-/// What a user shows to others. `set_profile` replaces all of it.
+/// A user's public profile. `set_profile` replaces all of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Profile {
-    /// The name that others read.
+    /// The display name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Name))]
     pub name: Option<CompactString>,
-    /// Where the picture is.
+    /// The picture's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Picture))]
     pub picture: Option<CompactString>,
@@ -43,14 +43,14 @@ impl FromFields for Profile {
     }
 }
 
-/// Asks what users show of themselves.
+/// Reads users' profiles.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct QueryProfiles {
     #[cfg_attr(feature = "schema", schema(value_type = schema::ProfileUsers))]
     pub users: Vec<CompactString>,
-    /// Push changes of these profiles to this connection. Without `users`, that ends for all.
+    /// Subscribes this connection to these profiles. An empty `users` unsubscribes from all.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
     pub watch: bool,
@@ -87,6 +87,6 @@ crate::impl_schema!(
 pub struct ProfilePush {
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub user: CompactString,
-    /// What it is now; empty if the user has none.
+    /// The new profile; empty if the user has none.
     pub profile: Profile,
 }

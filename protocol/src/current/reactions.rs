@@ -18,7 +18,7 @@ pub struct Reaction {
     /// An emoji, or the application's own word.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub text: CompactString,
-    /// How many members react so.
+    /// How many members added it.
     #[cfg_attr(feature = "schema", schema(minimum = 1))]
     pub count: u32,
     /// Present, and true, if the reader is one of them.
@@ -26,7 +26,7 @@ pub struct Reaction {
     pub mine: bool,
 }
 
-/// How somebody reacts to a message.
+/// A reaction was added or removed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -41,11 +41,11 @@ pub struct Reacted {
     pub text: CompactString,
     /// False if the user removed the reaction.
     pub on: bool,
-    /// How many members react so now.
+    /// The reaction's new count.
     pub count: u32,
 }
 
-/// Reacts to a message, or takes that back.
+/// Adds or removes a reaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -58,7 +58,7 @@ pub struct React {
     /// An emoji, or the application's own word.
     #[cfg_attr(feature = "schema", schema(value_type = schema::ReactionText))]
     pub reaction: CompactString,
-    /// Whether the user reacts so from now on.
+    /// False removes the reaction.
     #[cfg_attr(feature = "schema", schema(required = false, default = true))]
     pub on: bool,
 }
@@ -93,16 +93,16 @@ request! {
         conversation: id,
         /// The message.
         seq: seq,
-        /// The last page's `next`.
+        /// The previous page's `next`.
         after: page_cursor,
-        /// Most users wanted.
+        /// Maximum page size.
         limit: page_limit,
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
     }
 }
 
-/// A page of those who react to a message.
+/// A page of a message's reactions, by user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -111,7 +111,7 @@ pub struct ReactionsPage {
     pub reactions: Vec<Reacting>,
     /// Whether there are more.
     pub more: bool,
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.
@@ -120,14 +120,14 @@ pub struct ReactionsPage {
     pub applied: u64,
 }
 
-/// How one member reacts to a message.
+/// One member's reactions to a message.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Reacting {
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub user: CompactString,
-    /// What with.
+    /// The reactions.
     #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub texts: Vec<CompactString>,
 }

@@ -46,15 +46,15 @@ pub struct ReadMark {
 }
 
 request! {
-    /// Asks how much the user has not read.
+    /// Reads the user's total unread count.
     #[derive(Copy, Default)]
     pub struct Unread {
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
     }
 }
 
-/// How much the user has not read.
+/// The user's total unread count.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -76,11 +76,11 @@ request! {
         seq: seq,
         /// List those who have not read it.
         unread: flag,
-        /// The last page's `next`.
+        /// The previous page's `next`.
         after: page_cursor,
-        /// Most users wanted.
+        /// Maximum page size.
         limit: page_limit,
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
     }
 }
@@ -99,7 +99,7 @@ pub struct ReadersPage {
     pub users: Vec<CompactString>,
     /// Whether there are more.
     pub more: bool,
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.

@@ -11,19 +11,19 @@ use crate::wire::serialize::text_enum;
 use crate::wire::size::text;
 
 text_enum! {
-    /// How far two users have come to be contacts.
+    /// The state of a contact request.
     Contact {
-        /// The user asked the other.
+        /// The user sent a request.
         #[default]
         Asked = "asked",
-        /// The other one asks.
+        /// The other user sent a request.
         Asks = "asks",
         /// They are contacts.
         Yes = "yes",
     }
 }
 
-/// What another user is to the user.
+/// The user's relation to another user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -79,11 +79,11 @@ request! {
     /// Lists the user's relations, in the order of the others' ids.
     #[derive(Default)]
     pub struct Relations {
-        /// The last page's `next`.
+        /// The previous page's `next`.
         after: page_cursor,
-        /// Most relations wanted.
+        /// Maximum page size.
         limit: page_limit,
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
     }
 }
@@ -97,7 +97,7 @@ pub struct RelationsPage {
     pub relations: Vec<Relation>,
     /// Whether there are more.
     pub more: bool,
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.

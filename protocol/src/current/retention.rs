@@ -28,7 +28,7 @@ pub enum Retention {
 }
 
 impl Retention {
-    /// The value that is written as a text.
+    /// Parses the variants that are serialized as strings.
     pub(crate) fn from_text(text: &str) -> Option<Self> {
         match text {
             "forever" => Some(Self::Forever),
@@ -101,14 +101,14 @@ crate::impl_schema!(
         )
 );
 
-/// Changes how long a conversation keeps its messages, those that are there too.
+/// Changes a conversation's retention, including for existing messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct SetRetention {
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub conversation: CompactString,
-    /// How long from now on.
+    /// The new retention.
     pub retention: Retention,
 }
 

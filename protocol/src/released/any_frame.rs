@@ -20,7 +20,7 @@ use crate::current::{Joining, Response};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum AnyAnswer {
-    /// One of a released type.
+    /// A response that [`OkBody`] can represent.
     Released(OkBody),
     /// A response added in a later release.
     Added(AddedAnswer),
@@ -30,7 +30,7 @@ pub enum AnyAnswer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum AnyPush {
-    /// A released one.
+    /// A push that [`Push`] can represent.
     Released(Push),
     /// A push added in a later release.
     Added(AddedPush),
@@ -78,7 +78,7 @@ pub struct SummaryAdditions {
     pub join: Option<Joining>,
 }
 
-/// An answer with all its fields.
+/// A response, including the fields that its released type lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WholeAnswer {

@@ -1,4 +1,5 @@
-//! A request as release 40f098e has it: a released operation with its additions, or an added one.
+//! The request types of release 40f098e, kept for API compatibility: an [`Operation`] with its
+//! later fields, or an operation that was added later.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ pub use crate::current::Terms as WholeTerms;
 use crate::current::{Joining, Request, RequestKind};
 
 impl WholeTerms {
-    /// Released terms, and who may join.
+    /// Combines the released permissions type with the `join` permission that it lacks.
     pub fn new(terms: Terms, join: Option<Joining>) -> Self {
         Self { join, ..terms.into() }
     }
@@ -53,7 +54,7 @@ pub struct Additions {
 /// Any operation, with all its fields.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AnyOperation {
-    /// A released one.
+    /// An [`Operation`], with the fields that were added later.
     Released(Operation, Additions),
     /// An operation added in a later release.
     Added(AddedOperation),
@@ -182,7 +183,7 @@ impl From<AnyOperation> for Request {
 /// Any operation, without its fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum AnyKind {
-    /// A released one.
+    /// An operation that [`OperationKind`] lists.
     Released(OperationKind),
     /// One that was added since.
     Added(AddedKind),

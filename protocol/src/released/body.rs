@@ -10,17 +10,17 @@ use crate::current::{Attachment, FileRef};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
-    /// The first message of the thread that it is a reply in.
+    /// For a thread reply, the root message.
     pub thread: Option<u64>,
-    /// How many replies the thread that it starts has.
+    /// For a thread root, the number of replies.
     pub reply_count: u64,
-    /// The newest reply that was sent there, even if it is gone; 0 for none.
+    /// The newest reply in that thread, even if removed; 0 for none.
     pub last_reply: u64,
     /// Whether its text is still arriving.
     pub streaming: bool,
     /// Whether its text stopped arriving before it was complete.
     pub interrupted: bool,
-    /// Whether it counts as unread and is notified of, although it is a system message.
+    /// Whether it counts as unread and causes a notification, although it is a system message.
     pub notify: bool,
 }
 

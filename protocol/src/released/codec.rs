@@ -1,4 +1,4 @@
-//! The released methods of the codecs. Each converts, and calls the current one.
+//! Codec methods of earlier releases, kept for API compatibility. Each wraps a current method.
 
 use bytes::{Bytes, BytesMut};
 use serde::{Serialize, Serializer};

@@ -1,4 +1,4 @@
-//! The elements of a queue, as released.
+//! Queue item types of earlier releases, frozen for API compatibility.
 
 use compact_str::CompactString;
 

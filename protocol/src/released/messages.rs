@@ -51,7 +51,7 @@ pub struct Extras {
     pub mentions: Vec<CompactString>,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,
-    /// Whether it neither counts as unread nor is notified of.
+    /// Whether it neither counts as unread nor causes a notification.
     pub silent: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Devices, conversations and members, as released.
+//! Device, conversation and member types of earlier releases, frozen for API compatibility.
 
 use std::collections::BTreeMap;
 

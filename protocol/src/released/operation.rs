@@ -1,4 +1,4 @@
-//! The exhaustive list of operations, as released.
+//! The exhaustive operation enums of earlier releases, frozen for API compatibility.
 
 use super::messages::Post;
 use super::reply::*;
@@ -111,7 +111,7 @@ macro_rules! given {
     };
 }
 
-/// Ties a request's type to its operation, or a type of its own where two operations have the same fields.
+/// Implements `Ask` for a request type, or for a newtype if two operations share that type.
 macro_rules! ask {
     ($variant:ident($body:ident) => $answer:ident($ok:ty)) => {
         ask! { @impl $body, request => $variant(request), $answer($ok) }

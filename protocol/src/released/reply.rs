@@ -1,4 +1,4 @@
-//! Responses, errors and pushes, as released.
+//! Response, error and push types of earlier releases, frozen for API compatibility.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +72,7 @@ impl Reacting {
 }
 
 impl Closing {
-    /// A notice with its code's own `reconnect`.
+    /// A close notice whose `reconnect` is the default for `code`.
     pub fn new(code: current::CloseCode, message: impl Into<String>) -> Self {
         current::Closing::new(code, message).into()
     }

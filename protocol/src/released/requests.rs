@@ -1,4 +1,4 @@
-//! The fields of operations, as released.
+//! Request types of earlier releases, frozen for API compatibility.
 
 use std::collections::BTreeMap;
 

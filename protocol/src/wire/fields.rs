@@ -34,7 +34,7 @@ impl Refusal {
         Self::bad(name, "is missing")
     }
 
-    /// For a value that may have been [read over](Value::Other).
+    /// The error for a value that the decoder may have [skipped](Value::Other).
     fn unreadable(name: &str, kind: &str) -> Self {
         let what =
             format!("is not {kind}, or the request has more than {MAX_REQUEST_VALUES} values");
@@ -128,7 +128,7 @@ impl<'de> Fields<'de> {
         !self.has("body") && !self.has("body_base64")
     }
 
-    /// A small map of texts.
+    /// An optional string map of at most `max` bytes, including keys.
     pub(crate) fn optional_texts(
         &mut self,
         name: &str,
@@ -192,7 +192,7 @@ impl<'de> Fields<'de> {
         })
     }
 
-    /// One of a closed list of texts.
+    /// An optional string enum, parsed by `from_text`.
     pub(crate) fn optional_word<T>(
         &mut self,
         name: &str,

@@ -15,7 +15,7 @@ use crate::wire::limits::{
     MAX_SEARCH_HITS, MAX_SIGNAL_BYTES, MAX_USERS_PER_REQUEST,
 };
 
-/// The prefix of a schema that a description shows where it is used, rather than by name.
+/// The name prefix of schemas that the OpenAPI document inlines instead of referencing.
 pub const INLINE: &str = "inline.";
 
 /// The ID of a user, device, conversation or webhook.

@@ -1,6 +1,6 @@
 //! Helpers that write the wire forms of enums and structs.
 
-/// Declares an enum whose values are words on the wire.
+/// Declares an enum that is serialized as a string.
 macro_rules! text_enum {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $text:literal,)* }) => {
         $(#[$doc])*

@@ -132,8 +132,7 @@ impl<'de> Visitor<'de> for ValueSeed<'_> {
     }
 }
 
-/// Reads an object's key. A MessagePack key that is no text reads as the empty one, which names
-/// nothing.
+/// Reads an object's key. A non-text MessagePack key becomes `""`, which matches no field.
 pub(crate) struct KeySeed;
 
 impl<'de> DeserializeSeed<'de> for KeySeed {
@@ -156,7 +155,7 @@ pub(crate) fn skip_value<'de, A: MapAccess<'de>>(map: &mut A) -> Result<(), A::E
     map.next_value::<IgnoredAny>().map(|_| ())
 }
 
-/// Says that the top level is no object.
+/// The error for a top-level value that is not an object.
 pub(crate) fn no_object<E: de::Error>() -> E {
     E::custom("an envelope must be an object")
 }

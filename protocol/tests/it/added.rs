@@ -1,4 +1,5 @@
-//! The operations, fields and pushes of `docs/applications.md`, as literals: each survives both encodings.
+//! Round-trip tests in both encodings for the operations, fields and pushes of
+//! `docs/applications.md`.
 
 use bytes::BytesMut;
 use roost_protocol::added::AddedKind;

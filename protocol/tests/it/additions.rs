@@ -1,4 +1,4 @@
-//! Fields that answers have beside their released types.
+//! Tests that response fields added after a release are encoded, and ignored by its types.
 
 use roost_protocol::reply::{ConversationShown, ConversationsPage, ServerFrame};
 use roost_protocol::{

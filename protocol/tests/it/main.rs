@@ -1,4 +1,4 @@
-//! The protocol's types and codecs, from outside.
+//! Integration tests of the protocol's types and codecs.
 
 #[cfg(test)]
 mod samples;

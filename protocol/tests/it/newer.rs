@@ -28,7 +28,7 @@ fn extras() -> Extras {
     }
 }
 
-/// Items that few queues have.
+/// Items of the less common kinds.
 pub(crate) fn items() -> Vec<Item> {
     let conversation = || "g-0-1".into();
     let more = More {
@@ -219,7 +219,7 @@ pub(crate) fn replies() -> Vec<(&'static str, OperationKind, OkBody)> {
     ]
 }
 
-/// A conversation in a list that shows all that one can.
+/// A conversation summary with its optional fields set.
 pub(crate) fn summary() -> ConversationSummary {
     ConversationSummary {
         mentions: 1,

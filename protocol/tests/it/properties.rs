@@ -124,15 +124,15 @@ proptest! {
         for encoding in ENCODINGS {
             let requests = requests();
             let mut bytes = encoding.request_bytes(&requests[which.index(requests.len())].1).to_vec();
-            let place = at.index(bytes.len());
-            bytes[place] = byte;
+            let offset = at.index(bytes.len());
+            bytes[offset] = byte;
             let _ = encoding.decode_request(&bytes);
             let _ = encoding.decode_request(&bytes[..cut.index(bytes.len())]);
             let frames = frames();
             let (_, kind, frame) = &frames[which.index(frames.len())];
             let mut bytes = encoding.server_bytes(frame).to_vec();
-            let place = at.index(bytes.len());
-            bytes[place] = byte;
+            let offset = at.index(bytes.len());
+            bytes[offset] = byte;
             let _ = encoding.decode_server(&bytes, &|_| Some(*kind));
             let _ = encoding.decode_server(&bytes[..cut.index(bytes.len())], &|_| Some(*kind));
         }

@@ -1,4 +1,4 @@
-//! One envelope of each kind, by name.
+//! Named sample envelopes of each kind, for the golden and property tests.
 
 use std::collections::BTreeMap;
 

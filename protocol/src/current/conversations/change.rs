@@ -19,7 +19,7 @@ use crate::wire::schema;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct CreateConversation {
-    /// What to make.
+    /// The kind to create.
     pub kind: ConversationKind,
     /// The other members.
     #[cfg_attr(feature = "schema", schema(value_type = schema::Users))]
@@ -75,7 +75,7 @@ impl FromFields for CreateConversation {
 pub struct Created {
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub conversation: CompactString,
-    /// Whether it was there before.
+    /// Whether it already existed.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub duplicate: bool,
@@ -100,11 +100,11 @@ pub struct ChangeConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Name))]
     pub name: Option<CompactString>,
-    /// Where its picture is.
+    /// Its picture's address.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Picture))]
     pub picture: Option<CompactString>,
-    /// The application's own data, all of it.
+    /// Replaces all application data.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Data))]
     pub data: Option<BTreeMap<CompactString, CompactString>>,
@@ -133,7 +133,7 @@ impl FromFields for ChangeConversation {
 pub struct ConversationVersion {
     /// Its version now.
     pub version: u64,
-    /// False if it had another `version` than the request named.
+    /// False if the request's `version` did not match.
     pub done: bool,
     /// A node that applied this log index shows it.
     #[serde(default)]
@@ -142,12 +142,12 @@ pub struct ConversationVersion {
 }
 
 request! {
-    /// Pins a message for all members, or no longer.
+    /// Pins or unpins a message for all members.
     pub struct Pin {
         conversation: id,
         /// The message.
         seq: seq,
-        /// Whether it is pinned from now on.
+        /// False unpins it.
         on: true_by_default,
     }
 }

@@ -32,15 +32,15 @@ pub struct Conversations {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false, default = "id"))]
     pub order: Option<ConversationOrder>,
-    /// The last page's `next`.
+    /// The previous page's `next`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub after: Option<CompactString>,
-    /// Most conversations wanted.
+    /// Maximum page size.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
     pub limit: Option<u32>,
-    /// An applied index that the client saw: the node answers once it has applied that much.
+    /// A log index that the node must apply before it responds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,
@@ -72,7 +72,7 @@ pub struct ConversationsPage {
     pub conversations: Vec<ConversationSummary>,
     /// Whether there are more.
     pub more: bool,
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>, required))]
     pub next: Option<CompactString>,
     /// The log index that the node had applied.
@@ -86,7 +86,7 @@ request! {
     #[derive(Default)]
     pub struct OneConversation {
         conversation: id,
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
         /// Whether to report `active_at_ms`, `stale_at_ms` and `delivered_to`.
         times: flag,
@@ -98,7 +98,7 @@ request! {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ConversationShown {
-    /// As the list has it.
+    /// Its summary.
     #[serde(serialize_with = "serialize_summary")]
     pub conversation: ConversationSummary,
     /// The banned users. Only its owner and admins see them.
@@ -116,9 +116,9 @@ request! {
     #[derive(Default)]
     pub struct Arrange {
         conversation: id,
-        /// Whether it stands at the top of the list.
+        /// Whether it is pinned to the top of the list.
         pinned: optional_flag,
-        /// Whether it is out of the list until the next message.
+        /// Whether it is hidden until the next message.
         hidden: optional_flag,
         /// Whether it is marked as unread, until the user reads it.
         unread: optional_flag,

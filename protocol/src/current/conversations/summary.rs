@@ -15,7 +15,7 @@ use crate::wire::serialize::{is_zero, text_enum};
 use crate::wire::size::text;
 
 text_enum! {
-    /// What a conversation is.
+    /// A conversation's type.
     ConversationKind {
         /// Two users; its id derives from theirs.
         Direct = "direct",
@@ -63,7 +63,7 @@ pub struct ConversationSummary {
     /// How many of the unread messages mention the user; absent if none does.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub mentions: u64,
-    /// Where its picture is.
+    /// Its picture's address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Picture))]
     pub picture: Option<CompactString>,
@@ -94,7 +94,7 @@ pub struct ConversationSummary {
     /// Present, and true, if the user marked it as unread.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub marked_unread: bool,
-    /// The newest message that is gone for this user alone.
+    /// The newest message cleared for this user only.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub cleared_to: u64,
     /// How long it keeps its messages; forever by default.

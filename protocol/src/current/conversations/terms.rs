@@ -18,12 +18,12 @@ text_enum! {
 }
 
 text_enum! {
-    /// What of a conversation a newcomer sees.
+    /// How much history a new member sees.
     Past {
         /// All of it.
         #[default]
         All = "all",
-        /// What is said from then on.
+        /// Messages sent after joining.
         Joined = "joined",
     }
 }

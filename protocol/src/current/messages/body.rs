@@ -85,7 +85,7 @@ impl Body {
         BASE64.decode(text).ok().map(Self::from)
     }
 
-    /// The field's name and value in a format that is (JSON) or is not (MessagePack) text.
+    /// The body's field name and value. `text_format` is true for JSON and false for MessagePack.
     pub(crate) fn field(&self, text_format: bool) -> (&'static str, BodyField<'_>) {
         match self.text() {
             Some(text) => ("body", BodyField::Text(text)),
@@ -125,7 +125,7 @@ impl fmt::Debug for Body {
     }
 }
 
-/// A body on its way into an encoder.
+/// The serialized form of a body.
 pub(crate) enum BodyField<'a> {
     Text(&'a str),
     Binary(&'a [u8]),

@@ -20,7 +20,7 @@ pub struct Edit {
     pub conversation: CompactString,
     /// The message.
     pub seq: u64,
-    /// The sender's own name for this change.
+    /// The idempotency key of this edit.
     pub client_id: CompactString,
     /// The new body; `None` keeps the present one.
     pub body: Option<Body>,

@@ -23,11 +23,11 @@ pub struct History {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub after: Option<u64>,
-    /// Most messages wanted.
+    /// Maximum page size.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = schema::PageLimit))]
     pub limit: Option<u32>,
-    /// An applied index that the client saw: the node answers once it has applied that much.
+    /// A log index that the node must apply before it responds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub applied: Option<u64>,

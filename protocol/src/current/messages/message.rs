@@ -1,4 +1,4 @@
-//! A message, as items, histories and lists hold it.
+//! The message type used in queue items, history pages and conversation lists.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,9 +29,9 @@ pub struct Message {
     pub body: Body,
     /// The body's media type, if the sender gave one.
     pub content_type: Option<CompactString>,
-    /// The sender's own name for the send.
+    /// The sender's idempotency key.
     pub client_id: CompactString,
-    /// From when on it is no longer shown, in milliseconds since the Unix epoch.
+    /// The expiry time, in milliseconds since the Unix epoch.
     pub expires_at_ms: Option<u64>,
     /// The message of the same conversation that this one replies to.
     pub reply_to: Option<u64>,
@@ -45,17 +45,17 @@ pub struct Message {
     pub edited_at_ms: Option<u64>,
     pub reactions: Vec<Reaction>,
     pub files: Vec<Attachment>,
-    /// The first message of the thread that it is a reply in.
+    /// For a thread reply, the root message.
     pub thread: Option<u64>,
-    /// How many replies the thread that it starts has.
+    /// For a thread root, the number of replies.
     pub reply_count: u64,
-    /// The newest reply that was sent there, even if it is gone; 0 for none.
+    /// The newest reply in that thread, even if removed; 0 for none.
     pub last_reply: u64,
     /// Whether its text is still arriving.
     pub streaming: bool,
     /// Whether its text stopped arriving before it was complete.
     pub interrupted: bool,
-    /// Whether it counts as unread and is notified of, although it is a system message.
+    /// Whether it counts as unread and causes a notification, although it is a system message.
     pub notify: bool,
 }
 
@@ -181,11 +181,11 @@ pub(crate) struct WireMessage {
     reactions: Vec<Reaction>,
     #[serde(default)]
     files: Vec<Attachment>,
-    /// The first message of the thread that it is a reply in.
+    /// For a thread reply, the root message.
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(value_type = schema::Seq))]
     thread: Option<u64>,
-    /// How many replies the thread that it starts has; absent for none.
+    /// The number of replies in its thread; absent for none.
     #[serde(default)]
     reply_count: u64,
     /// The newest reply that was sent in that thread, even if it is gone.

@@ -46,7 +46,7 @@ impl Target {
 #[non_exhaustive]
 pub struct SendMessage {
     pub target: Target,
-    /// The sender's own name for this send, the same in each repetition.
+    /// The idempotency key, which retries must reuse.
     pub client_id: CompactString,
     pub body: Body,
     /// The body's media type.
@@ -61,7 +61,7 @@ pub struct SendMessage {
     /// Whether it neither counts as unread nor causes a notification.
     pub silent: bool,
     pub files: Vec<FileRef>,
-    /// The first message of the thread that it is a reply in.
+    /// For a thread reply, the root message.
     pub thread: Option<u64>,
     /// Whether its text follows by `append`, until an `edit` brings all of it.
     pub streaming: bool,
@@ -149,7 +149,7 @@ struct WireSend {
     /// Its files. With any, the body may be left out.
     #[schema(nullable = false, max_items = 10)]
     files: Option<Vec<FileRef>>,
-    /// The first message of the thread that it is a reply in.
+    /// For a thread reply, the root message.
     #[schema(nullable = false)]
     thread: Option<schema::Seq>,
     /// Whether its text follows by `append`, until an `edit` brings all of it. The body may then be left out.
@@ -163,12 +163,12 @@ struct WireSend {
 #[cfg(feature = "schema")]
 crate::impl_schema!(SendMessage as WireSend);
 
-/// A message is in every recipient's queue.
+/// The message is in every recipient's queue.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Sent {
-    /// The conversation that took it.
+    /// The message's conversation.
     #[cfg_attr(feature = "schema", schema(value_type = schema::Id))]
     pub conversation: CompactString,
     /// The message's sequence in it.

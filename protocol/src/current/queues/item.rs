@@ -21,7 +21,7 @@ use crate::current::relations::Relation;
 use crate::wire::schema;
 use crate::wire::size::{ITEM_FIELDS, LONGEST_BYTE, MESSAGE_FIELDS, text};
 
-/// What an [`Item`] says; on the wire, its `kind` and the fields beside it.
+/// The content of an [`Item`]: on the wire, its `kind` and related fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ItemContent {
@@ -33,31 +33,31 @@ pub enum ItemContent {
         /// The message with its new body; `seq` is the message's own.
         message: Message,
     },
-    /// `recall`: a message was taken back.
+    /// `recall`: a message was recalled.
     Recall { conversation: CompactString, message: Recalled },
-    /// `read`: somebody has read.
+    /// `read`: a read marker moved.
     Read {
         conversation: CompactString,
-        /// Who, and how far.
+        /// The user and read position.
         read: ReadMarker,
     },
     /// `member`: a membership changed.
     Member { conversation: CompactString, user: CompactString, change: MemberChange },
-    /// `reaction`: somebody reacts to a message, or no longer does.
+    /// `reaction`: a reaction was added or removed.
     Reaction {
         /// The message's conversation.
         conversation: CompactString,
-        /// Who, to what, and how.
+        /// The user, message and reaction.
         reaction: Reacted,
     },
-    /// `conversation`: it shows something else of itself, or members have other rights.
+    /// `conversation`: its details or its members' permissions changed.
     Conversation { conversation: CompactString },
-    /// `relation`: another user is something else to the user.
+    /// `relation`: the relation to another user changed.
     Relation {
-        /// What it is now.
+        /// The new relation.
         relation: Relation,
     },
-    /// `expired`: what it referred to is gone.
+    /// `expired`: the referenced content no longer exists.
     #[default]
     Expired,
     /// A kind of a later version. A node never sends it.

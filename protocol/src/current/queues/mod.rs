@@ -1,4 +1,4 @@
-//! Each user's queue of items.
+//! Each user's delivery queue: an ordered inbox of messages and other events, called items.
 
 #[cfg(feature = "schema")]
 mod item_schema;

@@ -12,13 +12,13 @@ request! {
     /// Reads the queue above a sequence.
     #[derive(Default)]
     pub struct Pull {
-        /// The sequence below the first item wanted.
+        /// Return items after this sequence.
         after: number,
-        /// Most items wanted.
+        /// Maximum page size.
         limit: page_limit,
         /// Whether the page must reflect every operation that completed before.
         linearizable: flag,
-        /// An applied index that the client saw: the node answers once it has applied that much.
+        /// A log index that the node must apply before it responds.
         applied: optional_number,
     }
 }
@@ -51,7 +51,7 @@ pub struct QueuePage {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct ItemsPush {
-    /// In ascending order, without a gap among them and to the push before.
+    /// Consecutive items that continue the previous push.
     pub items: Vec<Item>,
     /// The newest sequence of the queue.
     pub tail: u64,
@@ -69,7 +69,7 @@ request! {
     /// Acknowledges the queue, cumulatively, for this device.
     #[derive(Default)]
     pub struct Ack {
-        /// The highest sequence that the device has taken over.
+        /// The highest sequence to acknowledge.
         seq: number,
     }
 }
