@@ -1,4 +1,5 @@
-//! Begins, continues and cancels a conversation's import.
+//! Applies import commands to the state machine, and begins, continues or cancels a conversation's
+//! import.
 
 use super::model::{Details, Import, Position, Source, Step};
 use super::record::{ImportLookup as _, ImportRecord, Stage, keys};
@@ -19,7 +20,7 @@ use crate::streams::read::StreamLookup as _;
 use crate::users::query::DeletionLookup as _;
 
 pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> {
-    // The shared handlers report to the feed only if there is one.
+    // Detach the webhook feed so that the shared handlers emit no events.
     let feed = tx.write(|to| to.active.feed.take());
     let outcome = match import {
         Import::User { user, profile, picture } => users::user(tx, &user, profile, picture),
@@ -93,7 +94,7 @@ fn adopt(tx: &mut Tx<'_>, source: &Source, expected: Option<u128>) -> Result<Rep
     if let Source::Direct(users) = source {
         check_users(tx, users, u64::MAX)?;
     }
-    // Its records must all go in this step.
+    // The ID can be kept only if this one step can delete all of the old records.
     let max = tx.thresholds().stream_members;
     let keeps_id = record.kind == source.kind()
         && tx.stage(&id).is_none()

@@ -1,4 +1,5 @@
-//! Whether an import may still be replaced, and what a repeated one must not bring back.
+//! Tracks whether an imported conversation is unused and so replaceable, and which ones were
+//! deleted and must not be restored by a repeated import.
 
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
@@ -19,7 +20,8 @@ use crate::store::metadata::{self, Metadata as _};
 use crate::store::tx::{Refusal, Tx};
 use crate::{Fault, conversations, members, version};
 
-/// An import that has got members. One from before [`version::IMPORT_CORRECTIONS`] has no such record, and counts as used.
+/// The record of an import that was opened to members. Imports from before
+/// [`version::IMPORT_CORRECTIONS`] have none, and count as used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Opened {
@@ -42,7 +44,8 @@ pub(super) fn open(tx: &mut Tx<'_>, id: &ConversationId, outline: u128) -> Resul
     metadata::put_value(tx, keys::opened(id.as_str()), record.as_ref())
 }
 
-/// The conversation in which a reload would undo this command. A new message shows in the tail, so sends pay no lookup.
+/// The conversation in which a reload would undo `command`. Sends are excluded to save a lookup,
+/// since the conversation's tail reveals new messages.
 pub(crate) fn changed_by(command: &Command) -> Option<&ConversationId> {
     match command.unguarded() {
         Command::Send { .. }
@@ -79,7 +82,7 @@ pub(super) fn discard(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Ref
     delete(tx, id)
 }
 
-/// Whether a message is one of a discarded import, whose files the next import may want.
+/// Whether a message belongs to a discarded import, whose files the next import may reuse.
 pub(crate) fn is_discarded(tx: &Tx<'_>, id: &ConversationId, seq: u64) -> Result<bool, Fault> {
     Ok(seq <= tx.decoded_or_default::<u64>("a discarded import", &keys::discarded(id))?)
 }
@@ -127,12 +130,12 @@ pub(super) fn name_users(
 
 #[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]
 impl View<'_> {
-    /// What is recorded of an import that has got members.
+    /// The record of an import that was opened to members.
     pub fn opened_import(&self, id: &ConversationId) -> Result<Option<Opened>, Fault> {
         opened(self, id)
     }
 
-    /// The next of these, in the order of their IDs.
+    /// A page of the opened imports, in ID order.
     pub fn opened_imports(
         &self,
         after: Option<&ConversationId>,

@@ -60,7 +60,7 @@ fates! {
     ]
 }
 
-/// What no export has, in words.
+/// Descriptions of the data that exports always omit.
 pub fn never_exported() -> impl Iterator<Item = &'static str> {
     FATES.iter().filter_map(|fate| if let Fate::LeftOut(what) = fate { Some(*what) } else { None })
 }

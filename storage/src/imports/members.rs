@@ -1,4 +1,5 @@
-//! Opens an imported conversation, and adds its members as they were.
+//! Opens an imported conversation, and adds its members with their original roles, read positions
+//! and preferences.
 
 use std::collections::BTreeSet;
 
@@ -115,7 +116,7 @@ fn check_description(tx: &Tx<'_>, record: &ImportRecord, it: &Description) -> Re
     check_users(tx, &it.banned, record.began_ms)
 }
 
-/// The last check of a step. Returns those who join, with their roles.
+/// A step's final validation. Returns the joining members with their roles.
 fn admit<'a>(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,
@@ -137,7 +138,8 @@ fn admit<'a>(
         let role = match member.role {
             _ if id.is_direct() => match members.iter().find(|other| other.user != *user) {
                 Some(other) if tx.is_barred(user, &other.user)? => Role::Muted,
-                // The other one stands for a deleted user, which is recorded only after its files.
+                // The peer is a deleted user's placeholder, which is marked as such only after its
+                // files are uploaded.
                 Some(other)
                     if other.user.may_be_successor()
                         && member.muted_until_ms == u64::MAX
@@ -173,8 +175,9 @@ fn check_member(member: &ImportedMember, messages: u64, now_ms: u64) -> Result<(
     )
 }
 
-/// Each gets one `conversation` item. A `joined` item would move the conversation to the top of its list.
-/// No other item in a user's queue says `Created`, so bots can skip it.
+/// Adds the members, and queues one `conversation` item for each. A `joined` item would move the
+/// conversation to the top of the member's list. Only imports put `Created` in a user's queue, so
+/// bots can skip it.
 fn join(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,

@@ -21,7 +21,7 @@ use crate::store::{digest, metadata};
 use crate::threads::IndexEntries;
 use crate::{Fault, reactions};
 
-/// Returns the time of the newest message.
+/// Validates and appends a batch of messages. Returns the newest one's time.
 pub(super) fn append(
     tx: &mut Tx<'_>,
     (id, record): (&ConversationId, &ImportRecord),
@@ -34,7 +34,8 @@ pub(super) fn append(
     require(!messages.is_empty(), "no messages")?;
     let (mut newest_ms, mut users) = (record.newest_ms, BTreeMap::new());
     for (number, message) in (record.position.messages + 1..).zip(&mut messages) {
-        // A send could not have this progress.
+        // The send validation rejects finished or interrupted streaming, so hide that state from
+        // it.
         let has_ended = details.is_some() && message.extras.progress != Progress::Streaming;
         let progress =
             if has_ended { std::mem::take(&mut message.extras.progress) } else { Progress::Whole };
@@ -43,7 +44,7 @@ pub(super) fn append(
         newest_ms = message.at_ms;
         let owner = details.is_none().then_some(&message.sender);
         message.extras.files = holders::attached_by(tx, owner, &message.extras.files)?;
-        // What a name's earlier owner wrote is not the new one's.
+        // If a user ID was reused, its new owner must not inherit the previous owner's messages.
         let since_ms = details.map_or(record.began_ms, |_| record.began_ms.min(message.at_ms));
         for user in message.reacting().chain([&message.sender]) {
             users.entry(user.clone()).or_insert(since_ms);
@@ -112,7 +113,8 @@ fn check(
     require(named.all(|it| (1..number).contains(it)), "a reply names no earlier message")
 }
 
-/// Whether a message is shown and in no thread. It is stored, or among the `new` ones.
+/// Whether message `seq`, stored or in `new`, can be a thread root: visible and not itself a thread
+/// reply.
 fn starts_thread(
     tx: &Tx<'_>,
     (id, head): (&ConversationId, &Head),
@@ -130,7 +132,7 @@ fn starts_thread(
     }
 }
 
-/// Writes the records of a message's files, reactions and end, and returns its stored form.
+/// Writes a message's file, reaction and expiry records, and returns its stored form.
 fn prepare(
     tx: &mut Tx<'_>,
     (id, index): (&ConversationId, usize),

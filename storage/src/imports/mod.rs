@@ -1,7 +1,8 @@
 //! Imports: history from another system, with its own times and read positions.
 //!
-//! A conversation is filled while it is [held](Stage::Held) and has no members, so a message costs no queue item. Each step names
-//! the [`Position`] that it continues, which makes a retry harmless at any later time. The feed hears of nothing.
+//! A conversation is filled while it is [held](Stage::Held) and has no members, so messages need no
+//! fan-out. Each step states the [`Position`] that it continues from, so retries are always safe.
+//! Imports emit no webhook events.
 
 mod model;
 pub(crate) mod record;

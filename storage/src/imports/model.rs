@@ -1,6 +1,7 @@
 //! The commands of an import. The order of variants and fields is the log's format.
 //!
-//! They name a message by its number in the import, from 1. Its sequence is higher in a direct conversation that was deleted before.
+//! Commands identify a message by its 1-based number in the import. Its sequence is higher than
+//! that in a direct conversation that was previously deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ use crate::version;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Import {
-    /// Creates a user. It gets the profile unless it has one, or an import has offered it one before.
+    /// Creates a user. Sets the profile unless the user has one or an earlier import supplied one.
     User {
         user: UserId,
         #[serde(deserialize_with = "maybe_copied")]
@@ -41,7 +42,8 @@ pub enum Import {
     ContinueWith { source: Source, at: Position, step: Step, details: Details },
     /// Deletes a conversation that is held, or that nobody has used since its import. Its files become unsent uploads.
     Discard(ConversationId),
-    /// [`Self::Begin`] in place of a conversation that has never had a message. That keeps its ID unless it is a large one.
+    /// Like [`Self::Begin`], but takes over a conversation that has never had a message. A small
+    /// one of the same kind keeps its ID.
     Adopt(Source),
     /// Replaces a profile that is as an import has set it. It is rejected as `Changed` for any other.
     ReplaceProfile {
@@ -60,7 +62,7 @@ pub enum Import {
     DiscardIf { id: ConversationId, id_counter: u64 },
 }
 
-/// What a step has besides its released fields.
+/// Step fields added after the format of [`Step`] was released.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Details {
@@ -70,11 +72,11 @@ pub struct Details {
     pub stopped: BTreeSet<u64>,
     /// The step's members who have marked the conversation as unread.
     pub unread: BTreeSet<UserId>,
-    /// Only with members, and not in a direct conversation.
+    /// Former members. Only valid in steps that add members to a group or channel.
     pub former: Vec<FormerMember>,
 }
 
-/// What applies again to a user who rejoins.
+/// A former member's restrictions, which apply again on rejoining.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FormerMember {
@@ -94,7 +96,7 @@ impl FormerMember {
 #[non_exhaustive]
 pub enum Restriction {
     Suspension,
-    /// Of one device, or of all.
+    /// Signs out one device, or all.
     SignOut {
         device: Option<DeviceId>,
         at_ms: u64,
@@ -104,7 +106,7 @@ pub enum Restriction {
     Deletion {
         at_ms: u64,
     },
-    /// The name stands for a user who was deleted at this time.
+    /// The ID is a placeholder for a user who was deleted at this time.
     StandIn {
         at_ms: u64,
     },
@@ -132,7 +134,7 @@ impl Source {
     }
 }
 
-/// How far an import is.
+/// An import's progress.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Position {
@@ -180,7 +182,7 @@ pub struct ImportedMessage {
 }
 
 impl ImportedMessage {
-    /// One without optional fields.
+    /// A message without optional fields.
     pub fn new(sender: UserId, client_id: ClientId, at_ms: u64, body: Bytes) -> Self {
         let (content_type, ttl_ms, extras, edited_at_ms, reactions) = Default::default();
         Self {
@@ -201,7 +203,8 @@ impl ImportedMessage {
     }
 }
 
-/// What a conversation gets when it is opened. A direct one has no picture, data, terms or bans.
+/// The metadata set when a conversation is opened. A direct conversation has no picture, data,
+/// permissions (`terms`) or bans.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Description {
@@ -224,7 +227,7 @@ pub struct ImportedMember {
     /// An owner becomes an admin, unless it is the first member of [`Step::Open`]. A direct conversation ignores it.
     pub role: Role,
     pub joined_at_ms: u64,
-    /// The newest message from before it joined; at most `read`.
+    /// The last message sent before the member joined; at most `read`.
     pub joined_after: u64,
     pub read: u64,
     /// At most `read`.
@@ -236,7 +239,7 @@ pub struct ImportedMember {
     /// Only a plain member of a group or channel can be muted.
     pub muted_until_ms: u64,
     pub is_quiet: bool,
-    /// Whether it is quiet except for mentions.
+    /// Whether only mentions notify the member.
     pub mentions_only: bool,
     pub is_pinned: bool,
     pub is_hidden: bool,
@@ -263,15 +266,15 @@ impl ImportedMember {
     }
 }
 
-/// One fact about two users. A block by either prevents the first two.
+/// One aspect of a relation. A block by either user prevents `Contact` and `Request`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ImportedRelation {
     /// They are each other's contacts.
     Contact,
-    /// The user has asked for that, with this text.
+    /// The user sent a contact request with this text.
     Request(CompactString),
-    /// The user's name for the other, unless it has one.
+    /// The user's alias for the other. An existing alias is kept.
     Remark(CompactString),
     Block,
 }
@@ -290,11 +293,11 @@ impl Import {
         }
     }
 
-    /// About how many records it writes.
+    /// Estimates the number of records that the command writes.
     pub(crate) fn work(&self) -> usize {
         let step = match self {
             Self::Continue { step, .. } | Self::ContinueWith { step, .. } => step,
-            // Each member is told.
+            // Each member is notified.
             Self::Discard(_)
             | Self::DiscardIf { .. }
             | Self::Adopt(_)

@@ -1,4 +1,4 @@
-//! What is stored about imports. None of it names a user.
+//! Stored records of import progress, with their keys and queries. None contains a user ID.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,14 +14,14 @@ use crate::{Fault, conversations, version};
 
 const WHAT: &str = "an import";
 
-/// Which steps an import takes.
+/// An import's stage, which determines the steps that it accepts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Stage {
-    /// It has no members. Other commands can only delete it.
+    /// The conversation has no members yet. Non-import commands can only delete it.
     #[default]
     Held,
-    /// It is an ordinary conversation, and more members will follow.
+    /// The conversation is usable, and more members will follow.
     Opening,
     Done,
 }
@@ -44,7 +44,7 @@ pub struct ImportRecord {
 /// Reads imports, for handlers and queries.
 pub(crate) trait ImportLookup: Lookup + Sized {
     fn import_record(&self, id: &ConversationId) -> Result<Option<ImportRecord>, Fault> {
-        // In this order: a record is stored as finished before the other is removed.
+        // Order matters: the finished record is written before the unfinished one is removed.
         match self.decoded(WHAT, &keys::unfinished(id.as_str()))? {
             None => self.decoded(WHAT, &keys::finished(id)),
             record => Ok(record),
@@ -69,7 +69,8 @@ pub(crate) trait ImportLookup: Lookup + Sized {
         }
     }
 
-    /// When an import last restarted a direct conversation; 0 if none has. Its times go back there.
+    /// When an import last recreated a direct conversation; 0 if never. Message times jump back at
+    /// that point.
     fn restarted_ms(&self, id: &ConversationId) -> Result<u64, Fault> {
         if id.is_direct() { self.decoded_or_default(WHAT, &keys::restart(id)) } else { Ok(0) }
     }
@@ -166,7 +167,8 @@ pub(crate) mod keys {
         key_for(Kind::ImportRestart, "", id.as_str())
     }
 
-    /// That a profile or a part of a relation was imported. It has only a hash of the names, so it outlasts their deletion.
+    /// Marks a profile, restriction or relation field as imported. The key has only a hash of the
+    /// user IDs, so it outlasts their deletion.
     pub(crate) fn fact(user: &UserId, other: &UserId, which: u8) -> Vec<u8> {
         let mut key = key_for(Kind::ImportedFact, ConversationId::direct(user, other).as_str(), "");
         key.extend([which, u8::from(user < other)]);

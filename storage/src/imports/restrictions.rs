@@ -1,4 +1,5 @@
-//! The restrictions that an export carries: those of users, and those that outlast a membership.
+//! Imports and exports restrictions: users' suspensions, sign-outs, quotas and deletions, and
+//! former members' mutes and cleared history.
 
 use std::collections::BTreeSet;
 
@@ -67,14 +68,15 @@ pub(super) fn restrict(
                 user.may_be_successor() && tx.devices(user)?.is_empty(),
                 "this name cannot stand for a deleted user",
             )?;
-            // An existing name is not assigned to another deletion.
+            // Create the user, so that no later deletion is assigned this placeholder ID.
             let _slot = tx.user_slot(user)?;
             put_deletion(tx, user, at_ms, user.clone())
         }
     }
 }
 
-/// A repeat must not undo that an administrator has lifted a restriction.
+/// Applies a restriction at most once, so a repeated import cannot restore one that an
+/// administrator lifted.
 fn once(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -116,7 +118,8 @@ pub(super) fn check_former(
     check_users(tx, former.iter().map(|it| &it.user), record.began_ms)
 }
 
-/// Skips those who have joined or left since the conversation was opened.
+/// Stores former members' restrictions, skipping users who joined or left since the conversation
+/// was opened.
 pub(super) fn add_former(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,

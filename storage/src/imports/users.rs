@@ -21,13 +21,13 @@ use crate::store::{MetadataKey, View, metadata};
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, profiles, store, version};
 
-// The kinds of imported facts, as their keys have them.
+// Key tags of the markers that record what was imported.
 const PROFILE: u8 = 0;
 const CONTACT: u8 = 1;
 const REQUEST: u8 = 2;
 const REMARK: u8 = 3;
 const BLOCK: u8 = 4;
-/// That the profile is still the imported one.
+/// Marks a profile as unchanged since its import.
 const UNCHANGED_PROFILE: u8 = 5;
 pub(super) const SUSPENSION: u8 = 6;
 pub(super) const FILE_QUOTA: u8 = 7;
@@ -80,7 +80,7 @@ fn set_profile(
     Ok(Reply::Done)
 }
 
-/// Records whether it is an import that sets a profile.
+/// Records whether the current profile was set by an import.
 pub(crate) fn mark_profile(tx: &mut Tx<'_>, user: &UserId, is_imported: bool) -> Result<(), Fault> {
     let is_marked = is_imported && tx.ledger.state.since(version::IMPORT_CORRECTIONS);
     metadata::put_value(tx, keys::fact(user, user, UNCHANGED_PROFILE), is_marked.then_some(&()))
@@ -92,7 +92,7 @@ fn has_imported_profile(store: &impl Lookup, user: &UserId) -> Result<bool, Faul
 }
 
 impl View<'_> {
-    /// Whether an import has offered a user's contact (or request), remark and block for another.
+    /// Whether an import supplied the contact (or request), remark and block of `user` for `other`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -137,7 +137,7 @@ pub(super) fn relation(
     check_not_deleted(tx, [user, other])?;
     let fact = keys::fact(user, other, which);
     if tx.metadata_at(&fact)?.is_none() {
-        // An item would call a bot's webhook.
+        // Do not notify bots: a queue item would trigger their webhooks.
         let [user, other] = [user, other].map(|id| {
             (
                 id,

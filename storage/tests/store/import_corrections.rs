@@ -1,4 +1,5 @@
-//! The step that replaces an import checks its reason itself, also after a restart or a snapshot.
+//! Tests that commands which replace an import check their preconditions when applied, including
+//! after a restart or snapshot.
 
 use roost_storage::command::{Command, Outcome, Rejection, Reply};
 use roost_storage::imports::*;

@@ -1,4 +1,4 @@
-//! The commands and records of imports.
+//! Golden encoding vectors for import commands and records.
 
 use roost_storage::imports::*;
 use roost_storage::model::{FileId, Retention, Role};

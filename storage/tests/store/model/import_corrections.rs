@@ -1,4 +1,5 @@
-//! The model's corrections of imports, and the restrictions that an import carries.
+//! The reference model for discarding, adopting and replacing imports, and for imported
+//! restrictions.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{Discriminant, discriminant};
@@ -24,12 +25,12 @@ pub(super) struct Corrections {
     pub(super) profiles: BTreeSet<UserId>,
     /// How many messages of each conversation were discarded.
     pub(super) discarded: BTreeMap<ConversationId, usize>,
-    /// The files that only such messages have.
+    /// Files referenced only by discarded messages.
     pub(super) files: BTreeSet<FileId>,
     restrictions: HashSet<(UserId, Discriminant<Restriction>)>,
 }
 
-/// The conversation that a command uses, other than by a new message.
+/// The conversation that a command modifies, other than by adding a message.
 pub(super) fn used_by(command: &Command) -> Option<ConversationId> {
     match (command, command.reach()) {
         (Command::If { then, .. }, _) => used_by(&then.clone().into_command()),

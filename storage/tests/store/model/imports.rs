@@ -1,4 +1,4 @@
-//! The model's imports.
+//! The reference model of import commands, against which the real store is compared.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem::{Discriminant, discriminant};
