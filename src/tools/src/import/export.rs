@@ -1,4 +1,5 @@
-//! `roost export`. Its lines have nothing that only one cluster knows, so they are the same after an import into another.
+//! `roost export`: writes history as JSON Lines. The output omits cluster-specific values, so
+//! importing it into another cluster and exporting again gives the same lines.
 
 mod numbers;
 
@@ -39,9 +40,9 @@ use crate::output::{self, name, note};
 use crate::progress::Progress;
 use crate::target::Target;
 
-/// Small requests that are under way at once.
+/// Maximum concurrent small requests.
 const CONCURRENCY: usize = 8;
-/// What stands for `until_delivered`, which keeps nothing longer and cannot be imported.
+/// Replaces `until_delivered` retention, which cannot be imported, with its 30-day upper bound.
 const UNDELIVERED: Retention = Retention::Ttl { ttl_ms: 30 * 24 * 60 * 60 * 1_000 };
 const UNWRITABLE: &str = "cannot write the output";
 
@@ -129,7 +130,7 @@ impl Export {
         Ok(())
     }
 
-    /// The conversations by the IDs of their lines, and about how many messages they have.
+    /// Lists the conversations, sorted by exported ID, and estimates their total message count.
     async fn list(&self, nodes: &Nodes) -> anyhow::Result<(Sorter, u64)> {
         let (mut sorter, mut messages, mut after) = (Sorter::new()?, 0, None);
         loop {
@@ -173,7 +174,8 @@ async fn find(nodes: &Nodes, wanted: &str) -> anyhow::Result<ConversationEntry> 
         .into())
 }
 
-/// A conversation's ID in the lines. A direct one's own ID may stem from users who were deleted since.
+/// A conversation's ID in the export. For a direct conversation it is recomputed, because the
+/// stored ID may derive from users who have since been deleted.
 async fn exported_id(nodes: &Nodes, entry: &ConversationEntry) -> anyhow::Result<String> {
     if entry.kind != ConversationKind::Direct {
         return Ok(entry
@@ -211,7 +213,7 @@ impl Exporter<'_> {
         writeln!(self.out, "{{\"{kind}\":{}}}", output::json(&fields)?).context(UNWRITABLE)
     }
 
-    /// A file names its owner unless that is the `usual` one.
+    /// Downloads `files`. A file's owner is recorded only if it differs from `usual`.
     async fn save(
         &mut self,
         files: &[ExportedFile],
@@ -242,7 +244,8 @@ impl Exporter<'_> {
         Ok(self.save(file, usual).await?.pop().map_or_else(|| json!(address), |file| json!(file)))
     }
 
-    /// An earlier version could merge two deleted users, so that a direct conversation `is_second` of its pair.
+    /// Exports one conversation. `is_second` marks a second direct conversation of the same pair,
+    /// which exists where an older version merged two deleted users.
     async fn conversation(&mut self, id: &str, key: &str, is_second: bool) -> anyhow::Result<()> {
         let mut page = match self.nodes.export(id, None).await {
             Err(why) if why.is_not_found() => return Ok(()),
@@ -269,7 +272,8 @@ impl Exporter<'_> {
         loop {
             for message in &mut page.messages {
                 let it = &mut message.message;
-                // An import orders by time, and the cluster's may have gone back.
+                // Keep times monotonic: imports sort by time, and the cluster's clock may have gone
+                // back.
                 newest_ms = newest_ms.max(it.at_ms);
                 (it.at_ms, it.expires_at_ms) =
                     (newest_ms, it.expires_at_ms.map(|ms| ms.max(newest_ms + 1)));
@@ -351,7 +355,8 @@ impl Exporter<'_> {
         self.line("member", [json!(member), own])
     }
 
-    /// A user without a profile or a restriction needs no line: it exists once it is named.
+    /// Writes `user` lines. Users without a profile or restriction need none, because an import
+    /// creates every user that it references.
     async fn profiles(&mut self, users: &[String]) -> anyhow::Result<()> {
         for users in users.chunks(MAX_IMPORT_ENTRIES) {
             for (id, mut it) in users.iter().zip(self.nodes.users(users).await?) {

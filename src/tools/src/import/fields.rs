@@ -1,4 +1,5 @@
-//! Reads a JSON object as SQL clients and scripts write it, and collects a problem for every field that is wrong or unknown.
+//! Lenient parsers for the JSON fields that SQL clients and scripts produce. Every invalid or
+//! unknown field is reported.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -17,7 +18,7 @@ const EARLIEST_MS: u64 = 100_000_000_000;
 
 /// A value, or what is wrong with it.
 pub(super) type Parsed<T> = Result<T, String>;
-/// What is usable of a value, and what is wrong with the rest.
+/// The usable part of a value, and the errors in the rest.
 pub(super) type Partial<T> = (Option<T>, Vec<String>);
 
 /// An object's fields as they are written, so that no digit of a long number and no repeated name is lost.
@@ -50,7 +51,7 @@ pub(super) struct Fields<'a> {
     problems: Vec<String>,
     /// The names of the fields with a problem.
     bad: Vec<String>,
-    /// Whether the object is of no use without one of them.
+    /// Whether an invalid field makes the whole object unusable.
     is_refused: bool,
 }
 
@@ -59,7 +60,7 @@ impl Fields<'_> {
         self.rest.iter().any(|(known, json)| known == name && *json != "null")
     }
 
-    /// A field that may be an empty text.
+    /// Reads an optional field, treating an empty string as a value.
     pub(super) fn exact<T>(
         &mut self,
         name: &str,
@@ -115,7 +116,8 @@ impl Fields<'_> {
         self.partial(name, |json| list(json, max, |json| entire(user(json)))).unwrap_or_default()
     }
 
-    /// After all fields are read: whether one with such a stem in its name is bad, or is unknown and so perhaps misspelled.
+    /// Whether an invalid or unknown (possibly misspelled) field has one of `stems` in its name.
+    /// Call this after reading all known fields.
     pub(super) fn doubts(&self, stems: &[&str]) -> bool {
         let unknown =
             self.rest.iter().filter(|(_, json)| !matches!(*json, "null" | "false" | "0" | "\"\""));
@@ -164,7 +166,7 @@ pub(super) fn fields<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> 
     ((!fields.is_refused).then_some(value), fields.problems)
 }
 
-/// A field's name in lower case, or the restricting field that it is a typo away from.
+/// Lowercases a field name, and corrects it if it is a near miss of an access-restricting field.
 fn corrected(name: &str) -> String {
     const RESTRICTING: &str = "left blocked suspended banned terms history retention cleared_to muted_until_ms joined_at_ms joined_after \
         expires_at_ms deleted_at_ms signed_out_at_ms signed_out_devices stand_in file_quota";
@@ -184,7 +186,7 @@ pub(super) fn object<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> 
     )
 }
 
-/// A value that has no usable parts.
+/// Converts an all-or-nothing result into a [`Partial`].
 pub(super) fn entire<T>(parsed: Parsed<T>) -> Partial<T> {
     parsed.map_or_else(|why| (None, vec![why]), |value| (Some(value), Vec::new()))
 }
@@ -194,7 +196,7 @@ fn unquoted(json: &str) -> Option<String> {
     json.starts_with('"').then(|| serde_json::from_str(json).ok())?
 }
 
-/// Whether it is `null`, or an object with nothing else. An outer join gives these where it found no row.
+/// Whether `json` is `null` or an object of only nulls, as an outer join yields for a missing row.
 fn is_no_row(json: &str) -> bool {
     json == "null"
         || json.starts_with('{')
@@ -238,7 +240,7 @@ fn scalar(json: &str) -> Parsed<String> {
     }
 }
 
-/// JSON in which U+FFFD replaces each half of a surrogate pair that stands alone, as in a live send.
+/// Replaces each lone surrogate escape with U+FFFD, as a live send does.
 pub(super) fn whole_characters(json: &str) -> String {
     let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
     let (mut out, mut rest) = (String::new(), json);
@@ -266,7 +268,8 @@ pub(super) fn text(max: usize) -> impl Fn(&str) -> Parsed<String> {
     }
 }
 
-/// An ID of up to so many bytes. A data frame turns 7 into 7.0, and rounds long numbers.
+/// Parses an ID of at most `max` bytes. Data frames turn 7 into 7.0, which is accepted, and round
+/// long numbers, which are rejected.
 pub(super) fn key(json: &str, max: usize) -> Parsed<String> {
     let whole = json.strip_suffix(".0");
     let id = scalar(whole.unwrap_or(json))?;
@@ -289,7 +292,7 @@ pub(super) fn user(json: &str) -> Parsed<String> {
         .ok_or_else(|| "is reserved".to_owned())
 }
 
-/// MySQL writes a `BIT(1)` column in base64.
+/// Parses a boolean, including MySQL's base64 form of a `BIT(1)` column.
 pub(super) fn flag(json: &str) -> Parsed<bool> {
     match json.trim_matches('"').to_ascii_lowercase().as_str() {
         "true" | "1" | "1.0" | "base64:type16:aq==" => Ok(true),
@@ -307,7 +310,7 @@ pub(super) fn whole<T: TryFrom<u64>>(json: &str) -> Parsed<T> {
     T::try_from(number).map_err(|_| "is too large".to_owned())
 }
 
-/// One of these words, in any case.
+/// A case-insensitive enum parser. `allowed` lists the values for the error message.
 pub(super) fn word<T: DeserializeOwned>(allowed: &'static str) -> impl Fn(&str) -> Parsed<T> {
     move |json| {
         serde_json::from_str(&json.to_ascii_lowercase()).map_err(|_| format!("is not {allowed}"))
@@ -349,7 +352,7 @@ pub(super) fn time(json: &str) -> Parsed<u64> {
     }
 }
 
-/// The application's own data. A value that is no text keeps its JSON.
+/// Parses application data. Non-string values are kept as JSON text.
 pub(super) fn data(json: &str) -> Parsed<BTreeMap<CompactString, CompactString>> {
     let (quoted, mut data, mut bytes) = (unquoted(json), BTreeMap::new(), 0);
     let json = quoted.as_deref().unwrap_or(json);

@@ -1,4 +1,4 @@
-//! The files that lines name: checking, uploading, comparing and saving them.
+//! Validates, uploads, compares and downloads the attachments and pictures of imports and exports.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -23,7 +23,7 @@ use crate::files::Outgoing;
 /// Where an export saves files.
 const EXPORTED: &str = "roost-files";
 
-/// A file, as a line has it.
+/// A file reference in an import or export line.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct LocalFile {
     path: String,
@@ -38,7 +38,7 @@ pub(super) struct LocalFile {
     duration_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     thumbnail: Option<Box<LocalFile>>,
-    /// Whose quota it takes, if it was forwarded or is a picture.
+    /// The user whose quota is charged, for a forwarded file or a picture.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) owner: Option<String>,
 }
@@ -133,19 +133,21 @@ impl LocalFile {
         }
     }
 
-    /// The uploads that it takes: for each, what tells it from others, its [`likeness`], and what it counts in a quota.
-    pub(super) fn uploads(&self, place: usize) -> impl Iterator<Item = (u64, (u64, u64))> {
-        let both = [(self, place)].into_iter().chain(self.thumbnail.as_deref().map(|it| (it, 0)));
-        both.map(|(it, place)| {
+    /// The uploads for this file and its thumbnail: each one's identifying fingerprint, its
+    /// [`likeness`], and the bytes charged to the quota.
+    pub(super) fn uploads(&self, index: usize) -> impl Iterator<Item = (u64, (u64, u64))> {
+        let both = [(self, index)].into_iter().chain(self.thumbnail.as_deref().map(|it| (it, 0)));
+        both.map(|(it, index)| {
             (
-                fingerprint((&it.path, &it.name, &it.content_type, place)),
+                fingerprint((&it.path, &it.name, &it.content_type, index)),
                 (likeness(&it.name, it.size), it.size + FILE_OVERHEAD_BYTES),
             )
         })
     }
 
-    /// A message's files, each with what tells it from an equal one. Earlier imports used the position. An exported file must be one
-    /// upload wherever it stands, or it would take more quota than it did.
+    /// Pairs a message's files with an index that distinguishes identical ones. Normally this is
+    /// the position, as in earlier imports. An exported file counts only its own repeats: it must
+    /// map to one upload at any position, or it would use more quota than in the source cluster.
     pub(super) fn placed(files: &[Self]) -> impl Iterator<Item = (usize, &Self)> {
         files.iter().enumerate().map(|(position, file)| {
             let is_rival =
@@ -177,20 +179,21 @@ impl LocalFile {
         metadata
     }
 
-    /// Uploads it, or finds an earlier upload. `place` tells equal files of one message apart.
+    /// Uploads the file, or finds an earlier upload. `index` distinguishes a message's identical
+    /// files.
     pub(super) async fn upload(
         &self,
         api: &Api,
         folder: &Path,
         owner: &str,
-        place: usize,
+        index: usize,
     ) -> anyhow::Result<FileId> {
         let thumbnail = match &self.thumbnail {
             Some(it) => Some(Box::pin(it.upload(api, folder, owner, 0)).await?.to_string()),
             None => None,
         };
         let (mut metadata, (path, hash)) = (self.metadata(owner, thumbnail), self.hashed(folder)?);
-        metadata.push(("client_id", client_id(hash, &metadata, place)?));
+        metadata.push(("client_id", client_id(hash, &metadata, index)?));
         let uploaded = Outgoing::open(&path)?.upload_with(api, &metadata).await;
         uploaded.with_context(|| format!("cannot upload {}", self.path))
     }
@@ -233,13 +236,13 @@ impl LocalFile {
         api: &Api,
         folder: &Path,
         stored: &ExportedFile,
-        place: usize,
+        index: usize,
     ) -> anyhow::Result<bool> {
-        let id_of = |file: &Self, thumbnail, place| {
+        let id_of = |file: &Self, thumbnail, index| {
             let metadata = file.metadata(stored.owner.as_deref().unwrap_or_default(), thumbnail);
-            client_id(file.hashed(folder)?.1, &metadata, place)
+            client_id(file.hashed(folder)?.1, &metadata, index)
         };
-        let id = id_of(self, stored.thumbnail.as_ref().map(|it| it.id.to_string()), place)?;
+        let id = id_of(self, stored.thumbnail.as_ref().map(|it| it.id.to_string()), index)?;
         let thumbnail_id = self.thumbnail.as_deref().map(|it| id_of(it, None, 0)).transpose()?;
         Ok(stored.client_id == Some(id) && stored.thumbnail_client_id == thumbnail_id
             || self.equals(api, folder, stored).await?)
@@ -267,14 +270,14 @@ impl LocalFile {
     }
 }
 
-/// What a list of stored files shows of a local one.
+/// A fingerprint of name and size, for matching a local file against the cluster's file list.
 pub(super) fn likeness(name: &str, size: u64) -> u64 {
     fingerprint((name, size))
 }
 
 /// An upload's client ID, which hashes its bytes and metadata. Held imports depend on it, so it must not change.
-fn client_id(bytes: Sha256, metadata: &[(&str, String)], place: usize) -> anyhow::Result<String> {
-    Ok(format!("import-{}", short(bytes.chain_update(serde_json::to_vec(&(metadata, place))?))))
+fn client_id(bytes: Sha256, metadata: &[(&str, String)], index: usize) -> anyhow::Result<String> {
+    Ok(format!("import-{}", short(bytes.chain_update(serde_json::to_vec(&(metadata, index))?))))
 }
 
 fn short(hash: Sha256) -> String {

@@ -1,4 +1,5 @@
-//! What an import says about its input. Problems are printed as they are found, since there may be millions.
+//! Collects an import's errors (problems) and informational counts (remarks). Problems are printed
+//! immediately, since there may be millions.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -17,12 +18,12 @@ pub(super) const SKIPPED_FIELDS: &str = "fields left out, or given their stricte
 #[derive(Default)]
 pub(super) struct Findings {
     pub(super) problems: u64,
-    /// Whether one of them cannot be skipped.
+    /// Whether any problem cannot be skipped.
     is_fatal: bool,
     remarks: BTreeMap<&'static str, u64>,
     /// The times of refused messages, by the fingerprint of conversation and ID. A member may have cleared its history up to one.
     pub(super) refused_at_ms: BTreeMap<u64, u64>,
-    /// In an archive: each file, after how many entries.
+    /// For an archive: the number of entries before each file, and the file's name.
     files: Vec<(u64, String)>,
 }
 
@@ -54,7 +55,7 @@ impl Findings {
         note!("{}", text(why));
     }
 
-    /// Counts something that is no problem, but worth knowing.
+    /// Increments an informational counter.
     pub(super) fn count(&mut self, what: &'static str) {
         self.add(what, 1);
     }
@@ -65,7 +66,7 @@ impl Findings {
         }
     }
 
-    /// Counts it, and says which one it is.
+    /// Increments the counter `what`, and prints the instance `which`.
     pub(super) fn mention(&mut self, what: &'static str, which: impl Display) {
         self.count(what);
         note!("{}", text(&which.to_string()));

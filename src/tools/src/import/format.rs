@@ -1,4 +1,4 @@
-//! The lines of an import, as `docs/import-format.md` describes them. Everything that one line alone can get wrong is found here.
+//! Parses import lines (see `docs/import-format.md`), with all validation that needs only one line.
 //!
 //! A bad optional field is left out. If it may restrict somebody, it gets its strictest value instead, or its line is refused.
 
@@ -42,7 +42,7 @@ const KINDS: &str = "`user`, `relation`, `conversation`, `member` or `message`";
 pub(super) enum Line {
     User(UserLine),
     Relation(ImportRelation),
-    /// These three with the old ID of their conversation.
+    /// The string in this and the following variants is the conversation's ID in the source system.
     Conversation(String, ConversationLine),
     Member(String, MemberLine),
     Message(String, MessageLine),
@@ -54,7 +54,7 @@ pub(super) struct UserLine {
     pub(super) picture: Option<LocalFile>,
 }
 
-/// Its time is 0 if none is given.
+/// A parsed `conversation` line. `created_at_ms` is 0 if absent.
 #[derive(Serialize, Deserialize)]
 pub(super) struct ConversationLine {
     pub(super) source: ImportSource,
@@ -73,13 +73,13 @@ impl ConversationLine {
     }
 }
 
-/// The terms under which plain members only read.
+/// Permissions that make a conversation read-only for ordinary members.
 pub(super) fn read_only() -> Terms {
     let admins = Some(Who::Admins);
     build!(Terms { write: admins, add: admins, change: admins })
 }
 
-/// Its time is 0 if none is given.
+/// A parsed `member` line. `joined_at_ms` is 0 if absent.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct MemberLine {
     pub(super) member: ImportMember,
@@ -87,7 +87,7 @@ pub(super) struct MemberLine {
     pub(super) read_at_ms: Option<u64>,
     pub(super) cleared_to: Option<String>,
     pub(super) joined_after: Option<String>,
-    /// Whether what it has cleared, or when it joined, is not known.
+    /// Strict fallbacks for an unreadable clear or join position: assume the newest message.
     pub(super) clears_all: bool,
     pub(super) joins_last: bool,
 }
@@ -99,11 +99,11 @@ pub(super) struct MessageLine {
     pub(super) reply_to: Option<String>,
     pub(super) thread: Option<String>,
     pub(super) files: Vec<LocalFile>,
-    /// Its place among the pins, if it is pinned.
+    /// The sort order among pinned messages, if pinned.
     pub(super) pin: Option<u64>,
 }
 
-/// What lines are checked against.
+/// The settings and clock used to validate lines.
 #[derive(Clone)]
 pub(super) struct Context {
     pub(super) folder: PathBuf,
@@ -132,7 +132,7 @@ impl Context {
         self.clock.0 + self.clock.1.elapsed().as_millis() as u64
     }
 
-    /// Reads a line. Also returns what it counts as if it is left out.
+    /// Parses a line. Also returns the counter to increment if the line is skipped.
     pub(super) fn parse(&self, line: &str) -> (&'static str, Partial<Line>) {
         let unreadable = |why| (SKIPPED_LINES, entire(Err(why)));
         let shape = || unreadable(format!("a line is an object with one field: {KINDS}"));
@@ -269,7 +269,7 @@ impl Context {
             it.terms = read_only();
             it.terms.history = Some(Past::Joined);
         }
-        // Somebody unknown is banned, so only admins let anybody in.
+        // The ban list is unreliable, so only admins may add members.
         if f.doubts(&["banned", "baned", "bans"]) {
             (it.terms.join, it.terms.add) = (None, Some(Who::Admins));
         }
@@ -413,7 +413,7 @@ fn terms(f: &mut Fields<'_>) -> Terms {
         f.optional("history", word("`all` or `joined`")),
         f.optional("join", word("`added` or `anyone`")),
     );
-    // An unknown term may be any of those that are absent.
+    // An unknown field may be a misspelling of any absent permission.
     let is_unsure = |name, is_absent: bool| f.is_bad(name) || is_absent && f.has_unknown();
     let [write, add, change] = given
         .map(|(name, who)| if is_unsure(name, who.is_none()) { Some(Who::Admins) } else { who });

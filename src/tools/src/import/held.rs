@@ -1,4 +1,5 @@
-//! `roost import status` and `roost import cancel`, and the imports that an input leaves behind.
+//! `roost import status` and `roost import cancel`, and checks for conversations left held (loaded
+//! with messages but not yet opened to members).
 
 use std::collections::{BTreeSet, HashSet};
 use std::io::{self, IsTerminal as _};
@@ -44,13 +45,13 @@ pub(super) fn described(it: &ImportState) -> String {
     }
 }
 
-/// Whether an input with this prefix could have named an import, and does not.
+/// Whether an import falls under `prefix` but is missing from the input.
 pub(super) fn is_unplanned(it: &ImportState, planned: &HashSet<u64>, prefix: &str) -> bool {
     !planned.contains(&fingerprint(&it.id))
         && it.key.as_ref().is_none_or(|key| key.starts_with(prefix))
 }
 
-/// Names the unfinished imports that are not among these IDs' fingerprints, and returns how many.
+/// Reports and counts the unfinished imports whose ID fingerprints are not in `planned`.
 pub(super) async fn left_behind(
     nodes: &Nodes,
     planned: &HashSet<u64>,
@@ -75,7 +76,7 @@ pub(super) async fn left_behind(
     Ok(count)
 }
 
-/// Fails if there are any, since nobody can write in them.
+/// Fails if unfinished imports remain, since nobody can write in a held conversation.
 pub(super) fn check_none_left(count: u64) -> anyhow::Result<()> {
     if count == 0 {
         return Ok(());
@@ -87,7 +88,7 @@ pub(super) fn check_none_left(count: u64) -> anyhow::Result<()> {
     Err(Failure::new(Cause::Refused, why).into())
 }
 
-/// Asks before a deletion. Without a terminal, or unless it `may_ask`, it refuses.
+/// Asks the user to confirm a deletion. Fails without a terminal, or if `may_ask` is false.
 pub(super) fn confirm(what: &str, may_ask: bool) -> anyhow::Result<()> {
     let mut answer = String::new();
     if may_ask && io::stdin().is_terminal() {

@@ -1,7 +1,7 @@
-//! Reads lines into the order in which the [plan](super::plan) takes them.
+//! Parses input lines and sorts them externally into the order that the [plan](super::plan) needs.
 //!
-//! A sort key begins with a [`Section`]. That of a conversation continues with the length of its ID, the ID and a [`Part`]. A record
-//! is a line's number with a value.
+//! A sort key begins with a [`Section`]. A conversation's keys continue with the length of its ID,
+//! the ID and a [`Part`]. A record is a line number and a value.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -19,7 +19,7 @@ use crate::limits::MAX_IMPORT_LINE_BYTES;
 use crate::lines::{self, Lines};
 use crate::progress::Progress;
 
-/// Users that are remembered as sorted already.
+/// Capacity of the cache of user IDs already passed to the sorter.
 const REMEMBERED_USERS: usize = 100_000;
 
 #[derive(Clone, Copy)]
@@ -50,7 +50,7 @@ pub(super) fn prefix(conversation: &str, part: Part) -> Vec<u8> {
     [&[Section::Conversations as u8][..], &length, conversation.as_bytes(), &[part as u8]].concat()
 }
 
-/// The conversation in such a key.
+/// Extracts the conversation ID from a key that starts with a [`prefix`].
 pub(super) fn conversation_in(key: &[u8]) -> String {
     String::from_utf8_lossy(&key[3..][..usize::from(u16::from_be_bytes([key[1], key[2]]))])
         .into_owned()

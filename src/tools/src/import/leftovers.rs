@@ -1,6 +1,7 @@
-//! What an earlier import has left that contradicts the input: relations, remarks and conversations.
+//! Finds data from earlier imports that contradicts the input: relations, remarks (a user's aliases
+//! for others) and conversations.
 //!
-//! They could also be another input's, so they are reported and never deleted.
+//! Such data may come from another input file, so it is reported but never deleted.
 
 use std::collections::{HashMap, HashSet};
 
@@ -13,9 +14,10 @@ use super::plan::{Head, Plan, PlannedMessage};
 use super::{fingerprint, held, outline};
 use crate::output::name;
 
-/// Reports the relations of the input's users that it lacks. A plain import with neither user nor relation lines says nothing about them.
-/// Those that a user has made count only with `includes_own`, and only for a user with a relation line.
-/// With `is_strict` each is a problem, unless the input has no relation lines: those may be in another file.
+/// Reports stored relations of the input's users that the input lacks. A non-strict import without
+/// user or relation lines skips the check. Relations that users created themselves count only with
+/// `includes_own`, and only for users with a relation line. With `is_strict`, each is an error,
+/// unless the input has no relation lines, which may be in another file.
 pub(super) async fn relations(
     nodes: &Nodes,
     plan: &Plan,
@@ -68,7 +70,7 @@ pub(super) async fn relations(
     Ok(())
 }
 
-/// Names the users with imported relations whom no line of the input names.
+/// Reports users who have imported relations but do not appear in the input.
 async fn mention_other_users(
     nodes: &Nodes,
     plan: &Plan,
@@ -98,7 +100,8 @@ async fn mention_other_users(
     nodes.each_user_page(visit).await
 }
 
-/// Reports the remarks that differ in the cluster. An import replaces none, so an imported one is a problem if it `reloads`.
+/// Reports remarks that differ in the cluster. Imports never replace a remark, so with `reloads` a
+/// differing imported remark is an error.
 pub(super) async fn remarks(
     nodes: &Nodes,
     plan: &Plan,
@@ -134,8 +137,8 @@ pub(super) async fn remarks(
 
 /// Checks the finished imports that are not among the `planned` IDs' fingerprints.
 ///
-/// A direct one is a problem if the input has the same conversation between other users. With a `prefix`, the unused ones
-/// that have it are named.
+/// A direct conversation is an error if the input has it between other users. With `prefix`, unused
+/// imports under that prefix are reported too.
 pub(super) async fn conversations(
     nodes: &Nodes,
     plan: &Plan,

@@ -1,4 +1,5 @@
-//! Sends what is pending, one small request at a time, so that live writes never wait long. Small conversations share a request.
+//! Sends an import's pending records to the cluster, one small request at a time so that live
+//! writes never wait long. Small conversations share a request.
 
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
@@ -21,20 +22,20 @@ use super::plan::{Head, Plan, PlannedMessage};
 use super::replace::{self, Start};
 use crate::progress::Progress;
 
-/// The JSON of a request, unless one record alone is longer.
+/// Maximum JSON size of a request, unless a single record is larger.
 const REQUEST_BYTES: u64 = 256 * 1024;
 /// A request weighs at most [`MAX_STEP_MESSAGES`], which keeps it within the other limits of a step too.
 const MEMBER_WEIGHT: usize = MAX_STEP_MESSAGES / MAX_STEP_MEMBERS;
 const REACTIONS_PER_WEIGHT: usize = MAX_STEP_REACTIONS / MAX_STEP_MESSAGES;
-/// How long a request gathers records at most. Its files expire unless they are sent.
+/// Maximum time to batch records, since uploaded files expire unless a message references them.
 const GATHERING: Duration = Duration::from_secs(5);
 
-/// A conversation is not where this import left it.
+/// A conversation's import position changed unexpectedly.
 #[derive(Debug, thiserror::Error)]
 #[error("another import has changed a conversation")]
 struct Moved;
 
-/// Returns `false` if something else has changed a conversation's import meanwhile.
+/// Loads all pending records. Returns `false` if a conversation's import changed concurrently.
 pub(super) async fn all(
     nodes: &Nodes,
     (plan, pending): (&Plan, &Pending),
@@ -72,10 +73,11 @@ struct Loader<'a> {
     options: &'a Options,
     progress: Progress,
     request: ImportRequest,
-    /// Who uploads for each owner of files so far.
+    /// Caches the uploading user for each file owner.
     owners: HashMap<String, String>,
     stand_ins: HashSet<&'a String>,
-    /// The line of the conversation that was adopted last. Doing that again would drop its first members.
+    /// The line number of the last adopted (existing but empty) conversation. Adopting it again
+    /// would drop the members already added.
     adopted: Option<u64>,
     weight: usize,
     bytes: u64,
@@ -128,7 +130,8 @@ impl Loader<'_> {
         Ok(())
     }
 
-    /// Creates a file's owner: an upload would too, but with an event in the feed. `system` uploads for a deleted one.
+    /// Creates a file's owner, and returns the user to upload as: `system` if the owner was
+    /// deleted. The upload would create the user too, but would emit a webhook event.
     async fn uploader(&mut self, owner: &str) -> anyhow::Result<String> {
         if let Some(known) = self.owners.get(owner) {
             return Ok(known.clone());
@@ -146,9 +149,9 @@ impl Loader<'_> {
         let mut body = plan.bodies.read(at.offset);
         while at.messages < head.messages {
             let PlannedMessage { hash, mut message, files, .. } = body.expect()?;
-            for (place, file) in LocalFile::placed(&files) {
+            for (index, file) in LocalFile::placed(&files) {
                 let owner = self.uploader(file.owner.as_ref().unwrap_or(&message.sender)).await?;
-                let id = file.upload(&self.nodes.api, self.folder, &owner, place).await?;
+                let id = file.upload(&self.nodes.api, self.folder, &owner, index).await?;
                 message.files.push(id.to_string());
             }
             let reactions: usize = message.reactions.iter().map(|it| it.users.len()).sum();
@@ -195,7 +198,8 @@ impl Loader<'_> {
         }
     }
 
-    /// A conversation's part in a request that has room for so much more.
+    /// Reserves `weight` and `bytes` in the current request, and returns the conversation's part in
+    /// it.
     async fn part(
         &mut self,
         head: &Head,

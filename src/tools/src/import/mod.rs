@@ -45,7 +45,8 @@ use crate::exit::{Cause, Failure};
 use crate::output::{note, number, say};
 use crate::target::Target;
 
-/// How often an import starts over after another one, or a killed one's last request, has moved a conversation.
+/// Maximum attempts when a concurrent import, or a killed import's last request, changes a
+/// conversation.
 const ATTEMPTS: usize = 5;
 
 /// Import history from another system, with its times and read positions
@@ -168,7 +169,7 @@ impl Import {
     }
 }
 
-/// Stands for a value in a large set.
+/// A 64-bit hash that replaces a value in large in-memory sets.
 fn fingerprint(value: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
@@ -222,7 +223,7 @@ impl Options {
         held::check_none_left(left_held)
     }
 
-    /// Returns how many other conversations stay held.
+    /// Checks and loads the plan. Returns the number of other conversations that remain held.
     async fn load(
         &self,
         nodes: &Nodes,

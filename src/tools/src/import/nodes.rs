@@ -1,4 +1,5 @@
-//! The calls of imports and exports. All can be repeated, and each begins at the node that answered last.
+//! The HTTP client for imports and exports. All calls are safe to retry, and start at the node that
+//! responded last.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ use crate::api::{Api, ApiError};
 use crate::survey;
 use crate::target::Target;
 
-/// How long one node may take, and how long the cluster may be unavailable.
+/// Timeouts for one attempt on one node, and for a call including its retries.
 const ATTEMPT: Duration = Duration::from_secs(20);
 const OUTAGE: Duration = Duration::from_secs(120);
 
@@ -42,7 +43,7 @@ impl Nodes {
         let (mut addresses, access) = (target.addresses()?, target.access()?);
         let mut nodes =
             Self { api: Api::new(&addresses, &access)?.waiting(ATTEMPT), node: Cell::new(0) };
-        // It fails if the nodes are too old, or the token is no administrator's.
+        // Fail early if the nodes are too old or the token is not an administrator's.
         nodes.space_for(0).await?;
         if target.addr.is_empty() {
             for member in survey::ask_all(addresses.clone(), &access).await? {
@@ -127,7 +128,7 @@ impl Nodes {
         }
     }
 
-    /// What the cluster has of at most [`MAX_IMPORT_ENTRIES`] users.
+    /// Looks up at most [`MAX_IMPORT_ENTRIES`] users.
     pub(super) async fn users(&self, users: &[String]) -> anyhow::Result<Vec<ImportUserFacts>> {
         Ok(self.look_up(build!(ImportLookup { users: users.to_vec() })).await?.users)
     }
@@ -241,7 +242,7 @@ impl Nodes {
         self.call(Method::GET, &path, None).await
     }
 
-    /// What names a conversation, unless it was deleted.
+    /// A conversation's kind and its key or users; `None` if it was deleted.
     pub(super) async fn source(&self, id: &str) -> Result<Option<ImportSource>, ApiError> {
         match self.export_after(id, 0, 1).await {
             Err(why) if why.is_not_found() => Ok(None),
@@ -254,7 +255,7 @@ impl Nodes {
         self.filtered_relations(user, false).await
     }
 
-    /// With `only_imported`, they have only the fields that an import has set.
+    /// A user's relations. With `only_imported`, only fields set by an import are included.
     pub(super) async fn filtered_relations(
         &self,
         user: &str,

@@ -1,6 +1,8 @@
-//! A conversation's outline: 128 bits in hexadecimal that the cluster stores, so a later build must compute the same.
+//! A conversation's outline: a 128-bit hash, in hexadecimal, that detects changed input. The
+//! cluster stores it, so the computation must never change.
 //!
-//! The low 80 bits hash its description and members. The others hash its old ID, which a direct conversation has nowhere else.
+//! The low 80 bits hash the description and members. The high 48 hash the source system's ID, which
+//! is recorded nowhere else for a direct conversation.
 
 use sha2::{Digest as _, Sha256};
 

@@ -31,13 +31,15 @@ pub(super) struct Pending {
     pub(super) records: u64,
     /// The conversations that need nothing.
     pub(super) unchanged: u64,
-    /// About the disk space of the messages: their JSON is longer than the log's and the store's copies together.
+    /// Estimated disk space for the messages. Their JSON size exceeds the log's and the store's
+    /// copies combined.
     bytes: u64,
     /// Each user's [uploads](LocalFile::uploads).
     files: BTreeMap<String, HashMap<u64, (u64, u64)>>,
     /// The quotas that the input sets.
     quotas: HashMap<String, u64>,
-    /// What comes after the uploads, which it would prevent: stand-ins, and lowered quotas.
+    /// Records sent last because they would block uploads: placeholders for deleted users, and
+    /// lowered quotas.
     pub(super) last: Vec<ImportUser>,
     /// The messages that the cluster has of the input's conversations, and how many of them the input lacks.
     pub(super) loaded: u64,
@@ -161,19 +163,19 @@ pub(super) async fn find(
 async fn has_profile(
     nodes: &Nodes,
     folder: &Path,
-    due: &UserLine,
+    expected: &UserLine,
     found: &ImportUserFacts,
 ) -> anyhow::Result<bool> {
     let mut profile = found.profile.clone();
     profile.picture.take_if(|_| found.picture.is_some());
-    Ok(profile == due.user.profile
-        && match (&due.picture, &found.picture) {
-            (Some(due), Some(found)) => due.equals(&nodes.api, folder, found).await?,
-            (due, found) => due.is_none() && found.is_none(),
+    Ok(profile == expected.user.profile
+        && match (&expected.picture, &found.picture) {
+            (Some(expected), Some(found)) => expected.equals(&nodes.api, folder, found).await?,
+            (expected, found) => expected.is_none() && found.is_none(),
         })
 }
 
-/// Drops the uploads that a user seems to have, from a hold, a cancelled import or an interrupted one.
+/// Removes uploads that appear to exist already from a held, cancelled or interrupted import.
 async fn without_uploaded(
     nodes: &Nodes,
     user: &str,
@@ -199,11 +201,11 @@ impl Pending {
     }
 
     fn charge(&mut self, user: &str, files: &[LocalFile]) {
-        for (place, file) in LocalFile::placed(files) {
+        for (index, file) in LocalFile::placed(files) {
             self.files
                 .entry(file.owner.as_deref().unwrap_or(user).to_owned())
                 .or_default()
-                .extend(file.uploads(place));
+                .extend(file.uploads(index));
         }
     }
 
@@ -228,7 +230,7 @@ impl Pending {
                 );
                 let ImportRestrictions { suspended, file_quota: quota, .. } = facts.restrictions;
                 if suspended && !it.user.restrictions.suspended
-                    || file_quota.zip(quota).is_some_and(|(due, found)| due != found)
+                    || file_quota.zip(quota).is_some_and(|(expected, found)| expected != found)
                 {
                     findings.mention(
                         "users with other restrictions, which a repeat does not change",

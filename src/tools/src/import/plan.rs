@@ -1,4 +1,4 @@
-//! The valid part of an input, in temporary files and in the form in which it is sent.
+//! Builds the import plan: the validated input, spooled to temporary files and ready to send.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -23,7 +23,7 @@ use crate::output::{name, number};
 use crate::progress::Progress;
 
 pub(super) struct Plan {
-    /// These two with their lines' numbers.
+    /// User and relation records, each with its line number.
     pub(super) users: Spool,
     pub(super) relations: Spool,
     /// The users whom any line names, and who have relations in the cluster.
@@ -34,7 +34,7 @@ pub(super) struct Plan {
     pub(super) counts: Counts,
 }
 
-/// A conversation.
+/// A planned conversation's metadata, and the location of its records in `Plan::bodies`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Head {
     pub(super) line: u64,
@@ -52,9 +52,9 @@ pub(super) struct Head {
     /// How many messages are older than its retention.
     pub(super) expired: u64,
     pub(super) has_files: bool,
-    /// Whether the input says how old it is.
+    /// Whether the input gives any timestamp for the conversation.
     pub(super) is_dated: bool,
-    /// Whose file its picture is.
+    /// The default owner of the conversation's picture.
     pub(super) uploader: String,
 }
 
@@ -71,7 +71,7 @@ impl Head {
 pub(super) struct PlannedMessage {
     pub(super) line: u64,
     pub(super) id: String,
-    /// Of this message and all before it.
+    /// The chained hash of this message and all earlier ones.
     pub(super) hash: u128,
     pub(super) message: ImportMessage,
     pub(super) files: Vec<LocalFile>,
@@ -162,11 +162,11 @@ impl Plan {
 /// The deleted users among those whom the input names.
 #[derive(Default)]
 pub(super) struct Deleted {
-    /// Up to when a name was a deleted user's.
+    /// For each user ID, the time until which it belonged to a deleted user.
     until_ms: HashMap<String, u64>,
-    /// The cluster's stand-ins, with the times of the deletions.
+    /// The cluster's stand-ins (placeholder IDs of deleted users), with their deletion times.
     stand_ins: HashMap<String, u64>,
-    /// The new names of the input's stand-ins, where the cluster's are for other people.
+    /// New IDs for the input's stand-ins that collide with different ones in the cluster.
     renamed: HashMap<String, String>,
 }
 

@@ -1,4 +1,4 @@
-//! The reactions in a message's line.
+//! Parses and limits the `reactions` field of a message line.
 
 use roost_api::imports::ImportReaction;
 use roost_protocol::build;

@@ -1,4 +1,5 @@
-//! Decides how a conversation gets from what the cluster has to what the input says, and counts what that deletes.
+//! Decides whether to resume, reload or adopt an existing conversation so that it matches the
+//! input, and counts the data that would be deleted.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -17,7 +18,7 @@ use super::plan::{Head, Plan, PlannedMessage};
 use super::{fingerprint, outline};
 use crate::output::{name, note, number};
 
-/// IDs that a note names at most.
+/// Maximum IDs listed in one diagnostic.
 const NAMED: usize = 10;
 
 /// Messages that are read at a time to compare their files.
@@ -25,7 +26,7 @@ const FILE_PAGE: usize = 20;
 /// How often a deletion is retried while users are being deleted or groups created.
 const DISCARD_ATTEMPTS: usize = 100;
 
-/// Where a conversation continues.
+/// The position from which to load a conversation.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Start {
     pub(super) messages: u64,
@@ -40,19 +41,19 @@ pub(super) struct Start {
     pub(super) lost: u64,
 }
 
-/// What the cluster has of a conversation, and the input has not.
+/// A conversation's data that exists in the cluster but not in the input.
 #[derive(Default)]
 pub(super) struct Surplus {
     messages: u64,
-    /// The client IDs of the first few.
+    /// The client IDs of the first few surplus messages.
     named: Vec<String>,
     members: Vec<String>,
-    /// Whether the input has other members too.
+    /// Whether the input has members that the cluster lacks.
     lacks_members: bool,
     description: ImportDescription,
     has_removed_files: bool,
     has_other_mutes: bool,
-    /// The senders of those messages.
+    /// The senders of the surplus messages.
     senders: BTreeSet<String>,
 }
 
@@ -176,22 +177,24 @@ impl Surplus {
     }
 }
 
-/// Whether the cluster has no other description and members than the input's, as far as it has recorded them.
+/// Whether the stored hash of the description and members, if any, matches the input.
 pub(super) fn has_outline(head: &Head, state: &ImportState) -> bool {
     state.outline.is_empty() || outline::content(&state.outline) == outline::content(&head.outline)
 }
 
-/// Whether release ede8f65 finished it. A repeat of such an input is no cutover, so other held imports do not fail it.
+/// Whether release ede8f65 finished this import. Repeating such an input is not a cutover, so other
+/// held imports do not make it fail.
 pub(super) fn is_from_release(state: &ImportState) -> bool {
     state.stage == ImportStage::Done && state.outline.is_empty()
 }
 
-/// Whether it is an empty group that a hold would take from its members, and a cancel would delete.
+/// Whether this is an existing empty group. Holding it would remove its members, and cancelling the
+/// hold would delete it.
 pub(super) fn waits_for_cutover(state: &ImportState) -> bool {
     state.stage == ImportStage::Exists && state.empty && state.key.is_some()
 }
 
-/// Where a conversation continues without deleting anything, if it can.
+/// The position from which the import can resume without deleting anything, if there is one.
 fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Option<Start>> {
     let restart = Start { offset: head.offset, ..Start::default() };
     if head.is_loaded(state) && has_outline(head, state) {
@@ -252,8 +255,8 @@ pub(super) async fn has_other_files(
         else {
             continue;
         };
-        for ((place, local), stored) in LocalFile::placed(&files).zip(&found.files) {
-            if !local.matches(api, folder, stored, place).await? {
+        for ((index, local), stored) in LocalFile::placed(&files).zip(&found.files) {
+            if !local.matches(api, folder, stored, index).await? {
                 return Ok(true);
             }
         }
@@ -298,7 +301,7 @@ pub(super) async fn discard(
     )
 }
 
-/// Where a conversation continues, or why it cannot.
+/// The position from which to load a conversation, or the reason it cannot be imported.
 pub(super) async fn start(
     nodes: &Nodes,
     plan: &Plan,

@@ -17,7 +17,7 @@ use super::format::{ConversationLine, MemberLine, MessageLine};
 use super::input::{Part, prefix};
 use super::plan::{Head, PlannedMessage, Planner};
 
-/// For each of some bounds, the last message whose time or ID is at most that.
+/// Maps each registered bound to the last message whose time or ID does not exceed it.
 #[derive(Default)]
 struct Watermarks(BTreeMap<u64, u64>);
 
@@ -32,7 +32,8 @@ impl Watermarks {
         }
     }
 
-    /// After the last message: what is below one bound is below all higher ones.
+    /// Takes the running maximum after the last message: a message below one bound is below all
+    /// higher ones.
     fn settle(&mut self) {
         let mut highest = 0;
         for last in self.0.values_mut() {
@@ -46,7 +47,7 @@ impl Watermarks {
 struct Member {
     line: u64,
     given: MemberLine,
-    /// The newest messages that it sent, and that mention it.
+    /// The newest messages that the member sent, and that mention the member.
     own: VecDeque<u32>,
     mentions: VecDeque<u32>,
 }
@@ -75,7 +76,7 @@ fn keep_newest(numbers: &mut VecDeque<u32>, number: u32, max: usize) {
     }
 }
 
-/// The hash of a message and all before it. Clusters store it, so a later build must give the same.
+/// The hash of a message and all earlier ones. Clusters store it, so it must never change.
 fn chained(previous: u128, message: &ImportMessage, files: &[LocalFile]) -> anyhow::Result<u128> {
     let hash = Sha256::new().chain_update(previous.to_be_bytes());
     let hash = hash.chain_update(serde_json::to_vec(&(message, files))?).finalize();
@@ -86,10 +87,10 @@ pub(super) struct Resolver<'a, 'b> {
     planner: &'a mut Planner<'b>,
     head: Head,
     members: BTreeMap<CompactString, Box<Member>>,
-    /// Those of them who have not left.
+    /// The number of members who have not left.
     joining: usize,
     owner: Option<CompactString>,
-    /// The number of each message that is referred to, and that of its thread's first message; 0 until it has passed.
+    /// For each referenced message ID, its number and its thread root's number; 0 until it is read.
     referred: BTreeMap<CompactString, (u32, u32)>,
     times: Watermarks,
     ids: Watermarks,
@@ -98,9 +99,9 @@ pub(super) struct Resolver<'a, 'b> {
     earliest_ms: u64,
     /// For each skipped message that a line refers to, how many precede it.
     skipped: BTreeMap<String, u64>,
-    /// Each with its order.
+    /// Pinned messages, as (pin order, message number).
     pins: BTreeSet<(u64, u64)>,
-    /// Clusters store it, so a later build must give the same.
+    /// The hash of the description and members. Clusters store it, so it must never change.
     outline: Sha256,
 }
 
@@ -308,7 +309,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
         plan.bodies.push(&PlannedMessage { line, id, hash: head.hash, message, files })
     }
 
-    /// Keeps what members' positions need of a message.
+    /// Records the data needed to resolve members' positions and unread counts.
     fn follow_positions(&mut self, id: &str, message: &ImportMessage, number: u32) {
         self.earliest_ms = self.earliest_ms.min(message.at_ms);
         self.times.pass(message.at_ms, number.into());
@@ -330,8 +331,8 @@ impl<'a, 'b> Resolver<'a, 'b> {
         self.planner.findings.refused_at_ms.get(&super::fingerprint((&self.head.id, id))).copied()
     }
 
-    /// The message that a member's position names. A deleted one's numeric ID stands for the last one before it, and any other
-    /// unknown ID for the newest.
+    /// Resolves a member's position to a message number. An unknown numeric ID (a deleted message)
+    /// resolves to the preceding message, and any other unknown ID to the newest.
     fn position(&mut self, line: u64, field: &str, id: &str) -> u64 {
         let skipped = || {
             self.skipped.get(id).copied().or_else(|| Some(self.times.0[&self.refused_at_ms(id)?]))
@@ -463,7 +464,7 @@ mod tests {
             r#""height":8,"duration_ms":9,"thumbnail":{"path":"m","name":"n","content_type":"o","size":0}}]]"#,
         );
         let (message, files): (ImportMessage, Vec<LocalFile>) = serde_json::from_str(json).unwrap();
-        let due = Sha256::digest([&[0; 15][..], &[7], json.as_bytes()].concat());
-        assert_eq!(chained(7, &message, &files).unwrap().to_be_bytes(), due[..16]);
+        let expected = Sha256::digest([&[0; 15][..], &[7], json.as_bytes()].concat());
+        assert_eq!(chained(7, &message, &files).unwrap().to_be_bytes(), expected[..16]);
     }
 }

@@ -10,7 +10,7 @@ use anyhow::Context as _;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The memory of a sort, besides 8 KiB for each run of this size.
+/// The sort buffer's size. Merging also needs 8 KiB for each run.
 const RUN_BYTES: usize = 24 * 1024 * 1024;
 
 fn unwritable() -> String {
@@ -81,7 +81,7 @@ impl Reader<'_> {
         Ok(serde_json::from_slice(&self.bytes()?)?)
     }
 
-    /// Up to so many records; `None` at the end.
+    /// Up to `max` records; `None` at the end.
     pub(super) fn chunk<T: DeserializeOwned>(
         &mut self,
         max: usize,
@@ -175,7 +175,7 @@ impl Merge<'_> {
         self.keys.peek().map(|Reverse((key, _))| &key[..])
     }
 
-    /// The next record, if its key begins so.
+    /// The next record, if its key starts with `prefix`.
     pub(super) fn next<T: DeserializeOwned>(&mut self, prefix: &[u8]) -> anyhow::Result<Option<T>> {
         let fits = self.peek().is_some_and(|key| key.starts_with(prefix));
         let Some(Reverse((_, run))) = fits.then(|| self.keys.pop()).flatten() else {

@@ -1,4 +1,4 @@
-//! What can be said about a line that does not parse.
+//! Error hints and best-effort inspection for import lines that fail to parse.
 
 use super::fields::{Object, fields, key, time};
 use super::fingerprint;

@@ -1,4 +1,5 @@
-//! Reads everything back, and reports each field that differs from the plan, and what the input's users and conversations have besides.
+//! `roost import --verify`: reads everything back, and reports fields that differ from the plan and
+//! extra data on the input's users and conversations.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -82,9 +83,9 @@ impl Verifier<'_> {
         }
     }
 
-    fn compare<T: Serialize + PartialEq>(&mut self, line: u64, due: &T, found: &T) {
-        if due != found {
-            let both = [json!(due), json!(found)];
+    fn compare<T: Serialize + PartialEq>(&mut self, line: u64, expected: &T, found: &T) {
+        if expected != found {
+            let both = [json!(expected), json!(found)];
             for field in BTreeSet::from_iter(
                 both.iter().filter_map(|it| it.as_object()).flat_map(|it| it.keys()),
             ) {
@@ -97,12 +98,12 @@ impl Verifier<'_> {
         &mut self,
         line: u64,
         field: &str,
-        due: &[LocalFile],
+        expected: &[LocalFile],
         found: &[ExportedFile],
     ) -> anyhow::Result<()> {
-        let mut are_same = due.len() == found.len();
-        for (due, found) in due.iter().zip(found) {
-            are_same &= due.equals(&self.nodes.api, &self.context.folder, found).await?;
+        let mut are_same = expected.len() == found.len();
+        for (expected, found) in expected.iter().zip(found) {
+            are_same &= expected.equals(&self.nodes.api, &self.context.folder, found).await?;
         }
         self.expect(are_same, line, field);
         Ok(())
@@ -112,14 +113,16 @@ impl Verifier<'_> {
         let mut users = self.plan.users.read(0);
         while let Some(chunk) = users.chunk::<(u64, UserLine)>(MAX_IMPORT_ENTRIES)? {
             let ids: Vec<_> = chunk.iter().map(|(_, it)| it.user.id.clone()).collect();
-            for ((line, due), mut found) in chunk.into_iter().zip(self.nodes.users(&ids).await?) {
+            for ((line, expected), mut found) in
+                chunk.into_iter().zip(self.nodes.users(&ids).await?)
+            {
                 found.profile.picture.take_if(|_| found.picture.is_some());
-                self.compare(line, &due.user.restrictions, &found.restrictions);
-                if due.user.restrictions.deleted_at_ms.is_some() {
+                self.compare(line, &expected.user.restrictions, &found.restrictions);
+                if expected.user.restrictions.deleted_at_ms.is_some() {
                     continue;
                 }
-                self.compare(line, &due.user.profile, &found.profile);
-                self.files(line, "picture", due.picture.as_slice(), found.picture.as_slice())
+                self.compare(line, &expected.user.profile, &found.profile);
+                self.files(line, "picture", expected.picture.as_slice(), found.picture.as_slice())
                     .await?;
             }
         }
@@ -130,28 +133,28 @@ impl Verifier<'_> {
         leftovers::relations(self.nodes, self.plan, (true, true), self.findings).await?;
         let (mut relations, mut user, mut all) =
             (self.plan.relations.read(0), String::new(), Vec::<Relation>::new());
-        while let Some((line, due)) = relations.next::<(u64, ImportRelation)>()? {
-            if user != due.user {
-                (all, user) = (self.nodes.relations(&due.user).await?, due.user);
+        while let Some((line, expected)) = relations.next::<(u64, ImportRelation)>()? {
+            if user != expected.user {
+                (all, user) = (self.nodes.relations(&expected.user).await?, expected.user);
             }
-            let found = all.binary_search_by(|it| it.user.as_str().cmp(&due.other));
-            let found = found.map_or_else(|_| Relation::default(), |place| all[place].clone());
+            let found = all.binary_search_by(|it| it.user.as_str().cmp(&expected.other));
+            let found = found.map_or_else(|_| Relation::default(), |index| all[index].clone());
             let are_contacts = found.contact == Some(Contact::Yes);
             let has_asked = found.contact == Some(Contact::Asked)
-                && found.text.as_deref() == due.text.as_deref();
-            self.expect(!due.contact || are_contacts, line, "contact");
-            if due.asked && !are_contacts && !has_asked {
+                && found.text.as_deref() == expected.text.as_deref();
+            self.expect(!expected.contact || are_contacts, line, "contact");
+            if expected.asked && !are_contacts && !has_asked {
                 // A block declines the request.
-                let theirs = self.nodes.relations(&due.other).await?;
+                let theirs = self.nodes.relations(&expected.other).await?;
                 let is_blocked = theirs.iter().any(|it| it.blocked && it.user.as_str() == user);
                 self.expect(is_blocked, line, "asked");
             }
             self.expect(
-                due.remark.is_none() || due.remark.as_deref() == found.remark.as_deref(),
+                expected.remark.is_none() || expected.remark.as_deref() == found.remark.as_deref(),
                 line,
                 "remark",
             );
-            self.expect(!due.blocked || found.blocked, line, "blocked");
+            self.expect(!expected.blocked || found.blocked, line, "blocked");
         }
         Ok(())
     }
@@ -171,29 +174,32 @@ impl Verifier<'_> {
             differs("is unfinished; to verify only its messages, add --hold");
         }
         self.expect(state.kind == head.conversation.source.kind, head.line, "kind");
-        let (mut page, mut place) = (self.nodes.export(&state.id, None).await?, 0);
+        let (mut page, mut index) = (self.nodes.export(&state.id, None).await?, 0);
         let (mut body, mut expired) = (self.plan.bodies.read(head.offset), BTreeSet::new());
         for number in 1..=head.messages {
-            if place == page.messages.len() && page.more && page.members.is_empty() {
-                (page, place) = (self.nodes.export(&state.id, Some(&page)).await?, 0);
+            if index == page.messages.len() && page.more && page.members.is_empty() {
+                (page, index) = (self.nodes.export(&state.id, Some(&page)).await?, 0);
             }
-            let mut due: PlannedMessage = body.expect()?;
+            let mut expected: PlannedMessage = body.expect()?;
             let has_passed = |ends_ms| ends_ms <= self.context.now_ms();
-            let is_old = matches!(page.description.retention, Retention::Ttl { ttl_ms } if has_passed(due.message.at_ms + ttl_ms));
-            match page.messages.get(place).filter(|it| it.seq == state.base + number) {
+            let is_old = matches!(page.description.retention, Retention::Ttl { ttl_ms } if has_passed(expected.message.at_ms + ttl_ms));
+            match page.messages.get(index).filter(|it| it.seq == state.base + number) {
                 Some(found) => {
                     // A reply is in no thread if the first message had expired.
-                    due.message
+                    expected
+                        .message
                         .thread
                         .take_if(|root| found.message.thread.is_none() && expired.contains(root));
-                    self.message(due, found, state.base, page.description.retention).await?;
-                    place += 1;
+                    self.message(expected, found, state.base, page.description.retention).await?;
+                    index += 1;
                 }
-                None if due.message.expires_at_ms.is_some_and(has_passed) => {
+                None if expected.message.expires_at_ms.is_some_and(has_passed) => {
                     expired.insert(number);
                 }
                 None if is_old => {}
-                None => self.findings.problem(due.line, "this message is missing in the cluster"),
+                None => {
+                    self.findings.problem(expected.line, "this message is missing in the cluster");
+                }
             }
             self.progress.add(1);
         }
@@ -206,12 +212,12 @@ impl Verifier<'_> {
 
     async fn message(
         &mut self,
-        due: PlannedMessage,
+        expected: PlannedMessage,
         found: &ExportedMessage,
         base: u64,
         retention: Retention,
     ) -> anyhow::Result<()> {
-        let PlannedMessage { line, mut message, files, .. } = due;
+        let PlannedMessage { line, mut message, files, .. } = expected;
         message.reply_to.iter_mut().chain(&mut message.thread).for_each(|number| *number += base);
         if let Retention::Ttl { ttl_ms } = retention {
             message.expires_at_ms.take_if(|ends_ms| *ends_ms >= message.at_ms + ttl_ms);
@@ -226,14 +232,14 @@ impl Verifier<'_> {
         page: &ExportPage,
         base: u64,
     ) -> anyhow::Result<()> {
-        let (mut due, mut found) =
+        let (mut expected, mut found) =
             (head.conversation.description.clone(), page.description.clone());
-        due.pins.iter_mut().for_each(|number| *number += base);
+        expected.pins.iter_mut().for_each(|number| *number += base);
         found.picture.take_if(|_| page.picture.is_some());
         if !head.is_dated {
-            due.created_at_ms = found.created_at_ms;
+            expected.created_at_ms = found.created_at_ms;
         }
-        self.compare(head.line, &due, &found);
+        self.compare(head.line, &expected, &found);
         self.files(
             head.line,
             "picture",
@@ -270,24 +276,25 @@ impl Verifier<'_> {
         let (mut body, now_ms) =
             (self.plan.bodies.read(head.members_offset), self.context.now_ms());
         for _ in 0..head.members {
-            let (line, mut due): (u64, ImportMember) = body.expect()?;
-            let unrecorded =
-                due.left.then(|| build!(ImportMember { user: due.user.clone(), left: true }));
+            let (line, mut expected): (u64, ImportMember) = body.expect()?;
+            let unrecorded = expected
+                .left
+                .then(|| build!(ImportMember { user: expected.user.clone(), left: true }));
             let Some(mut found) =
-                all.remove(&due.user).or(unrecorded).filter(|it| due.left || !it.left)
+                all.remove(&expected.user).or(unrecorded).filter(|it| expected.left || !it.left)
             else {
                 self.findings.problem(line, "this member is missing in the cluster");
                 continue;
             };
-            (due.own, due.mentions) = Default::default();
+            (expected.own, expected.mentions) = Default::default();
             [found.read, found.cleared_to, found.joined_after] =
                 [found.read, found.cleared_to, found.joined_after]
                     .map(|seq| seq.saturating_sub(state.base));
-            for it in [&mut due, &mut found] {
+            for it in [&mut expected, &mut found] {
                 it.muted_until_ms.take_if(|until_ms| *until_ms <= now_ms);
                 it.joined_at_ms *= u64::from(head.is_dated);
             }
-            self.compare(line, &due, &found);
+            self.compare(line, &expected, &found);
         }
         for extra in all.values().filter(|it| !it.left) {
             self.findings.problem(

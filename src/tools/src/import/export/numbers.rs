@@ -1,4 +1,4 @@
-//! The IDs of exported messages.
+//! Maps message sequences, which may have gaps, to the consecutive IDs used in an export.
 
 /// Numbers a conversation's messages without gaps. Each entry is the last sequence of a run, and its number.
 #[derive(Default)]

@@ -1,4 +1,5 @@
-//! The text of layout blocks and attachments, in Slack's markup. Every nested object is visited, so a new kind of block loses none.
+//! Extracts the text of Slack layout blocks and attachments, as Slack markup. Every nested object
+//! is visited, so unknown block types lose no text.
 
 use serde_json::Value;
 

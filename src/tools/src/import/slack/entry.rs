@@ -1,4 +1,4 @@
-//! One entry of a Slack conversation as the fields of a `message` line.
+//! Converts a Slack message entry into the fields of a `message` import line.
 
 use std::collections::HashMap;
 
@@ -127,7 +127,7 @@ mod tests {
         let table =
             json!({ "type": "table", "rows": [[{ "type": "raw_text", "text": "a" }, cell]] });
         let novel = json!({ "type": "novel", "block_id": "x", "sides": [{ "text": { "text": "Go" }, "value": "secret" }] });
-        for (entry, due) in [
+        for (entry, expected) in [
             (json!({ "attachments": [ticket] }), "T7\nRank\n1\nlate"),
             (json!({ "blocks": [table, novel] }), "a\n<b> @U1\nGo"),
             (json!({ "text": "a &amp; b", "blocks": [rich] }), "a & b"),
@@ -137,7 +137,10 @@ mod tests {
                 "see\nbob: hi",
             ),
         ] {
-            assert_eq!(message(&entry, &HashMap::new(), &mut Findings::default())["body"], due);
+            assert_eq!(
+                message(&entry, &HashMap::new(), &mut Findings::default())["body"],
+                expected
+            );
         }
     }
 }

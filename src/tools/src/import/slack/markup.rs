@@ -1,11 +1,12 @@
-//! Slack's escapes, links, mentions and emoji names as plain text. Marks such as `*bold*` stay as they were typed.
+//! Converts Slack's escapes, links, mentions and emoji names to plain text. Formatting such as
+//! `*bold*` is kept.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use emojis::SkinTone;
 
-/// Slack's names. Some mean another emoji at GitHub, whose names `emojis` has.
+/// Slack's emoji shortcodes. The `emojis` crate has GitHub's, some of which mean a different emoji.
 static EMOJI: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     let lines = include_str!("emoji.txt")
         .lines()
@@ -17,7 +18,7 @@ static EMOJI: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Adds the users whom it mentions to `mentions`.
+/// Converts markup to plain text, and appends the mentioned users to `mentions`.
 pub(super) fn plain(
     mut text: &str,
     names: &HashMap<String, String>,
@@ -49,7 +50,7 @@ pub(super) fn plain(
     out.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
 }
 
-/// Names in code, or inside a word such as `10:100:20`, stay.
+/// Appends `text`, expanding emoji shortcodes except in code or inside words such as `10:100:20`.
 fn push_with_emoji(out: &mut String, mut text: &str) {
     while let Some((before, rest)) = text.split_once(':') {
         *out += before;
@@ -96,7 +97,7 @@ mod tests {
     #[test]
     fn markup_reads_as_slack_shows_it() {
         let (names, mut mentions) = ([("U1".into(), "Ann".into())].into(), Vec::new());
-        for (text, due) in [
+        for (text, expected) in [
             ("<@U1> <@U2|bob> <@U1|old> <#C1|lunch> <!here>", "@Ann @bob @Ann #lunch @here"),
             ("<http://a.example?x&amp;y|see> <mailto:a@b|a@b>", "see (http://a.example?x&y) a@b"),
             ("&lt;b&gt; &amp;lt; <好> 1 < 2", "<b> &lt; 好 1 < 2"),
@@ -106,7 +107,7 @@ mod tests {
                 "🤔 🇨🇦 🤷🏼\u{200d}♂\u{fe0f} 🛰\u{fe0f}",
             ),
         ] {
-            assert_eq!(plain(text, &names, &mut mentions), due);
+            assert_eq!(plain(text, &names, &mut mentions), expected);
         }
         assert_eq!(mentions, ["U1", "U2"]);
     }

@@ -1,4 +1,4 @@
-//! Turns a Slack export into lines, after <https://slack.com/help/articles/220556107>.
+//! Converts a Slack export (<https://slack.com/help/articles/220556107>) into import lines.
 //!
 //! The archive has lists of users and conversations, and a folder for each conversation with a file of entries for each day. Every
 //! entry becomes a message, is counted with the reason why it does not, or is reported as a problem.
@@ -46,10 +46,10 @@ pub(super) fn convert(
         archive.with_context(|| format!("{} is not a complete ZIP file", path.display()))?;
     let mut files = BTreeMap::new();
     for index in 0..archive.len() {
-        // Slack's names are UTF-8, without always saying so.
+        // Slack's file names are UTF-8, but are not always flagged as such.
         let name =
             String::from_utf8_lossy(archive.by_index_raw(index)?.name_raw()).replace('\\', "/");
-        // macOS takes accents and Korean syllables apart.
+        // macOS decomposes accents and Korean syllables, so normalize to NFC.
         files.insert(name.as_str().nfc().collect::<String>(), index);
     }
     let named = |names: &'static [&str]| {
@@ -90,13 +90,13 @@ struct Slack<'a, 'b> {
     archive: ZipArchive<BufReader<File>>,
     findings: &'a mut Findings,
     sink: &'a mut Sink<'b>,
-    /// That of the current entry, over all files.
+    /// The current entry's number, counted across all files.
     number: u64,
     /// The names of users and conversations, by ID.
     names: HashMap<String, String>,
     /// The conversation of each folder, and its users if it is a direct one.
     folders: HashMap<String, (String, Vec<Value>)>,
-    /// Conversations and timestamps.
+    /// Pinned messages, as (conversation ID, timestamp).
     pins: HashSet<(String, String)>,
     /// The timestamps in the current folder.
     seen: HashSet<roost_protocol::CompactString>,
