@@ -1,4 +1,5 @@
-//! What `roost import` and `roost export` exchange with the nodes. `docs/import-format.md` describes the fields of their files.
+//! HTTP request and response types for `roost import` and `roost export`. `docs/import-format.md`
+//! describes the file format.
 //!
 //! Times are in milliseconds since the Unix epoch. An import names a message by its number in the conversation's import, from 1,
 //! and an export by its sequence.
@@ -25,7 +26,8 @@ pub const CONVERSATION_EXPORT_PATH: PathTemplate<1> =
 /// Maximum users, relations and conversations in one request, together.
 pub const MAX_IMPORT_ENTRIES: usize = 100;
 
-/// The key under which a group or channel without one is exported. Other clusters have the same IDs, but not at the same times.
+/// The export key of a group or channel that has no key. The creation time distinguishes it from
+/// conversations with the same ID in other clusters.
 pub fn export_key(id: &str, created_at_ms: u64) -> String {
     format!("{id}@{created_at_ms}")
 }
@@ -34,7 +36,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// A part of an import, with at most 100 entries in its lists together. It can be repeated at any time.
+/// An idempotent batch of an import, with at most 100 list entries in total.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportRequest {
@@ -72,7 +74,7 @@ pub struct ImportUser {
     pub restrictions: ImportRestrictions,
 }
 
-/// What a user may not do.
+/// A user's restrictions.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportRestrictions {
@@ -82,7 +84,7 @@ pub struct ImportRestrictions {
     /// Its tokens from up to this time are revoked.
     #[serde(default, skip_serializing_if = "is_default")]
     pub signed_out_at_ms: Option<u64>,
-    /// The same for single devices.
+    /// Revocation times by device.
     #[serde(default, skip_serializing_if = "is_default")]
     pub signed_out_devices: BTreeMap<String, u64>,
     /// Its own quota for files, in bytes.
@@ -91,12 +93,12 @@ pub struct ImportRestrictions {
     /// When it was deleted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub deleted_at_ms: Option<u64>,
-    /// Whether the name only stands for that deleted user, in the messages that were kept.
+    /// Whether the ID is a placeholder for a deleted user in retained messages.
     #[serde(default, skip_serializing_if = "is_default")]
     pub stand_in: bool,
 }
 
-/// What another user is to a user.
+/// A user's relation to another.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportRelation {
@@ -107,10 +109,10 @@ pub struct ImportRelation {
     /// Whether they are each other's contacts.
     #[serde(default, skip_serializing_if = "is_default")]
     pub contact: bool,
-    /// Whether the user has asked for that.
+    /// Whether the user sent a contact request.
     #[serde(default, skip_serializing_if = "is_default")]
     pub asked: bool,
-    /// What it said when it asked.
+    /// The contact request's text.
     #[serde(default, skip_serializing_if = "is_default")]
     pub text: Option<String>,
     /// The user's own name for the other.
@@ -125,7 +127,7 @@ pub struct ImportRelation {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportSource {
-    /// What it is.
+    /// Its type.
     pub kind: ConversationKind,
     /// The key of a group or channel.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -284,25 +286,25 @@ pub struct ImportMember {
     /// Only in an import: the newest 100 messages above `read` that mention it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mentions: Vec<u64>,
-    /// Until when it may not write.
+    /// When the mute ends.
     #[serde(default, skip_serializing_if = "is_default")]
     pub muted_until_ms: Option<u64>,
-    /// Whether its notifications are off.
+    /// Whether notifications are off.
     #[serde(default, skip_serializing_if = "is_default")]
     pub quiet: bool,
     /// Whether only mentions notify it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub mentions_only: bool,
-    /// Whether the conversation is at the top of its list.
+    /// Whether the member pinned the conversation.
     #[serde(default, skip_serializing_if = "is_default")]
     pub pinned: bool,
-    /// Whether the conversation is out of its list until the next message.
+    /// Whether the conversation is hidden until the next message.
     #[serde(default, skip_serializing_if = "is_default")]
     pub hidden: bool,
     /// Whether it has marked the conversation as unread.
     #[serde(default, skip_serializing_if = "is_default")]
     pub marked_unread: bool,
-    /// Whether it is no member now. Its mute and its cleared history apply if it joins again.
+    /// Whether the user has left. The mute and cleared history apply on rejoining.
     #[serde(default, skip_serializing_if = "is_default")]
     pub left: bool,
 }
@@ -321,7 +323,7 @@ pub enum ImportStage {
     Done,
 }
 
-/// How far a conversation's import is.
+/// A conversation's import progress.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportState {
@@ -337,7 +339,7 @@ pub struct ImportState {
     pub messages: u64,
     /// Their hash, without leading zeros.
     pub hash: String,
-    /// What is added to a message's number to give its sequence.
+    /// The offset from a message's import number to its sequence.
     pub base: u64,
     /// In a list: a direct conversation's users, as far as they are known.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -376,14 +378,14 @@ pub struct ImportStates {
 pub struct ImportsQuery {
     /// The previous page's `next`.
     pub after: Option<String>,
-    /// The most elements wanted.
+    /// Maximum page size.
     #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// List the imports that have members instead.
     pub opened: Option<bool>,
 }
 
-/// What an importer needs to know beforehand, with at most 100 entries in its lists together.
+/// A pre-import query, with at most 100 list entries in total.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportLookup {
@@ -437,7 +439,7 @@ pub struct ImportFacts {
     pub id_counter: Option<u64>,
 }
 
-/// What the cluster has of a user.
+/// A user's state in the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct ImportUserFacts {
@@ -447,9 +449,9 @@ pub struct ImportUserFacts {
     /// Its picture, if that is a file.
     #[serde(default, skip_serializing_if = "is_default")]
     pub picture: Option<ExportedFile>,
-    /// What is left of its quota for files.
+    /// Remaining file quota.
     pub free_bytes: u64,
-    /// Whether anything has named it.
+    /// Whether the user exists.
     #[serde(default, skip_serializing_if = "is_default")]
     pub exists: bool,
     /// Whether it has any relation.
@@ -461,7 +463,7 @@ pub struct ImportUserFacts {
     /// Whether its profile is as an import has set it; none if no import has offered one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub imported_profile: Option<bool>,
-    /// What it may not do.
+    /// The user's restrictions.
     #[serde(default, skip_serializing_if = "is_default")]
     pub restrictions: ImportRestrictions,
 }

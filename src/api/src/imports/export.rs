@@ -1,4 +1,4 @@
-//! The pages of an export.
+//! Query and page types for exporting a conversation.
 
 use roost_protocol::current::Attachment;
 use roost_protocol::schema::PageLimit;
@@ -16,7 +16,7 @@ pub struct ExportQuery {
     pub after: Option<u64>,
     /// The last member of the previous page. No messages follow it.
     pub after_member: Option<String>,
-    /// The most messages, and the most members, wanted.
+    /// Maximum messages, and members, per page.
     #[param(value_type = Option<PageLimit>)]
     pub limit: Option<u32>,
     /// Also give each member's `joined_after`, and the restricted users who have `left`.
@@ -62,7 +62,7 @@ pub struct ExportedFile {
     pub file: Attachment,
     #[serde(default, skip_serializing_if = "is_default")]
     pub thumbnail: Option<Attachment>,
-    /// Whose quota it takes.
+    /// Whose quota is charged.
     #[serde(default, skip_serializing_if = "is_default")]
     pub owner: Option<String>,
     /// The `client_id` of its upload.
