@@ -1,4 +1,4 @@
-//! An import's entries as the log has them. The store checks their limits.
+//! Converts import requests into Raft log commands. The store enforces their limits.
 
 use roost_api::imports::{
     ImportDescription, ImportMember, ImportMessage, ImportPart, ImportRelation, ImportSource,
@@ -85,7 +85,8 @@ pub(super) fn source(it: &ImportSource) -> Result<Source, ErrorBody> {
     }
 }
 
-/// Unless the active version `has_details`, a step that needs them is refused.
+/// Converts one part of a conversation into import commands. `has_details` says whether the active
+/// state machine version supports `Details`. If not, a step that needs them is rejected.
 pub(super) fn part(
     source: &Source,
     mut part: ImportPart,

@@ -67,7 +67,8 @@ struct Export<'a, 'b> {
     id: ConversationId,
     record: ConversationRecord,
     limit: usize,
-    /// Older clients would take former members for members.
+    /// Whether to export former members and join positions. Opt-in, because older clients would
+    /// mistake former members for current ones.
     has_restrictions: bool,
     now_ms: u64,
 }
@@ -97,7 +98,7 @@ impl Export<'_, '_> {
         }))
     }
 
-    /// Returns whether there are more.
+    /// Appends a page of messages to `out`. Returns whether more may follow.
     fn messages(&self, mut after: u64, out: &mut Vec<ExportedMessage>) -> Result<bool, Fault> {
         let mut bytes = 0;
         while out.len() < self.limit {
@@ -175,7 +176,7 @@ impl Export<'_, '_> {
         Ok(all)
     }
 
-    /// Returns whether there are more.
+    /// Appends a page of members to `out`. Returns whether more follow.
     fn members(&self, after: Option<&UserId>, out: &mut Vec<ImportMember>) -> Result<bool, Fault> {
         let Self { view, id, record, .. } = self;
         let members = view.members_after(id, after, self.limit + 1)?;

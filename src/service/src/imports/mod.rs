@@ -1,4 +1,5 @@
-//! Imports and exports of history. Neither the filter nor the policies are asked.
+//! Request handlers for importing and exporting history. They bypass the message filter and the
+//! cluster's policies.
 
 mod encode;
 mod export;
@@ -34,7 +35,8 @@ use crate::requests::submit::{Failure, Started};
 use crate::{Admin, Service};
 
 impl Service {
-    /// Takes the steps of a request in their order.
+    /// Submits the request's steps to the log in order, and returns each conversation's import
+    /// state.
     pub async fn import(
         &self,
         _: &Admin,
@@ -71,7 +73,8 @@ impl Service {
             let (subject, command) = (subject(&step), Command::Import(Box::new(step)));
             let start = |command| self.start_command(&UserId::feed(), command, Instant::now());
             let (shares, cost) = (&self.budget.shares, self.cost(&command));
-            // A request may have more steps than its share or the budget takes at once.
+            // Steps are pipelined. If they exhaust the import's share or the node's command budget,
+            // wait for the earlier ones first.
             let follows = !started.is_empty() && !shares.is_used_up(&Sender::Import);
             let first = follows.then(|| start(command.clone()).ok()).flatten();
             let step = match first {
@@ -89,7 +92,8 @@ impl Service {
         Ok(build!(ImportStates { imports }))
     }
 
-    /// A step at another position is no error: it was taken before, or the returned state shows that it was not.
+    /// Waits for the submitted steps. A position mismatch is not an error: either the step was
+    /// already applied, or the returned state shows that it was not.
     async fn finish_steps(&self, steps: Vec<(String, Started, Charge)>) -> Result<(), ErrorBody> {
         for (subject, step, _charge) in steps {
             match self.finish(step).await {
@@ -200,7 +204,7 @@ impl Service {
     }
 }
 
-/// What an error calls the subject of a step.
+/// The user or conversation to name in a step's error message.
 fn subject(step: &Import) -> String {
     match step {
         Import::User { user, .. }
@@ -252,7 +256,7 @@ fn states(view: &View<'_>, sources: &[Source]) -> Result<Vec<ImportState>, Fault
     sources.iter().map(of_source).collect()
 }
 
-/// The conversation to which this cluster's own export gave a key.
+/// Resolves a key that this cluster's own export generated back to its conversation.
 fn exported_as(view: &View<'_>, key: &str) -> Result<Option<ConversationId>, Fault> {
     let Some(Ok(id)) = key.split_once('@').map(|(id, _)| ConversationId::new(id)) else {
         return Ok(None);
@@ -292,8 +296,8 @@ fn state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
     }))
 }
 
-/// An import's state, with a direct conversation's users. An earlier version recorded none during a hold, so its senders
-/// stand for them.
+/// An import's state, including a direct conversation's users. Older versions did not record the
+/// users of a held import, so fall back to its senders.
 fn listed_state(view: &View<'_>, id: &ConversationId) -> Result<ImportState, Fault> {
     let mut found = state(view, id)?;
     if found.key.is_none() {
