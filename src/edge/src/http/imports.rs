@@ -1,4 +1,4 @@
-//! Imports and exports of history.
+//! HTTP routes for importing and exporting chat history.
 
 use roost_api::imports::{CONVERSATION_EXPORT_PATH, IMPORT_LOOKUP_PATH, IMPORT_PATH, IMPORTS_PATH};
 
