@@ -216,7 +216,7 @@ impl Generator {
         now_ms: u64,
     ) -> Vec<ImportedMessage> {
         let (mut at_ms, first) = (record.newest_ms, record.position.messages);
-        // A long import goes on, until a member can have more unread messages of its own than are kept.
+        // Extend long imports until a member's own unread messages can exceed `MAX_OWN_UNREAD`.
         let is_long =
             (MAX_STEP_MESSAGES..=MAX_OWN_UNREAD).contains(&(first as usize)) && self.rng.chance(30);
         let count = if is_long { MAX_STEP_MESSAGES } else { self.length(5, MAX_STEP_MESSAGES) };

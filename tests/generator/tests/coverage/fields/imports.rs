@@ -1,4 +1,4 @@
-//! The fields of an import's steps.
+//! Records which variants and field values of import commands the generator has covered.
 
 use roost_storage::imports::{
     Description, Import, ImportedMember, ImportedMessage, ImportedRelation, MAX_STEP_MEMBERS,
