@@ -1,4 +1,5 @@
-//! An import that is half done in the backup. That half has a step and a body at their limits.
+//! Checks that an import that is unfinished in a backup resumes after the restore. The backed-up
+//! part has a maximum-size step and body.
 
 use anyhow::{Context as _, ensure};
 use roost_storage::command::Command;
