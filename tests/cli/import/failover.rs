@@ -1,4 +1,4 @@
-//! An import outlasts the node whose data directory it was given.
+//! Tests that an import fails over when the node named by `--data` is killed.
 
 use std::io::Write as _;
 use std::process::Stdio;

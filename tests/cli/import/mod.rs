@@ -1,4 +1,5 @@
-//! `roost import` and `roost export`. `tests/import_check.py` has them on three nodes, with real data and kills.
+//! CLI tests of `roost import` and `roost export`. `tests/import_check.py` covers three nodes, real
+//! data and crashes.
 
 mod failover;
 mod input;
@@ -15,7 +16,7 @@ use crate::node::Node;
 
 const HISTORY: &str = include_str!("history.jsonl");
 
-/// A node, with the file that the history names.
+/// Starts a node, and creates the attachment that `HISTORY` references.
 fn start(settings: &[&str]) -> Node {
     let node = Node::start_with(TempDir::new().unwrap(), settings);
     fs::create_dir(node.folder.path().join("a")).unwrap();
@@ -23,7 +24,7 @@ fn start(settings: &[&str]) -> Node {
     node
 }
 
-/// Returns all that it printed, as an error if it failed.
+/// Runs `roost import`. Returns its output, as `Err` if it failed.
 fn import(node: &Node, input: impl AsRef<[u8]>, flags: &[&str]) -> Result<String, String> {
     fs::write(node.folder.path().join("in.jsonl"), input).unwrap();
     let output = node.run(&[&["import", "in.jsonl"], flags].concat());
@@ -36,7 +37,7 @@ fn has(output: &str, part: &str) {
     assert!(output.contains(part), "{part:?} is not in:\n{output}");
 }
 
-/// An operation in a user's name.
+/// Sends a request on behalf of `user`.
 fn ask(node: &Node, user: &str, request: &Value) -> Value {
     let url = format!("http://{}/v1/users/{user}/requests", node.address());
     let client = reqwest::Client::builder().no_proxy().build().unwrap();

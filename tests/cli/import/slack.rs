@@ -1,4 +1,5 @@
-//! A Slack export with threads and direct messages, written from Slack's description.
+//! Tests importing a Slack export with threads and direct messages, built from Slack's
+//! documentation.
 
 use std::fs::File;
 

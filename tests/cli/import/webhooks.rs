@@ -1,4 +1,4 @@
-//! An import calls no webhook.
+//! Tests that imports trigger no webhook calls.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::TcpListener;
