@@ -27,7 +27,7 @@ def add(cluster: Cluster, mib: int) -> None:
 
 
 def p99_ms(cluster: Cluster, number: int, mib: int) -> tuple[float, float]:
-    """The p99 latency of live sends before and while files move."""
+    """The p99 latency of live sends before and while files move to the bucket."""
     node = cluster.nodes[0]
     node.run("files", "store", "after=1d")
     add(cluster, mib)
@@ -42,7 +42,7 @@ def p99_ms(cluster: Cluster, number: int, mib: int) -> tuple[float, float]:
 
 
 def join_s(cluster: Cluster) -> float:
-    """How long a new node takes to vote. It is removed again."""
+    """The seconds that a new node takes to become a voter. It is removed afterwards."""
     first, began = cluster.nodes[0], time.monotonic()
     new = Node(first.binary, cluster.folder / f"new-{time.time_ns()}")
     new.start("join", first.run("node", "invite").split("roost join ")[1].split()[0])

@@ -73,7 +73,7 @@ class Check:
         return code in json.dumps(self.node.api.call("GET", "/v1/cluster"))
 
     def restart(self, **variables: str) -> None:
-        """Restarts the third node with other variables."""
+        """Restarts the third node with these environment variables."""
         self.cluster.nodes[2].stop()
         with patch.dict(os.environ, variables):
             self.cluster.start()

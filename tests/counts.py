@@ -139,7 +139,7 @@ class Device:
 
 
 async def log_in(cluster: Profiled, user: int) -> Device:
-    """Connects a user, to the nodes in turn."""
+    """Connects a user, choosing the node round-robin."""
     url = f"ws://{cluster.nodes[user % len(cluster.nodes)].address}/v1/ws"
     device = Device(await connect(url, proxy=None, ping_interval=None, open_timeout=None))
     phone = {"id": "phone", "kind": "app"}

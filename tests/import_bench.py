@@ -74,7 +74,7 @@ def cluster_cpu_s(cluster: Cluster, work: Callable[[], object]) -> float:
 
 
 def sender(cluster: Cluster, name: int) -> Callable[[int], object]:
-    """Sends to a new group of ten, on a connection of its own."""
+    """Returns a function that sends to a new group of ten over its own connection."""
     api = Api(cluster.nodes[name % 3].port, cluster.token)
     members = [f"live{name}-{n}" for n in range(10)]
     created = api.call("POST", "/v1/conversations", {"kind": "group", "members": members})
@@ -85,7 +85,7 @@ def sender(cluster: Cluster, name: int) -> Callable[[int], object]:
 
 
 def live_p99_ms(cluster: Cluster, name: int, goes_on: Callable[[], bool]) -> float:
-    """Sends at a fixed rate. A send's time counts from when it was due."""
+    """The p99 latency at a fixed send rate, measured from each send's scheduled start."""
 
     def run(lane: int) -> list[float]:
         send, times = sender(cluster, name + lane), []

@@ -74,7 +74,7 @@ async def device(node: Node, keys: Path) -> Device:
 
 
 async def backend(node: Node, token: str) -> Send:
-    """An HTTP connection that sends 16 kB in the name of its own user."""
+    """Returns a function that sends 16 kB over HTTP on behalf of a new user."""
     reader, writer = await asyncio.open_connection(HOST, node.port)
     head = f"POST /v1/users/shop{next(NUMBERS)}/requests HTTP/1.1\r\nHost: {HOST}\r\n"
     head += f"Authorization: Bearer {token}\r\nContent-Type: application/json\r\n"
@@ -91,7 +91,7 @@ async def backend(node: Node, token: str) -> Send:
 
 
 class Tally:
-    """The times of successful sends, and the error codes of the others."""
+    """The latencies of successful sends, and the error codes of failed ones."""
 
     def __init__(self) -> None:
         self.times: list[float] = []

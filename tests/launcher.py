@@ -163,7 +163,7 @@ def execute(
     env: Mapping[str, str] | None = None,
     timeout: float | None = None,
 ) -> subprocess.CompletedProcess[str]:
-    """Runs a command in a folder. It may fail."""
+    """Runs a command in `folder`, without checking its exit status."""
     return subprocess.run(
         command,
         cwd=folder,
@@ -227,7 +227,7 @@ class Server:
         atexit.register(self.kill)
 
     def run(self, *arguments: str | Path, binary: Path | None = None) -> str:
-        """Runs a command on its data directory, and returns what it printed."""
+        """Runs a `roost` command on this server's data directory, and returns its stdout."""
         program = (binary or self.binary).resolve()
         done = execute(self.data.parent, *self.emulator, program, *arguments, "--data", self.data)
         assert done.returncode == 0, f"roost {arguments}: {done.stdout}{done.stderr}"
@@ -261,7 +261,7 @@ class Server:
         until(f"{self.data.name} is ready", is_ready, START_STOP_S)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
-        """Shuts it down if it runs, which must succeed."""
+        """Shuts the process down if it is running, and asserts a clean exit."""
         try:
             if self.process:
                 self.process.send_signal(how)
@@ -271,14 +271,14 @@ class Server:
             self.kill()
 
     def kill(self) -> None:
-        """Kills it if it runs."""
+        """Kills the process if it is running."""
         process, self.process = self.process, None
         if process:
             process.kill()
             process.wait()
 
     def tail(self) -> str:
-        """The end of its log."""
+        """The last 30 lines of the server's log."""
         text = self.log.read_text(errors="replace") if self.log.exists() else ""
         return "\n".join(text.splitlines()[-30:])
 
@@ -306,7 +306,7 @@ N = TypeVar("N", bound=Node)
 
 
 class Cluster(Generic[N]):
-    """Nodes whose keys are in a folder."""
+    """A cluster of nodes that share the keys in `folder`."""
 
     def __init__(self, folder: Path, nodes: list[N]) -> None:
         self.folder, self.nodes = folder.resolve(), nodes

@@ -168,7 +168,7 @@ def measure_delay(options: argparse.Namespace, cluster: Cluster, where: str) -> 
 
 
 def measure_loaded(options: argparse.Namespace, folder: Path, chats: list[corpus.Chat]) -> None:
-    """The parts that need one node with all messages."""
+    """Runs the benchmarks that need one node loaded with all messages."""
     with Cluster(options.binary, folder, 1).running() as cluster:
         cluster.bootstrap()
         node, messages = cluster.nodes[0], fill(cluster, chats, options.messages)

@@ -188,7 +188,7 @@ class Bench:
             figure("memory, peak in a check of the store", memory_mib(node, "peak"), "MiB")
 
     def restart(self) -> None:
-        """A kill just before a checkpoint, when there is most to replay."""
+        """Measures a restart after a kill just before a checkpoint, the longest log replay."""
         with self.node() as node:
             # One log entry for each send, as at five a second.
             self.chat(node, connections=1)
@@ -287,7 +287,7 @@ class Bench:
         figure("absence, transferred", away.link.bytes / MB, "MB")
 
     def restore(self) -> None:
-        """From a restore to the first send: without files, and with ten times the store in them."""
+        """Times a restore up to the first send, without files and with files 10 times the store."""
         with self.node() as node:
             backups = [self.cluster.folder / name for name in ("without files", "with files")]
             node.run("backup", backups[0])
@@ -308,7 +308,7 @@ class Bench:
                 figure(f"restore to the first send, {backup.name}", time.monotonic() - began, "s")
 
     def pace(self) -> None:
-        """The trace's start, with a group for each day, and checkpoints by the trace's clock."""
+        """Replays the trace's start, one group per day, with checkpoints on the trace's clock."""
         lines, members = self.trace[: self.options.pace_messages], defaultdict(set)
         for line in lines:
             members[line.day].add(line.sender)

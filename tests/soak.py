@@ -40,7 +40,7 @@ THINK_S = 0.4
 
 
 class Soak:
-    """One run."""
+    """The state and steps of one soak test run."""
 
     def __init__(self, cluster: Cluster, options: argparse.Namespace) -> None:
         self.cluster, self.options = cluster, options

@@ -25,7 +25,7 @@ def from_redis(client: list[str], prefix: str, command: str) -> dict[str, Any]:
 
 
 def from_mysql(client: list[str]) -> Iterator[Json]:
-    """The lines of dump.sql, as they arrive."""
+    """Runs dump.sql, and yields its output rows as import records."""
     # Without --raw, the client would double the backslashes in the JSON.
     command = [*client, "--batch", "--raw", "--quick", "--skip-column-names"]
     with (

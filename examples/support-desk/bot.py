@@ -1,4 +1,4 @@
-"""The desk's assistant. It streams an answer to each question, until an agent has joined."""
+"""The support desk's bot. It streams an answer to each question until an agent joins."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""Sending files, and asking a cluster where they are."""
+"""Helpers that upload and send files, and check whether they are on disk or in the bucket."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ MIB = 1 << 20
 
 
 def send(node: Node, file: str, user: str = "ann", **more: object) -> Json:
-    """Sends an uploaded file, and returns where its message is."""
+    """Sends an uploaded file, and returns the message's conversation and sequence."""
     sent = node.api.act(user, "send", to="bob", client_id=file, files=[file], **more)
     return {"conversation": sent["conversation"], "seq": sent["seq"]}
 

@@ -56,7 +56,7 @@ class Seaweed:
         self.start()
 
     def start(self) -> None:
-        """Starts it, and waits until it stores objects."""
+        """Starts the server, and waits until it accepts writes."""
         with (self.folder / "log").open("ab") as log:
             self.process = subprocess.Popen(self.command, cwd=self.folder, stdout=log, stderr=log)
 
@@ -72,12 +72,12 @@ class Seaweed:
         request(self.address, "DELETE", "/chat/ready")
 
     def kill(self) -> None:
-        """Kills it."""
+        """Kills the server."""
         self.process.kill()
         self.process.wait()
 
     def rclone(self, *arguments: str | Path) -> str:
-        """Runs rclone, to which the bucket is `:s3:chat`."""
+        """Runs rclone. The bucket's remote path is `:s3:chat`."""
         flags = ("--config=", "--s3-provider=SeaweedFS", f"--s3-endpoint=http://{self.address}")
         keys = ("--s3-access-key-id=roost", "--s3-secret-access-key=secret")
         done = execute(self.folder, "rclone", *flags, *keys, *arguments)

@@ -1,1 +1,1 @@
-"""The old system and the SDK's script for import_check.py."""
+"""Tests of `roost import`, and helpers for import_check.py."""

@@ -1,4 +1,4 @@
-"""Starts and ends the nodes of a test."""
+"""Pytest fixtures that start and kill single-node clusters for the import tests."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,7 +10,7 @@ from .support import Site, Start
 
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
-    """Starts a new cluster with these flags."""
+    """A factory that starts a new cluster with the given flags."""
     sites: list[Site] = []
 
     def one(*settings: str) -> Site:

@@ -1,4 +1,4 @@
-"""The old system of examples/import: chat traces in a real MariaDB and Redis."""
+"""The source system for examples/import: chat traces loaded into a real MariaDB and Redis."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ QUEUED = 4
 
 
 class Message(NamedTuple):
-    """A message, with the fields that the queues have."""
+    """A message, with the fields stored in the Redis queues."""
 
     id: int
     sender_id: int
@@ -57,7 +57,7 @@ def read_traces(paths: Sequence[Path], days: int | None, each: int | None) -> li
             rows = (line.removesuffix("\n").split("\t", 4) for line in trace)
             said = itertools.groupby((row for row in rows if row[2] == "say"), lambda row: row[0])
             for day, own in itertools.islice(said, days):
-                # Neither the order of the rooms' IDs nor that of the import is that of activity.
+                # Scramble the IDs, so that ID order and import order differ from activity order.
                 room = Room(len(rooms) * 7_919 % 10_007 + 1)
                 start = int(datetime.fromisoformat(f"{day}T08:00+00:00").timestamp()) * 1_000
                 for n, (*_, name, text) in enumerate(itertools.islice(own, each)):
@@ -93,7 +93,7 @@ def _command(*words: object) -> bytes:
 
 
 class OldSystem:
-    """Both servers, on Unix sockets in a folder. They end with the stack."""
+    """MariaDB and Redis on Unix sockets in `folder`. Closing `stack` kills them."""
 
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         data = ["--no-defaults", f"--datadir={folder}/mysql", f"--user={getpass.getuser()}"]
@@ -119,7 +119,7 @@ class OldSystem:
         subprocess.run(self.mysql, input=statements.encode(), check=True)
 
     def fill(self, rooms: Sequence[Room], share: float) -> None:
-        """Replaces everything by this share of each room's messages."""
+        """Replaces all data with the first `share` (0 to 1) of each room's messages."""
         tables = ["users", "friends", "rooms", "room_members", "messages"]
         sql, redis = [*(f"TRUNCATE {it};" for it in tables), "BEGIN;"], [_command("FLUSHALL")]
         for room in rooms:
@@ -151,7 +151,7 @@ class OldSystem:
         subprocess.check_output([*self.redis, "--pipe"], input=b"".join(redis))
 
     def dump(self, path: Path) -> None:
-        """Runs the example."""
+        """Runs the example's dump.py, writing its output to `path`."""
         clients = ["--mysql", shlex.join(self.mysql), "--redis", shlex.join(self.redis)]
         with path.open("wb") as out:
             subprocess.run([sys.executable, EXAMPLE / "dump.py", *clients], stdout=out, check=True)

@@ -1,4 +1,4 @@
-"""A node for the tests of imports, the lines of an input, and what its users see."""
+"""Import test helpers: input line builders, and a node that reports what each user sees."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ def member(conversation: str, user: str, **more: object) -> Json:
 
 
 def message(conversation: str, number: int, sender: str = "ann", **more: object) -> Json:
-    """The line of a message that was sent so many seconds after T0."""
+    """The import line of a message sent `number` seconds after T0."""
     fields = {"id": number, "sender": sender, "at_ms": T0 + 1000 * number, "body": f"m{number}"}
     return {"message": {"conversation": conversation, **fields, **more}}
 
 
 class Result(NamedTuple):
-    """How a command ended, and all that it printed."""
+    """Whether a command succeeded, and its combined output."""
 
     ok: bool
     said: str
@@ -61,16 +61,16 @@ class Site(Node):
         until("the newest version is active", is_current)
 
     def call(self, method: str, path: str, body: object = None) -> Json:
-        """The response, or an error's body."""
+        """Makes an admin HTTP request, and returns the JSON body, even of an error."""
         return dict(json.loads(request(self.address, method, path, body, self.admin)[1]))
 
     def ask(self, actor: str, operation: str, /, **fields: object) -> Json:
-        """An operation of the client protocol, with only this user's rights."""
+        """Runs a client protocol operation with `actor`'s permissions."""
         fields.setdefault("client_id", f"c{next(NUMBERS)}")
         return self.call("POST", f"/v1/users/{actor}/requests", {operation: fields})
 
     def upload(self, user: str, data: bytes) -> str | None:
-        """The ID of a new file, unless it is refused."""
+        """Uploads a file. Returns its ID, or `None` if it is rejected."""
         url, headers = (
             f"http://{self.address}/v1/files?user={user}&name=a.bin",
             {"Authorization": f"Bearer {self.admin}"},
@@ -105,7 +105,7 @@ class Site(Node):
         return done.said
 
     def move_to(self, other: Site) -> None:
-        """Exports everything, and imports it there."""
+        """Exports everything, and imports it into `other`."""
         self.run("export", "--out", "all.jsonl")
         other.run("import", "all.jsonl")
 

@@ -1,4 +1,4 @@
-"""Cutovers, corrections, skipped fields and exports: what each must keep, and what it must say."""
+"""Tests the data kept and the diagnostics printed by cutovers, reloads, skips and exports."""
 
 import json
 import zipfile

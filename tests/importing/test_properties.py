@@ -1,4 +1,4 @@
-"""Seeded properties, judged by what each user sees and may do through the client protocol.
+"""Randomized import and export tests that compare each user's view and permissions.
 
 ROOST_TEST_SEED is the first seed, and ROOST_TEST_ALL tries more.
 """
@@ -22,7 +22,7 @@ DAY_MS = 86_400_000
 
 
 def terms(rng: Random) -> Json:
-    """A group's random terms."""
+    """Random group permissions."""
     who = {
         name: rng.choice(["members", "members", "admins"]) for name in ("write", "add", "change")
     }
@@ -63,7 +63,7 @@ def choices(rng: Random, other: str, seq: int) -> list[tuple[str, Json]]:
 
 
 def use(site: Site, rng: Random) -> None:
-    """Has random users do random things, until each operation has succeeded."""
+    """Runs random operations as random users, until each kind has succeeded."""
     for number in range(4):
         owner, *members = rng.sample(USERS, 5)
         retention = {"ttl_ms": 9 * DAY_MS} if number == 1 else "forever"
@@ -131,7 +131,7 @@ def use(site: Site, rng: Random) -> None:
 
 
 def rights(site: Site) -> Json:
-    """Has each user try the same things, and returns the outcomes. It changes the cluster."""
+    """Probes each user's permissions, and returns the outcomes. This modifies the cluster."""
     outcomes: Json = {}
     groups = sorted(
         (
@@ -154,7 +154,7 @@ def rights(site: Site) -> Json:
             attempt(user, f"to {other}", "send", to=other, body="x")
         for group in groups:
             attempt(user, title(group), "join", conversation=group["id"])
-            # What outlasts a membership shows when the user is back.
+            # Re-add the user to expose restrictions that outlast a membership.
             site.call("PUT", f"/v1/conversations/{group['id']}/members/{user}")
         outcomes[f"{user} sees"] = site.texts(user)
         for chat in sorted(site.listed(user), key=title):

@@ -1,4 +1,4 @@
-"""The ARM64 build under QEMU, in one cluster with native nodes.
+"""Tests the ARM64 build under QEMU, in one cluster with native nodes.
 
     PYTHONPATH=tests python3 tests/platforms/arm64.py ARM64_BINARY NATIVE_BINARY
 

@@ -1,4 +1,4 @@
-"""docker/kubernetes.yml on a real API server and its controllers, with its pods as real processes.
+"""Tests docker/kubernetes.yml on a real control plane, running its pods as local processes.
 
     PYTHONPATH=tests python3 tests/platforms/kubernetes.py BINARY
 

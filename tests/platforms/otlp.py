@@ -1,4 +1,4 @@
-"""Traces arrive in a real OTLP receiver, Arize Phoenix, and it shows them as one tree.
+"""Tests that a send's spans reach a real OTLP receiver, Arize Phoenix, as one tree.
 
     PYTHONPATH=tests python3 tests/platforms/otlp.py BINARY
 

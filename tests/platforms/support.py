@@ -39,7 +39,7 @@ def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
 
 
 def eventually(what: str, look: Callable[[], T | None]) -> T:
-    """Waits until `look` returns something true."""
+    """Polls `look` until it returns a truthy value."""
     found = until(what, look, PATIENCE)
     print(f"ok: {what}", flush=True)
     return found

@@ -1,4 +1,4 @@
-"""A program on a released Python SDK: it reads a queue up to "the end", and then all lists.
+"""Checks that a released Python SDK reads a queue up to "the end", then lists and history.
 
 python3 reader.py ADDRESS TOKEN CONVERSATION
 """

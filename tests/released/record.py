@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Has a release build of ffa86b3 write what tests/processes/released_data.rs opens.
+"""Records the fixtures of tests/processes/released_data.rs with a release build of ffa86b3.
 
     PYTHONPATH=tests tests/released/record.py PROGRAM
 
@@ -52,7 +52,7 @@ class Node(launcher.Node):
         return self.ask("/v1/users/ann/requests", {operation: fields})
 
     def send(self, to: str, count: int) -> str:
-        """Sends messages with 2 KiB of `data`; gives their conversation."""
+        """Sends messages with 2 KiB of `data`, and returns their conversation's ID."""
         for seq in range(1, count + 1):
             data = {"card": str(seq).rjust(2044, "x")}
             sent = self.as_ann(

@@ -1,4 +1,4 @@
-"""Has a release write what tests/processes/released_features.rs opens.
+"""Records the fixtures of tests/processes/released_features.rs with a released binary.
 
     tests/released/build RELEASE
     PYTHONPATH=tests python3 -B tests/released/record_features.py RELEASE [PROGRAM]

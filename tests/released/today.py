@@ -1,4 +1,4 @@
-"""Prints the manifest of a member of a release's workspace that is never compiled.
+"""Prints the Cargo manifest of a dummy crate, never compiled, for an old release's workspace.
 
 It selects the features that dependencies have in today's tests, so that none is compiled again.
 It cannot depend on today's crates, since one lock file has only one version of openraft 0.10.

@@ -1,1 +1,1 @@
-"""The check and the benchmark of message search, on real nodes."""
+"""Helpers for search_check.py and search_bench.py."""

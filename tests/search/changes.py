@@ -1,4 +1,4 @@
-"""Changes that hide, replace or add text. Each is followed at once by searches for that text."""
+"""Mutations for the search check. Each hides, replaces or adds text, then searches for it."""
 
 from __future__ import annotations
 
@@ -164,5 +164,5 @@ def read(api: Api, conversation: str) -> list[Row]:
 
 
 def path_of(row: Row) -> str:
-    """A message's route."""
+    """A message's HTTP path."""
     return f"/v1/conversations/{row.conversation}/messages/{row.message['seq']}"

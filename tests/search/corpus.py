@@ -1,4 +1,4 @@
-"""Chat to load: traces in the format of `roost replay`, and generated text."""
+"""Loads chat text into a cluster: traces in the format of `roost replay`, or generated text."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def create(cluster: Cluster, chats: list[Chat], users: list[str], rng: Random) -
 
 
 class Loader:
-    """Stores each message once, at whichever nodes run."""
+    """Sends each message exactly once, failing over between nodes."""
 
     _names = itertools.count()
 

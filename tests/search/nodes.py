@@ -1,4 +1,4 @@
-"""The launcher's nodes, each with a connection and a search index."""
+"""Extends the launcher's nodes and clusters with an HTTP client and search index helpers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Node(launcher.Node):
         self.index, self.api = data / "shards/0/search", Api(self.port, "")
 
     def kill(self) -> None:
-        """Also closes the connection."""
+        """Kills the node, and closes the connection."""
         self.api.close()
         super().kill()
 

@@ -1,4 +1,4 @@
-"""HTTP calls and pipelined WebSocket requests, with the standard library alone."""
+"""Minimal HTTP and pipelined WebSocket clients for tests, using only the standard library."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Small file systems, and the space that files take."""
+"""Helpers that mount size-limited tmpfs file systems and measure disk usage."""
 
 from __future__ import annotations
 
@@ -69,5 +69,5 @@ def files(folder: Path) -> dict[Path, int]:
 
 
 def allocated(folder: Path) -> int:
-    """The bytes that a folder takes."""
+    """The bytes allocated to a folder's files."""
     return sum(files(folder).values())

@@ -1,4 +1,4 @@
-"""Messages that fill a disk, with the checksums to verify them."""
+"""Fills a disk with messages, and records their checksums to verify them later."""
 
 from __future__ import annotations
 

@@ -54,7 +54,7 @@ class Node(launcher.Node):
         super().start(*command)
 
     def output(self) -> str:
-        """What its latest process has logged."""
+        """The log output since the node's last start."""
         with self.log.open("rb") as log:
             log.seek(self._log_start)
             return log.read().decode(errors="replace")
@@ -69,7 +69,7 @@ class Node(launcher.Node):
             raise Stopped(f"{self.data.name}: {reasons[0] if reasons else self.tail()}")
 
     def wait(self) -> None:
-        """Waits until it serves."""
+        """Waits until the node is ready."""
 
         def is_ready() -> bool:
             with suppress(*launcher.NETWORK_ERRORS):
@@ -79,12 +79,12 @@ class Node(launcher.Node):
         until(f"{self.data.name} is ready", is_ready)
 
     def crash(self) -> None:
-        """Kills it, after checking that it has run until now."""
+        """Kills the node, after asserting that it has not stopped by itself."""
         self.assert_running()
         self.kill()
 
     def status(self) -> Json:
-        """Its view of the cluster."""
+        """The node's view of the cluster."""
         return self.api.call("GET", "/v1/cluster")
 
     def checkpoint(self) -> None:

@@ -1,4 +1,4 @@
-"""The storage engine's disk activity."""
+"""Measures the storage engine's disk writes and size, and drops its page cache."""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ class Counter(WebPush):
 
 
 async def offer(cluster: Cluster, posts: Iterable[Post]) -> list[float]:
-    """Makes requests at all nodes in turn, open-loop. Returns latencies from their due times."""
+    """Posts round-robin, open-loop. Returns latencies from the scheduled start times."""
     connections, began = Connections(), time.monotonic()
 
     async def post(port: int, request: Post, due: float) -> float:

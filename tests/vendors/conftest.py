@@ -1,4 +1,4 @@
-"""One cluster for all tests. Each has its own users, senders, bridges and mocks."""
+"""Fixtures for the vendor tests, which share a cluster but not users, senders or mocks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The launcher's nodes, and the check that no secret leaves them."""
+"""The cluster for the vendor tests. It checks that no secret leaks into logs or responses."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def secret(text: str) -> str:
 
 
 class Part(Protocol):
-    """A bridge or a sender."""
+    """A WeChat bridge or a push sender."""
 
     cluster: Cluster
 
@@ -199,7 +199,7 @@ class Cluster:
         return self._nodes[node].log.read_text()
 
     def check_secrets(self) -> None:
-        """Fails for a secret or a panic in what was logged, printed or answered since last time."""
+        """Fails if a secret or panic appeared in logs, output or responses since the last call."""
         for node in self.nodes:
             new = self._nodes[node].log.read_bytes()[self._checked[node] :]
             self._checked[node] += len(new)

@@ -1,4 +1,4 @@
-"""Mocks of the three push services. They verify with PyJWT, and `http_ece` decrypts."""
+"""Mocks of Web Push, APNs and FCM. They verify tokens with PyJWT, and decrypt with `http_ece`."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ class Device:
         return self
 
     def stored_token(self) -> str | None:
-        """The token that the cluster has for it."""
+        """The push token that the cluster stores for this device."""
         listed = self.sender.cluster.backend.request("GET", f"/v1/users/{self.user}/devices")
         (own,) = (it for it in listed["devices"] if it["id"] == self.name)
         return (own.get("push") or {}).get("token")
@@ -116,7 +116,7 @@ class Device:
 
 
 class Sender(Server):
-    """A sender of a cluster, and the mock of its push service."""
+    """A mock push service, with helpers for the cluster's sender that calls it."""
 
     kind: ClassVar[str]
     protocols: ClassVar[tuple[str, ...]] = ("h2", "http/1.1")

@@ -1,4 +1,4 @@
-"""Mocks of the other services that a node calls. They check no credentials."""
+"""Mocks of webhook receivers, an identity provider, S3 and ACME. They check no credentials."""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ class Caller:
     stalled: set[object] = field(default_factory=set)
 
     def fail(self, failure: str) -> Caller:
-        """Begins a failure."""
+        """Starts injecting a failure."""
         self.failure, self.mock.intercept = failure, self._answer
         return self
 

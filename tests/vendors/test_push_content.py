@@ -1,4 +1,4 @@
-"""Notification payloads, as each service and its libraries decode them."""
+"""Tests push notification payloads, as each service and its libraries decode them."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def by_firebase_admin(device: Device, sent: Notification, badge: int) -> Json:
 
 
 def check_sdk_recipes(apns: Json, fcm: Json, fcm_update: Json) -> None:
-    """The SDKs' guides say which handlers run, and what they get. The payloads decide both."""
+    """Checks the SDK guides' claims about notification handlers against real payloads."""
     wakes_ios = "content-available" in apns["aps"] | fcm["apns"]["payload"]["aps"]
     has_place = {"conversation", "seq"} <= fcm["data"].keys()
     claims = [

@@ -1,4 +1,4 @@
-"""Delivery when devices, push services and nodes fail."""
+"""Tests push notification delivery when devices, push services and nodes fail."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Setting senders up, `roost push`, and which endpoints Web Push reaches."""
+"""Tests push sender configuration, `roost push`, and Web Push endpoint restrictions."""
 
 from __future__ import annotations
 

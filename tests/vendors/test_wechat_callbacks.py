@@ -1,4 +1,4 @@
-"""Callbacks from followers: validation and exactly-once storage."""
+"""Tests the validation and exactly-once storage of WeChat callbacks."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ JSON = "application/vnd.wechat+json"
 
 
 def at_all_nodes(follower: Follower, callback: Json) -> None:
-    """Makes a callback three times at once."""
+    """Posts the same callback to all three nodes concurrently."""
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda node: follower.deliver(callback, node), range(3)))
 

@@ -1,4 +1,4 @@
-"""Binding followers to users, leaving, deletion and export."""
+"""Tests binding WeChat followers to users, unsubscribing, deletion and export."""
 
 from __future__ import annotations
 

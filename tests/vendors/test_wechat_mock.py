@@ -1,4 +1,4 @@
-"""The mock of WeChat's API is what wechatpy's client expects."""
+"""Validates the WeChat API mock against the wechatpy client."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A corpus as callbacks, each at all three nodes and with a reply, while leaders are killed."""
+"""Replays a chat corpus as WeChat callbacks to all nodes, with replies, while killing leaders."""
 
 from __future__ import annotations
 

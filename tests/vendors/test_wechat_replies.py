@@ -1,4 +1,4 @@
-"""To followers: what is sent, what waits, and what happens when WeChat or a node fails."""
+"""Tests replies to WeChat followers: content, reply quotas, and WeChat or node failures."""
 
 from __future__ import annotations
 

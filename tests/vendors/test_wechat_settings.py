@@ -1,4 +1,4 @@
-"""Setting a bridge up, and `roost wechat`."""
+"""Tests WeChat bridge configuration and the `roost wechat` command."""
 
 from __future__ import annotations
 

@@ -44,7 +44,7 @@ def sign(*parts: str) -> str:
 
 
 def xml(fields: Json) -> str:
-    """A callback's document."""
+    """Encodes a callback's fields as XML."""
 
     def content(value: object) -> str:
         if isinstance(value, dict):
@@ -246,7 +246,7 @@ class Bridge:
         self.wechat.close()
 
     def post(self, query: dict[str, str], body: bytes, node: int = 0) -> Response:
-        """Makes a callback."""
+        """Posts a callback to a node."""
         target = f"{self.path}?{urlencode(query)}"
         return self.cluster.http(node, "POST", target, body, {"content-type": "text/xml"})
 
@@ -308,7 +308,7 @@ class Follower:
         return callback
 
     def says(self, text: str, node: int = 0) -> Json:
-        """Writes to the account."""
+        """Sends a text message to the official account."""
         return self.deliver(self.does("text", Content=text), node)
 
     def event(self, name: str, **fields: object) -> Json:

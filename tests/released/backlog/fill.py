@@ -1,4 +1,4 @@
-"""Makes a channel large enough for a stream, and fills the queue of its member `reader`.
+"""Creates a backlog for `reader`, in a channel large enough to use a shared stream.
 
     python3 fill.py ADDRESS TOKEN CHANNEL COUNT
 

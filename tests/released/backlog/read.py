@@ -1,4 +1,4 @@
-"""A program on a released Python SDK: it reads what `fill.py` sent, each item once and in order.
+"""Checks that a released Python SDK reads each item from `fill.py` once and in order.
 
 python3 read.py ADDRESS TOKEN COUNT
 """
