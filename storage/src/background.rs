@@ -18,24 +18,24 @@ const NICE: i32 = 10;
 
 /// Run time of throttled work between pauses.
 const WORK_SLICE: Duration = Duration::from_micros(500);
-/// How long each of its pauses is: three quarters of the time.
+/// Length of each pause, which gives a 25% duty cycle.
 const PAUSE: Duration = Duration::from_micros(1_500);
 /// Work items between clock reads. Each takes a few microseconds.
-const PIECES: u32 = 16;
+const ITEMS_PER_CLOCK_READ: u32 = 16;
 
 thread_local! {
     static IN_BACKGROUND: Cell<bool> = const { Cell::new(false) };
     static IN_JOB: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Whether this thread now works for a background job, not for a request.
+/// Whether this thread is running a background job rather than a request.
 pub fn is_job() -> bool {
     IN_BACKGROUND.get() || IN_JOB.get()
 }
 
 /// Runs a step of a background job on this thread, at its usual priority.
 pub fn as_job<T>(step: impl FnOnce() -> T) -> T {
-    /// Restores the mark, also after a panic.
+    /// Restores the flag, even after a panic.
     struct Restore(bool);
 
     impl Drop for Restore {
@@ -105,7 +105,7 @@ impl Drop for Worker {
 #[derive(Debug)]
 pub struct Pace {
     pauses: bool,
-    pieces: u32,
+    items: u32,
     resumed: Instant,
 }
 
@@ -117,13 +117,13 @@ impl Pace {
 
     /// Throttles on any thread.
     pub fn anywhere() -> Self {
-        Self { pauses: true, pieces: 0, resumed: Instant::now() }
+        Self { pauses: true, items: 0, resumed: Instant::now() }
     }
 
     /// Call between small work items. Pauses occasionally, unless `is_urgent`.
     pub fn step(&mut self, is_urgent: impl FnOnce() -> bool) {
-        self.pieces = (self.pieces + 1) % PIECES;
-        if self.pieces > 0 || self.resumed.elapsed() < WORK_SLICE {
+        self.items = (self.items + 1) % ITEMS_PER_CLOCK_READ;
+        if self.items > 0 || self.resumed.elapsed() < WORK_SLICE {
             return;
         }
         if self.pauses && !is_urgent() {
@@ -170,7 +170,7 @@ mod tests {
         for _ in 0..4 {
             thread::sleep(WORK_SLICE);
             let started = Instant::now();
-            for _ in 0..PIECES {
+            for _ in 0..ITEMS_PER_CLOCK_READ {
                 pace.step(|| is_urgent);
             }
             asked += usize::from(started.elapsed() >= PAUSE);

@@ -25,7 +25,7 @@ pub const MAX_ANSWERS: usize = 16;
 /// Maximum stored ranges of events that a bot has replied to. Beyond it, the two oldest are merged.
 pub const MAX_ANSWERED_RANGES: usize = 128;
 
-/// A message that a webhook's receiver answered with.
+/// A bot's reply, returned in a webhook response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     pub target: Target,
@@ -42,7 +42,7 @@ pub struct Answer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FullAnswer {
     pub answer: Answer,
-    /// Its reply target, mentions, data and tone.
+    /// Its reply target, mentions, data and notification mode.
     pub extras: Extras,
 }
 
@@ -72,18 +72,18 @@ pub(crate) fn deliver(
     let Some((user, after)) = answering.filter(|_| !answers.is_empty()) else {
         return Ok(Reply::Done);
     };
-    let (count, remembers) = (answers.len(), tx.ledger.state.since(version::BOT_REPLIES));
-    let answered = if remembers { tx.answered(&user, id)? } else { Vec::new() };
+    let (count, deduplicates) = (answers.len(), tx.ledger.state.since(version::BOT_REPLIES));
+    let answered = if deduplicates { tx.answered(&user, id)? } else { Vec::new() };
     if answered.iter().any(|&(from, to)| from < taken && after < to) {
         return Ok(Reply::Done);
     }
-    let refused = if remembers && tx.access(&user)?.suspended_at_ms.is_some() {
+    let refused = if deduplicates && tx.access(&user)?.suspended_at_ms.is_some() {
         vec![Rejection::Forbidden("this user is suspended".to_owned()); count]
     } else {
         send_all(tx, &user, answers)?
     };
-    if remembers && refused.len() < count {
-        put_answered(tx, &user, id, &joined(answered, (after, taken)))?;
+    if deduplicates && refused.len() < count {
+        put_answered(tx, &user, id, &insert_range(answered, (after, taken)))?;
     }
     Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
 }
@@ -99,14 +99,20 @@ fn send_all(
     for FullAnswer { answer, extras } in answers {
         let Answer { target, client_id, body, content_type, ttl_ms } = answer;
         if let Target::Conversation(conversation) | Target::Announcement(conversation) = &target {
-            references += tx.written_count(conversation)?;
+            references += tx.fan_out_count(conversation)?;
         }
         if let Err(why) = check_size("references", references, MAX_FAN_OUT) {
             refused.push(why);
             continue;
         }
-        let content =
-            Content { body, content_type, ttl_ms, extras, asked: None, keeps_unread: false };
+        let content = Content {
+            body,
+            content_type,
+            ttl_ms,
+            extras,
+            original_fingerprint: None,
+            keeps_unread: false,
+        };
         match send(tx, user, target, &client_id, Attempt(0), content) {
             Ok(_) => tx.expire_dedup()?,
             Err(Refusal::Rejected(why)) => refused.push(why),
@@ -117,7 +123,7 @@ fn send_all(
 }
 
 /// Inserts a range that overlaps none of the others.
-fn joined(mut ranges: Vec<(u64, u64)>, new: (u64, u64)) -> Vec<(u64, u64)> {
+fn insert_range(mut ranges: Vec<(u64, u64)>, new: (u64, u64)) -> Vec<(u64, u64)> {
     ranges.insert(ranges.partition_point(|range| *range < new), new);
     ranges.dedup_by(|later, earlier| {
         let touches = earlier.1 == later.0;

@@ -35,9 +35,9 @@ impl Buffers {
         }
         let spare = self.0.lock().pop();
         let buffer = spare.unwrap_or_else(|| Vec::with_capacity(MAX_PART_BYTES as usize));
-        let mut lent = PooledBuffer(buffer, Self(Arc::clone(&self.0)));
-        lent.0.resize(len, 0);
-        fill(&mut lent.0).map(|()| Bytes::from_owner(lent))
+        let mut pooled = PooledBuffer(buffer, Self(Arc::clone(&self.0)));
+        pooled.0.resize(len, 0);
+        fill(&mut pooled.0).map(|()| Bytes::from_owner(pooled))
     }
 }
 

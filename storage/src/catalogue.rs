@@ -33,14 +33,14 @@ pub mod version {
     /// Queues drop their oldest items.
     pub const QUEUE_TRIMMING: u32 = METADATA;
 
-    /// Conversations release their oldest messages, and their retention can change.
+    /// Conversations purge their oldest messages, and their retention can change.
     pub const RETENTION: u32 = 5;
     /// Users can be deleted.
     pub const USER_DELETION: u32 = RETENTION;
 
     /// Conditional commands, and the settings version.
     pub const CONDITIONS: u32 = 6;
-    /// Eviction runs in rounds, and releasing and trimming recheck their reason when they are applied.
+    /// Eviction runs in rounds, and purges and trims are revalidated when applied.
     pub const EVICTION: u32 = CONDITIONS;
     /// A deletion finds every record that names its user, and a reused name starts afresh.
     pub const FULL_DELETION: u32 = CONDITIONS;
@@ -80,19 +80,19 @@ pub mod version {
     pub const FORWARDED_BATCHES: u32 = 12;
     /// Garbage is collected in steps.
     pub const GARBAGE_COLLECTION: u32 = FORWARDED_BATCHES;
-    /// A restore skips IDs, and the webhooks that it pauses hold messages.
+    /// A restore skips IDs, and messages are retained for the webhooks that it pauses.
     pub const RESTORES: u32 = FORWARDED_BATCHES;
 
     /// The fingerprint of a plain send is a BLAKE3 hash.
     pub const BLAKE3_FINGERPRINTS: u32 = 13;
-    /// A relayed message's file can follow it.
+    /// A relayed message's file can be attached later.
     pub const LATE_MEDIA: u32 = 13;
     /// A push token has the time of its registration.
     pub const TOKEN_TIMES: u32 = 13;
-    /// Uploads name their attempts, files can be removed and are indexed by due time, and backups hold deleted ones.
+    /// Numbered upload attempts, file removal, an expiry index for files, and retention of deleted files for backups.
     pub const FILE_LIFECYCLE: u32 = 13;
 
-    /// A streaming message can be stopped, and an end that does not continue the shown text is an edit.
+    /// A streaming message can be stopped, and a final body that does not extend the streamed text counts as an edit.
     pub const STOPS: u32 = 14;
     /// A report has the text that was shown, and outlasts a removal and the reported user.
     pub const LASTING_REPORTS: u32 = STOPS;

@@ -27,7 +27,7 @@ use crate::planted::{self, Bug};
 pub const FOLDER: &str = "files/v1";
 /// The file name prefix of parts being written.
 const DRAFT: &str = "draft-";
-/// A file system gives out space in blocks of about this size.
+/// The approximate allocation unit of a file system.
 pub(crate) const BLOCK_BYTES: u64 = 4_096;
 /// Parts leave a twentieth of the inodes to the log and the store, within these bounds.
 const RESERVED_INODES: (u64, u64) = (128, 10_000);
@@ -39,7 +39,7 @@ impl Part {
         Self { attempt, len, checksum: xxh3_128(bytes) }
     }
 
-    /// Whether these are its bytes.
+    /// Whether the bytes match its length and checksum.
     pub fn matches(&self, bytes: &[u8]) -> bool {
         self.len <= MAX_PART_BYTES && *self == Self::of(bytes, self.attempt)
     }
@@ -64,7 +64,7 @@ impl PartName {
         Self { file, number, len: part.len, attempt: part.attempt }
     }
 
-    /// Reads what [`Display`](std::fmt::Display) wrote.
+    /// Parses the [`Display`](std::fmt::Display) form.
     pub fn parse(text: &str) -> Option<Self> {
         let [file, number, len, attempt] = text.split('-').collect::<Vec<_>>().try_into().ok()?;
         let (file, number, len) = (file.parse().ok()?, number.parse().ok()?, len.parse().ok()?);
@@ -100,7 +100,7 @@ pub enum Found {
     Intact(Bytes),
     /// No such part.
     Missing,
-    /// Other bytes, or none that can be read.
+    /// The part is unreadable or fails its checksum.
     Corrupt,
 }
 
@@ -191,7 +191,7 @@ impl Parts {
         let folder = folder(name.file.0[0]);
         self.disk.create_dir_all(&folder)?;
         let draft = folder.join(format!("{DRAFT}{}", self.drafts.fetch_add(1, Ordering::Relaxed)));
-        let written = self.write_draft(&draft, name, bytes, slice);
+        let written = self.write_temp(&draft, name, bytes, slice);
         if written.is_err() {
             // If this fails too, the next start removes it.
             let _ = self.disk.remove(&draft);
@@ -245,7 +245,7 @@ impl Parts {
         self.buffers.filled(len.min(MAX_PART_BYTES) as usize, |bytes| file.read_at(0, bytes))
     }
 
-    fn write_draft(
+    fn write_temp(
         &self,
         draft: &Path,
         name: PartName,

@@ -31,7 +31,7 @@ bugs! {
     AckBeforeFsync = "ack-before-fsync",
     /// An acknowledgement is answered before it is committed.
     AckBeforeCommit = "ack-before-commit",
-    /// A client id is never found again.
+    /// Dedup lookups never find a client ID.
     NoDedup = "no-dedup",
     /// After a restart, earlier requests are treated as new.
     NothingLearned = "nothing-learned",
@@ -57,7 +57,7 @@ bugs! {
     StaleSegment = "stale-segment",
     /// A snapshot leaves the dedup window out.
     SnapshotWithoutDedup = "snapshot-without-dedup",
-    /// Of an interrupted checkpoint, only half of the changes are put again.
+    /// Recovery replays only half of an interrupted checkpoint.
     HalfJournal = "half-journal",
     /// The log is purged a few entries too far.
     PurgeTooFar = "purge-too-far",
@@ -79,7 +79,7 @@ bugs! {
     EditStaysCounted = "edit-stays-counted",
     /// A conversation that keeps messages until they are delivered waits for one device of each member.
     DeliveredToOne = "delivered-to-one",
-    /// Pushes go on past the window.
+    /// Pushes ignore the flow control window.
     WindowIgnored = "window-ignored",
     /// A disk that fails while a snapshot arrives does not stop the node.
     SnapshotFaultIgnored = "snapshot-fault-ignored",

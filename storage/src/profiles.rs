@@ -50,7 +50,7 @@ pub(crate) fn set_with_picture(
     Ok(Reply::Done)
 }
 
-/// Follows a change of a user's profile.
+/// Updates the name index after a profile change.
 pub(crate) fn rename_user(
     tx: &mut Tx<'_>,
     user: &UserId,

@@ -38,7 +38,7 @@ pub struct Reaction {
 }
 
 /// A member's reactions, as a bitmask over the message's reactions.
-pub(crate) type Reacted = u32;
+pub(crate) type ReactionMask = u32;
 
 /// A user and its reactions to a message.
 pub type Reacting = (UserId, Vec<CompactString>);
@@ -46,7 +46,7 @@ pub type Reacting = (UserId, Vec<CompactString>);
 /// Reads reactions, for handlers and queries.
 pub(crate) trait ReactionLookup: Metadata {
     /// A member's reactions.
-    fn reacted(&self, key: &[u8]) -> Result<Reacted, Fault> {
+    fn reacted(&self, key: &[u8]) -> Result<ReactionMask, Fault> {
         self.decoded_or_default("a member's reactions", key)
     }
 }
@@ -116,7 +116,7 @@ pub(crate) fn react(
             to.broadcast(chat, &content);
         }
         for member in recipients {
-            to.refer(member, content.clone());
+            to.enqueue(member, content.clone());
         }
         to.report(content);
     });
@@ -131,7 +131,7 @@ fn introduce(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Refusal> {
 }
 
 /// The reactions of a message that these bits stand for.
-fn texts(message: &Message, reacted: Reacted) -> Vec<CompactString> {
+fn texts(message: &Message, reacted: ReactionMask) -> Vec<CompactString> {
     let all = message.more.iter().flat_map(|more| &more.reactions).enumerate();
     let own = all.filter(|(index, _)| reacted >> index & 1 == 1);
     own.map(|(_, reaction)| reaction.text.clone()).collect()

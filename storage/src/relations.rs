@@ -52,7 +52,7 @@ pub enum Contact {
     /// No request in either direction.
     #[default]
     No,
-    /// The user asked.
+    /// This user sent a contact request.
     Asked,
     /// The other user sent a request.
     Wanted,
@@ -81,7 +81,7 @@ pub(crate) trait RelationLookup: Metadata {
     }
 
     /// Whether `user` is blocked by `by`.
-    fn is_barred(&self, user: &UserId, by: &UserId) -> Result<bool, Fault> {
+    fn is_blocked_by(&self, user: &UserId, by: &UserId) -> Result<bool, Fault> {
         self.decoded_or_default("who is blocked", &keys::barred(user, by))
     }
 }
@@ -115,7 +115,7 @@ pub(crate) fn relate_and_notify(
     let old = [tx.relation(user, other)?, tx.relation(other, user)?];
     let [mut own, mut theirs] = old.clone();
     if contact == Some(true) {
-        check_welcome(tx, user, [other])?;
+        check_not_blocked(tx, user, [other])?;
     }
     match contact {
         Some(true) => request_contact(&mut own, &mut theirs, text),
@@ -150,10 +150,10 @@ pub(crate) fn relate_and_notify(
             other: slot(other),
         };
         if notifies_user {
-            to.refer(slots[0], content(slots));
+            to.enqueue(slots[0], content(slots));
         }
         if notifies_other && theirs_changed {
-            to.refer(slots[1], content([slots[1], slots[0]]));
+            to.enqueue(slots[1], content([slots[1], slots[0]]));
         }
         to.report(content(slots));
         if old[0].contact == Contact::Yes && own.contact != Contact::Yes {
@@ -198,8 +198,17 @@ fn put(tx: &mut Tx<'_>, user: &UserId, other: &UserId, relation: &Relation) -> R
 }
 
 /// Sets or lifts a block, and the blocked user's mute in their direct conversation.
-fn set_block(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) -> Result<(), Fault> {
-    metadata::put(tx, keys::barred(other, user), is_barred.then(|| codec::encode(&true).into()))?;
+fn set_block(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    other: &UserId,
+    is_blocked_by: bool,
+) -> Result<(), Fault> {
+    metadata::put(
+        tx,
+        keys::barred(other, user),
+        is_blocked_by.then(|| codec::encode(&true).into()),
+    )?;
     let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
     // In the conversation that somebody had with a deleted user, it stays muted.
     if tx.ledger.state.since(version::FULL_DELETION) && !tx.are_in(&id, [user, other])? {
@@ -211,20 +220,20 @@ fn set_block(tx: &mut Tx<'_>, user: &UserId, other: &UserId, is_barred: bool) ->
     let slot = tx.conversation_slot(&id)?;
     tx.load_member_set(slot)?;
     let barred = tx.load_membership(other, &id)?;
-    let role = if is_barred { Role::Muted } else { Role::Member };
+    let role = if is_blocked_by { Role::Muted } else { Role::Member };
     tx.write(|to| to.set_role(slot, (other, barred), role));
     Ok(())
 }
 
 /// Rejects an action if any of its targets blocks the actor.
-pub(crate) fn check_welcome<'a>(
+pub(crate) fn check_not_blocked<'a>(
     tx: &Tx<'_>,
     user: &UserId,
     others: impl IntoIterator<Item = &'a UserId>,
 ) -> Result<(), Refusal> {
     if tx.ledger.state.since(version::METADATA) {
         for other in others {
-            if tx.is_barred(user, other)? {
+            if tx.is_blocked_by(user, other)? {
                 return Err(Rejection::Blocked(other.clone()).into());
             }
         }
@@ -240,7 +249,7 @@ pub(crate) fn with_blocks(
     mut request: NewConversation,
 ) -> Result<NewConversation, Refusal> {
     check_not_deleted(tx, [maker, peer])?;
-    check_welcome(tx, maker, [peer])?;
+    check_not_blocked(tx, maker, [peer])?;
     if tx.ledger.state.since(version::METADATA)
         && tx.relation(maker, peer)?.blocks
         && let Entry::Occupied(mut peer) = request.members.entry(peer.clone())

@@ -9,7 +9,7 @@ use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::hot::Hot;
 use crate::store::lookup::Lookup;
-use crate::store::query::lists::Listed as _;
+use crate::store::query::lists::MembershipLookup as _;
 use crate::store::recent::Recent;
 
 /// Reads for an index. They bypass the cache of segments, where they would displace what clients read.
@@ -34,7 +34,7 @@ impl Lookup for Uncached<'_, '_> {
 }
 
 impl View<'_> {
-    /// A conversation, also a deleted one.
+    /// A conversation, even if deleted.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -45,8 +45,8 @@ impl View<'_> {
         Lookup::conversation(self, id)
     }
 
-    /// The messages in `from..=to` as they are stored, also those that no reader may see. `to` must not be past the
-    /// conversation's newest message. Released messages are left out.
+    /// The stored messages in `from..=to`, including hidden ones but not purged ones. `to` must not exceed the
+    /// conversation's newest sequence.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -56,7 +56,7 @@ impl View<'_> {
         from: u64,
         to: u64,
     ) -> Result<Vec<Message>, Fault> {
-        Uncached(self).messages_left(id, from, to)
+        Uncached(self).remaining_messages(id, from, to)
     }
 
     /// The first `limit` conversations that a user is a member of, in the order of their IDs.

@@ -98,7 +98,7 @@ impl IndexEntries {
 }
 
 /// Rejects fields that only the store may set.
-pub(crate) fn check_asked(extras: &Extras) -> Result<(), Rejection> {
+pub(crate) fn check_requested(extras: &Extras) -> Result<(), Rejection> {
     if extras.replies == Replies::default()
         && matches!(extras.progress, Progress::Whole | Progress::Streaming)
     {
@@ -129,14 +129,14 @@ pub(crate) fn check_root(
     (conversation, head): (&ConversationId, &Head),
     root: u64,
 ) -> Result<(), Refusal> {
-    let hidden_to = tx.hidden_to(conversation, head.terms, sender)?.max(head.renewed_after);
+    let hidden_to = tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after);
     let visible = |seq| match shown(tx, conversation, head, seq) {
         Ok(message) => Ok((seq > hidden_to).then_some(message)),
         Err(Refusal::Rejected(_)) => Ok(None),
         Err(fault) => Err(fault),
     };
     // Messages released after delivery still exist on the devices.
-    let is_on_devices = (head.renewed_after + 1..=head.gone_to).contains(&root)
+    let is_on_devices = (head.recreated_after + 1..=head.gone_to).contains(&root)
         && matches!(head.retention, Retention::UntilDelivered { .. });
     match visible(root)? {
         Some(message) if message.thread().is_none() => return Ok(()),

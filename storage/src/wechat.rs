@@ -1,4 +1,4 @@
-//! Linked devices, which stand for somebody on another service, such as a follower of a WeChat official account.
+//! Linked devices, which represent an account on another service, such as a follower of a WeChat official account.
 
 use bytes::Bytes;
 use compact_str::CompactString;
@@ -47,14 +47,14 @@ pub struct Linking {
     pub link: Option<Link>,
     /// The device's minimum cursor from now on, capped at the queue's tail.
     pub cursor: u64,
-    /// A message that is sent first. If it is a repetition, nothing changes.
+    /// A message to send first. If it is a duplicate, nothing changes.
     pub message: Option<Relayed>,
 }
 
 /// A direct message that came from the other service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relayed {
-    /// In whose name it is sent.
+    /// The user on whose behalf it is sent.
     pub sender: UserId,
     pub recipient: UserId,
     /// Its idempotency key, which alone identifies a duplicate.
@@ -63,7 +63,7 @@ pub struct Relayed {
     #[serde(deserialize_with = "copied")]
     pub body: Bytes,
     pub content_type: Option<CompactString>,
-    /// Its files and tone.
+    /// Its files and notification mode.
     pub extras: Extras,
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn link(tx: &mut Tx<'_>, linking: Linking) -> Result<Reply, Refusal> 
     if matches!(reply, Reply::Sent { duplicate: true, .. }) {
         return Ok(reply);
     }
-    // Nothing below is refused: a link's user has the device, and the new one is there.
+    // Nothing below can be rejected: the old owner has the device, and the new owner is not deleted.
     if let Some(former) = expected.and_then(|link| link.user).filter(|it| Some(it) != owner) {
         devices::remove(tx, &former, &device)?;
     }
@@ -103,13 +103,13 @@ pub(crate) fn link(tx: &mut Tx<'_>, linking: Linking) -> Result<Reply, Refusal> 
 
 fn relay(tx: &mut Tx<'_>, message: Relayed) -> Result<Reply, Refusal> {
     let Relayed { sender, recipient, client_id, attempt, body, content_type, extras } = message;
-    // Each attempt uploads the message's file under another ID, so the content cannot tell a repetition.
+    // Each attempt uploads the file under a new ID, so the content cannot identify a duplicate.
     let content = Content {
         body,
         content_type,
         ttl_ms: None,
         extras,
-        asked: Some([0; 16]),
+        original_fingerprint: Some([0; 16]),
         keeps_unread: false,
     };
     send(tx, &sender, Target::User(recipient), &client_id, attempt, content)

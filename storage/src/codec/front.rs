@@ -25,23 +25,23 @@ pub(super) fn decode_front<'a, T: Deserialize<'a>>(
     what: &str,
     body: &'a [u8],
 ) -> Result<(T, usize), Fault> {
-    let mut decoder = DecoderImpl::new(Unread(body), BOUNDED, ());
+    let mut decoder = DecoderImpl::new(SliceReader(body), BOUNDED, ());
     let spare = MEMORY_PER_BYTE * MAX_DECODE_BYTES.saturating_sub(body.len());
     match decoder.claim_bytes_read(spare).and_then(|()| BorrowCompat::borrow_decode(&mut decoder)) {
         Ok(BorrowCompat(value)) => Ok((value, body.len() - decoder.reader().0.len())),
-        Err(_) => Err(does_not_decode(what)),
+        Err(_) => Err(decode_error(what)),
     }
 }
 
 #[cold]
-fn does_not_decode(what: &str) -> Fault {
+fn decode_error(what: &str) -> Fault {
     Fault::corrupt(format!("{what} does not decode"))
 }
 
 /// bincode's own slice reader does not expose the remaining bytes.
-struct Unread<'a>(&'a [u8]);
+struct SliceReader<'a>(&'a [u8]);
 
-impl Reader for Unread<'_> {
+impl Reader for SliceReader<'_> {
     #[inline]
     fn read(&mut self, bytes: &mut [u8]) -> Result<(), DecodeError> {
         bytes.copy_from_slice(self.take_bytes(bytes.len())?);
@@ -59,7 +59,7 @@ impl Reader for Unread<'_> {
     }
 }
 
-impl<'a> BorrowReader<'a> for Unread<'a> {
+impl<'a> BorrowReader<'a> for SliceReader<'a> {
     #[inline]
     fn take_bytes(&mut self, length: usize) -> Result<&'a [u8], DecodeError> {
         match self.0.split_off(..length) {

@@ -3,8 +3,8 @@
 //! A batch is thus one allocation per node. The leader's log, cache and outgoing messages share it, and a follower's log
 //! and cache share the incoming message.
 //!
-//! The concatenated pieces equal the output of [`encode`](super::encode). Fields must be written and read in declaration
-//! order; golden vectors compare the two encodings.
+//! The concatenated chunks equal the output of [`encode`](super::encode). Fields must be written and read in
+//! declaration order; golden vectors compare the two encodings.
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use super::{USUAL_BYTES, VERSION, check_length, decode_front, encode_into};
 use crate::Fault;
 
-/// Shorter bytes are copied: a piece of their own would cost more.
+/// Shorter fields are copied, which is cheaper than a separate chunk.
 const SHARED_BYTES: usize = 512;
 
 /// Encodes one value, field by field.
@@ -37,20 +37,20 @@ impl Writer {
         encode_into(field, &mut self.last);
     }
 
-    /// Appends a field of bytes, given as the pieces that make it up.
+    /// Appends a byte field, given as a list of chunks.
     pub fn put_bytes(&mut self, field: &[Bytes]) {
-        self.put(&field.iter().map(|piece| piece.len() as u64).sum::<u64>());
-        for piece in field {
-            if piece.len() < SHARED_BYTES {
-                self.last.extend_from_slice(piece);
+        self.put(&field.iter().map(|chunk| chunk.len() as u64).sum::<u64>());
+        for chunk in field {
+            if chunk.len() < SHARED_BYTES {
+                self.last.extend_from_slice(chunk);
             } else {
                 self.whole.push(std::mem::take(&mut self.last).into());
-                self.whole.push(piece.clone());
+                self.whole.push(chunk.clone());
             }
         }
     }
 
-    /// The pieces.
+    /// Returns the encoded chunks.
     pub fn finish(mut self) -> Vec<Bytes> {
         self.whole.push(self.last.into());
         self.whole
@@ -66,7 +66,7 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    /// Begins with a value of at most `max_len` bytes; `what` names it in errors.
+    /// Starts decoding a value of at most `max_len` bytes; `what` labels it in errors.
     ///
     /// # Errors
     /// [`Fault::Version`] for another version, [`Fault::Corrupt`] for no bytes, [`Fault::Invariant`] for too many.
@@ -85,7 +85,7 @@ impl<'a> Reader<'a> {
         Ok(field)
     }
 
-    /// The next field, which is bytes: a part of those that are read.
+    /// Reads a byte field as a zero-copy slice of the input.
     ///
     /// # Errors
     /// [`Fault::Corrupt`] where there are not that many.
@@ -98,7 +98,7 @@ impl<'a> Reader<'a> {
         Ok(self.whole.slice_ref(field))
     }
 
-    /// Ends the value.
+    /// Checks that no input remains.
     ///
     /// # Errors
     /// [`Fault::Corrupt`] if bytes are left.
@@ -129,7 +129,7 @@ mod tests {
             let pieces = written(300, &long, "end");
             let whole = Bytes::from(pieces.concat());
             assert_eq!(whole, encode(&(300_u64, &long, "end")), "{len}");
-            let shared = pieces.iter().any(|piece| len > 0 && piece.as_ptr() == long.as_ptr());
+            let shared = pieces.iter().any(|chunk| len > 0 && chunk.as_ptr() == long.as_ptr());
             assert_eq!(shared, len >= SHARED_BYTES, "{len}");
 
             let mut reader = Reader::new("a value", &whole, MAX).unwrap();

@@ -1,12 +1,12 @@
 //! Moves a [`Spool`] into the engine in steps, so that the disk never holds the state twice.
 //!
 //! ```text
-//! verify ─▶ install.snap ─▶ clear ─▶ (keys ─▶ flush ─▶ install.snap advances ─▶ pieces removed)… ─▶ meta ─▶ install.snap removed
+//! verify ─▶ install.snap ─▶ clear ─▶ (keys ─▶ flush ─▶ install.snap advances ─▶ files removed)… ─▶ meta ─▶ install.snap removed
 //!           ▲ from here on the new state counts, and recovery repeats the step that it names
 //! ```
 //!
-//! `install.snap` is "ROOSTINS" and one record with the [`Progress`]. An earlier release expects a snapshot under that name, so it
-//! takes a half-filled engine for corrupt, and repairs it.
+//! `install.snap` is "ROOSTINS" and one record with the [`Progress`]. An earlier release expects a snapshot under that
+//! name, so it treats a half-filled engine as corrupt, and repairs it.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::file::{FileKind, Reader};
 use super::snapshot::INSTALL;
-use super::spool::{Piece, Spool, failed};
+use super::spool::{Spool, SpoolFile, failed};
 use super::{Cold, key};
 use crate::engine::Change;
 use crate::fs::{Disk, OpenMode};
@@ -53,7 +53,7 @@ impl Spool {
     /// A fault of the disk.
     pub fn commit(self, shard: ShardId) -> Result<(), Fault> {
         let meta = self.reader(shard, 0)?.head().meta.clone();
-        self.record(&Progress { offset: 0, step_bytes: self.piece_bytes(), meta })
+        self.record(&Progress { offset: 0, step_bytes: self.file_bytes(), meta })
     }
 
     /// Whether installation has passed its commit point, so that the spool files must be kept.
@@ -75,7 +75,8 @@ impl Spool {
         let write = || {
             let file = self.disk.open(&self.dir.join(DRAFT), OpenMode::Truncate)?;
             file.write_at(0, &MAGIC)?;
-            Piece { file: file.clone(), at: MAGIC.len() as u64 }.write(&codec::encode(progress))?;
+            SpoolFile { file: file.clone(), at: MAGIC.len() as u64 }
+                .write(&codec::encode(progress))?;
             file.sync()?;
             self.disk.rename(&self.dir.join(DRAFT), &self.dir.join(INSTALL))?;
             self.disk.sync_dir(&self.dir)
@@ -85,10 +86,10 @@ impl Spool {
 }
 
 impl Cold {
-    pub(crate) fn open_spool(&self, min_piece_bytes: Option<u64>) -> Result<Spool, Fault> {
+    pub(crate) fn open_spool(&self, min_file_bytes: Option<u64>) -> Result<Spool, Fault> {
         self.check_running()?;
         let mut spool = Spool::open(self.disk.clone(), &self.dir)?;
-        spool.min_piece_bytes = min_piece_bytes.unwrap_or(spool.min_piece_bytes);
+        spool.min_file_bytes = min_file_bytes.unwrap_or(spool.min_file_bytes);
         Ok(spool)
     }
 
@@ -96,11 +97,11 @@ impl Cold {
     pub(crate) fn space_to_install(&self, spool: &Spool) -> Result<u64, Fault> {
         let all = spool.position().map_or(0, |(_, len)| len);
         // A non-atomic engine (sled) does not compress.
-        let bytes = if self.is_atomic() { all.min(2 * spool.piece_bytes()) } else { all };
+        let bytes = if self.is_atomic() { all.min(2 * spool.file_bytes()) } else { all };
         Ok(bytes.saturating_sub(self.stop_on_fault(|| self.engine.disk_bytes())?))
     }
 
-    /// Replaces everything by a verified spool of this tier.
+    /// Replaces the tier's contents with a verified spool.
     pub(crate) fn install_spool(&self, spool: Spool) -> Result<(), Fault> {
         let mut work = self.begin_work()?;
         self.stop_on_fault(|| {
@@ -140,7 +141,7 @@ impl Cold {
         if magic != MAGIC {
             return Ok(None);
         }
-        let record = Piece { file, at }.next().map_err(failed)?;
+        let record = SpoolFile { file, at }.next().map_err(failed)?;
         let record =
             record.ok_or_else(|| Fault::corrupt(format!("{INSTALL} has a wrong checksum")))?;
         codec::decode(INSTALL, &record, MAX_FRAME_BYTES).map(Some)

@@ -1,12 +1,12 @@
-//! The spool: an incoming snapshot, buffered on disk in a series of files (*pieces*). It survives a restart, and each
-//! piece is deleted once it is [installed](super::install).
+//! The spool: an incoming snapshot, buffered on disk in a series of files. It survives a restart, and each
+//! file is deleted once it is [installed](super::install).
 //!
 //! ```text
-//! piece    incoming-TRANSFER-OFFSET, both as 16 hexadecimal digits: record | record | …
+//! file     incoming-TRANSFER-OFFSET, both as 16 hexadecimal digits: record | record | …
 //! record   length (u32) | crc32c of length and payload (u32) | payload: the bytes' length (u32), and their LZ4 block
 //! ```
 //!
-//! Compression keeps it at about the size of the store that it becomes. Only the last piece may be torn.
+//! Compression keeps it at about the size of the store that it becomes. Only the last file may be torn.
 
 use std::collections::VecDeque;
 use std::io::{self, Cursor, Read};
@@ -18,9 +18,9 @@ use super::file::{FRAME_HEAD_BYTES, frame_checksum};
 use crate::Fault;
 use crate::fs::{Disk, DiskFile, OpenMode};
 
-const MIN_PIECE_BYTES: u64 = 4 * 1024 * 1024;
+const MIN_FILE_BYTES: u64 = 4 * 1024 * 1024;
 /// A large snapshot is split into about this many files.
-const PIECES: u64 = 128;
+const TARGET_FILES: u64 = 128;
 const MAX_RECORD_BYTES: usize = 1024 * 1024;
 
 /// The received part of a transfer. After an error it must be discarded or opened again.
@@ -29,10 +29,10 @@ const MAX_RECORD_BYTES: usize = 1024 * 1024;
 pub struct Spool {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
-    pub(super) min_piece_bytes: u64,
-    /// Each piece's transfer and offset, in order.
-    pieces: VecDeque<(u64, u64)>,
-    last: Option<Piece>,
+    pub(super) min_file_bytes: u64,
+    /// Each file's transfer and offset, in order.
+    files: VecDeque<(u64, u64)>,
+    last: Option<SpoolFile>,
     received: u64,
 }
 
@@ -43,9 +43,9 @@ impl Spool {
     /// A disk fault.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, Fault> {
         let mut spool = Self::list(disk, dir)?;
-        match spool.pieces.back().copied() {
-            Some((transfer, offset)) if spool.pieces[0] == (transfer, 0) => {
-                let mut last = spool.open_piece((transfer, offset)).map_err(failed)?;
+        match spool.files.back().copied() {
+            Some((transfer, offset)) if spool.files[0] == (transfer, 0) => {
+                let mut last = spool.open_file((transfer, offset)).map_err(failed)?;
                 spool.received = offset;
                 while let Some(bytes) = last.next().map_err(failed)? {
                     spool.received += bytes.len() as u64;
@@ -59,14 +59,14 @@ impl Spool {
     }
 
     pub(super) fn list(disk: Arc<dyn Disk>, dir: &Path) -> Result<Self, Fault> {
-        let mut pieces: Vec<_> =
+        let mut files: Vec<_> =
             disk.list(dir).map_err(failed)?.iter().filter_map(|it| parse(it)).collect();
-        pieces.sort_unstable();
+        files.sort_unstable();
         Ok(Self {
             disk,
             dir: dir.to_owned(),
-            min_piece_bytes: MIN_PIECE_BYTES,
-            pieces: pieces.into(),
+            min_file_bytes: MIN_FILE_BYTES,
+            files: files.into(),
             last: None,
             received: 0,
         })
@@ -74,7 +74,7 @@ impl Spool {
 
     /// The spooled transfer's ID and length.
     pub fn position(&self) -> Option<(u64, u64)> {
-        self.pieces.back().map(|(transfer, _)| (*transfer, self.received))
+        self.files.back().map(|(transfer, _)| (*transfer, self.received))
     }
 
     /// Appends bytes to the spooled transfer. A different transfer ID replaces the spool's contents.
@@ -87,9 +87,9 @@ impl Spool {
         }
         for bytes in bytes.chunks(MAX_RECORD_BYTES) {
             if self
-                .pieces
+                .files
                 .back()
-                .is_some_and(|(_, start)| self.received - start >= self.piece_bytes())
+                .is_some_and(|(_, start)| self.received - start >= self.file_bytes())
             {
                 self.sync()?;
                 self.last = None;
@@ -97,11 +97,13 @@ impl Spool {
             let last = match &mut self.last {
                 Some(last) => last,
                 None => {
-                    let piece = (transfer, self.received);
-                    let file =
-                        self.disk.open(&self.path(piece), OpenMode::Truncate).map_err(failed)?;
-                    self.pieces.push_back(piece);
-                    self.last.insert(Piece { file, at: 0 })
+                    let spool_file = (transfer, self.received);
+                    let file = self
+                        .disk
+                        .open(&self.path(spool_file), OpenMode::Truncate)
+                        .map_err(failed)?;
+                    self.files.push_back(spool_file);
+                    self.last.insert(SpoolFile { file, at: 0 })
                 }
             };
             last.write(bytes).map_err(failed)?;
@@ -116,43 +118,43 @@ impl Spool {
     /// A fault of the disk.
     pub fn discard(&mut self) -> Result<(), Fault> {
         (self.last, self.received) = (None, 0);
-        self.remove_first(self.pieces.len())
+        self.remove_first(self.files.len())
     }
 
-    pub(super) fn piece_bytes(&self) -> u64 {
-        self.min_piece_bytes.max(self.received / PIECES)
+    pub(super) fn file_bytes(&self) -> u64 {
+        self.min_file_bytes.max(self.received / TARGET_FILES)
     }
 
     pub(super) fn sync(&self) -> Result<(), Fault> {
-        let Some((last, piece)) = self.last.as_ref().zip(self.pieces.back()) else { return Ok(()) };
+        let Some((last, spool_file)) = self.last.as_ref().zip(self.files.back()) else {
+            return Ok(());
+        };
         let synced = last.file.sync().and_then(|()| self.disk.sync_dir(&self.dir));
-        synced.map_err(|error| Fault::io(format!("sync {}", self.path(*piece).display()), error))
+        synced
+            .map_err(|error| Fault::io(format!("sync {}", self.path(*spool_file).display()), error))
     }
 
-    /// Removes the pieces that end by this offset.
+    /// Removes the files that end by this offset.
     pub(super) fn release(&mut self, offset: u64) -> Result<(), Fault> {
         self.remove_first(
-            self.pieces.partition_point(|(_, start)| *start <= offset).saturating_sub(1),
+            self.files.partition_point(|(_, start)| *start <= offset).saturating_sub(1),
         )
     }
 
     fn remove_first(&mut self, count: usize) -> Result<(), Fault> {
         for _ in 0..count {
-            self.disk.remove(&self.path(self.pieces[0])).map_err(failed)?;
-            self.pieces.pop_front();
+            self.disk.remove(&self.path(self.files[0])).map_err(failed)?;
+            self.files.pop_front();
         }
         Ok(())
     }
 
-    /// Its bytes from an offset on. They end early at a missing piece or a corrupt record.
+    /// Its bytes from an offset on. They end early at a missing file or a corrupt record.
     pub(super) fn read_from(&self, offset: u64) -> Result<Box<dyn Read + '_>, Fault> {
-        let start = self
-            .pieces
-            .iter()
-            .map(|(_, start)| *start)
-            .rfind(|start| *start <= offset)
-            .unwrap_or(0);
-        let mut bytes = Bytes { spool: self, piece: None, record: Cursor::default(), next: start };
+        let start =
+            self.files.iter().map(|(_, start)| *start).rfind(|start| *start <= offset).unwrap_or(0);
+        let mut bytes =
+            Bytes { spool: self, spool_file: None, record: Cursor::default(), next: start };
         io::copy(&mut (&mut bytes).take(offset - start), &mut io::sink()).map_err(failed)?;
         Ok(Box::new(bytes))
     }
@@ -161,12 +163,12 @@ impl Spool {
         self.dir.join(format!("{INCOMING_PREFIX}{transfer:016x}-{offset:016x}"))
     }
 
-    fn open_piece(&self, piece: (u64, u64)) -> io::Result<Piece> {
-        Ok(Piece { file: self.disk.open(&self.path(piece), OpenMode::Existing)?, at: 0 })
+    fn open_file(&self, spool_file: (u64, u64)) -> io::Result<SpoolFile> {
+        Ok(SpoolFile { file: self.disk.open(&self.path(spool_file), OpenMode::Existing)?, at: 0 })
     }
 }
 
-/// The transfer and offset in a piece's name.
+/// The transfer and offset in a file's name.
 pub(super) fn parse(name: &str) -> Option<(u64, u64)> {
     let (transfer, offset) = name.strip_prefix(INCOMING_PREFIX)?.split_once('-')?;
     u64::from_str_radix(transfer, 16).ok().zip(u64::from_str_radix(offset, 16).ok())
@@ -178,12 +180,12 @@ pub(super) fn failed(error: io::Error) -> Fault {
 
 /// A file of records.
 #[derive(Debug)]
-pub(super) struct Piece {
+pub(super) struct SpoolFile {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) at: u64,
 }
 
-impl Piece {
+impl SpoolFile {
     pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         let payload = lz4_flex::block::compress_prepend_size(bytes);
         let len = (payload.len() as u32).to_le_bytes();
@@ -216,7 +218,7 @@ impl Piece {
 
 struct Bytes<'a> {
     spool: &'a Spool,
-    piece: Option<Piece>,
+    spool_file: Option<SpoolFile>,
     record: Cursor<Vec<u8>>,
     /// The offset after that record.
     next: u64,
@@ -225,10 +227,12 @@ struct Bytes<'a> {
 impl Read for Bytes<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.record.position() == self.record.get_ref().len() as u64 {
-            if let Some(piece) = self.spool.pieces.iter().find(|(_, start)| *start == self.next) {
-                self.piece = Some(self.spool.open_piece(*piece)?);
+            if let Some(spool_file) = self.spool.files.iter().find(|(_, start)| *start == self.next)
+            {
+                self.spool_file = Some(self.spool.open_file(*spool_file)?);
             }
-            let record = self.piece.as_mut().map_or(Ok(None), Piece::next)?.unwrap_or_default();
+            let record =
+                self.spool_file.as_mut().map_or(Ok(None), SpoolFile::next)?.unwrap_or_default();
             self.next += record.len() as u64;
             self.record = Cursor::new(record);
         }

@@ -17,15 +17,15 @@ use crate::model::ShardId;
 use crate::planted::{self, Bug};
 
 /// Seek points that a stream keeps, covering 64 MiB or more. Seeking further back restarts from the beginning.
-const MARKS: usize = 256;
+const MAX_SEEK_POINTS: usize = 256;
 
 /// A seek point: the offset, the next key, and the encoder state.
-type Mark = (u64, Option<Vec<u8>>, Encoder);
+type SeekPoint = (u64, Option<Vec<u8>>, Encoder);
 
 /// The unread remainder of a snapshot.
 pub(crate) enum Stream {
     /// Generated on demand.
-    Made(Box<Producer>),
+    Generated(Box<Producer>),
     /// Read from a file, which may since have been unlinked.
     File { file: Arc<dyn DiskFile>, at: u64, len: u64 },
 }
@@ -39,9 +39,9 @@ pub(crate) struct Producer {
     encoder: Encoder,
     /// The offset of the next byte.
     at: u64,
-    /// The start, and the latest positions.
-    marks: VecDeque<Mark>,
-    /// The bytes of the engine's files that were passed, and the offset at which the last of them was.
+    /// Seek points: the start, and the most recent positions.
+    seek_points: VecDeque<SeekPoint>,
+    /// Bytes of engine files consumed so far, and the stream offset at that point. Used to estimate the total length.
     passed: (u64, u64),
     /// Total bytes written by checkpoints when the stream began, and at the last check.
     written: (u64, u64),
@@ -59,8 +59,8 @@ impl Stream {
         let encoder = Encoder::begin(FileKind::Snapshot, Head { shard, base: None, meta })?;
         let next = Some(key::stored(shard, key::LOWEST));
         let end = key::stored(shard, key::END);
-        Ok(Self::Made(Box::new(Producer {
-            marks: [(0, next.clone(), encoder.clone())].into(),
+        Ok(Self::Generated(Box::new(Producer {
+            seek_points: [(0, next.clone(), encoder.clone())].into(),
             at: 0,
             passed: (0, 0),
             content,
@@ -73,15 +73,15 @@ impl Stream {
 
     /// The bytes that checkpoints have written since the stream began, if any checkpoint ran since the last call.
     pub(super) fn written_since(&mut self, written: u64) -> Option<u64> {
-        let Self::Made(producer) = self else { return None };
-        let (began, looked) = &mut producer.written;
-        (std::mem::replace(looked, written) != written).then(|| written - *began)
+        let Self::Generated(producer) = self else { return None };
+        let (began, last_checked) = &mut producer.written;
+        (std::mem::replace(last_checked, written) != written).then(|| written - *began)
     }
 
-    /// Continues at an offset, or at the end if that comes first.
+    /// Seeks to an offset, clamped to the end.
     pub(super) fn seek(&mut self, offset: u64) -> Result<(), Fault> {
         match self {
-            Self::Made(producer) => producer.seek(offset)?,
+            Self::Generated(producer) => producer.seek(offset)?,
             Self::File { at, len, .. } => *at = offset.min(*len),
         }
         Ok(())
@@ -91,17 +91,17 @@ impl Stream {
     pub(crate) fn estimated_len(&self, stored: u64) -> u64 {
         match self {
             Self::File { len, .. } => *len,
-            Self::Made(producer) => producer.at.max(match producer.passed {
+            Self::Generated(producer) => producer.at.max(match producer.passed {
                 (0, _) => stored,
                 (passed, at) => (u128::from(stored) * u128::from(at) / u128::from(passed)) as u64,
             }),
         }
     }
 
-    /// The next `size` bytes, or what is left; none at the end.
+    /// Reads up to `size` bytes; empty at the end.
     pub(super) fn next(&mut self, size: usize) -> Result<Vec<u8>, Fault> {
         match self {
-            Self::Made(producer) => producer.next(size),
+            Self::Generated(producer) => producer.next(size),
             Self::File { file, at, len } => {
                 let mut part = vec![0; usize::try_from(*len - *at).unwrap_or(size).min(size)];
                 file.read_at(*at, &mut part)
@@ -129,10 +129,10 @@ impl Producer {
     fn mark(&mut self) {
         let ready = std::mem::take(self.encoder.ready());
         let end = self.at + ready.len() as u64;
-        self.marks.push_back((end, self.next.clone(), self.encoder.clone()));
+        self.seek_points.push_back((end, self.next.clone(), self.encoder.clone()));
         *self.encoder.ready() = ready;
-        if self.marks.len() > MARKS {
-            self.marks.remove(1);
+        if self.seek_points.len() > MAX_SEEK_POINTS {
+            self.seek_points.remove(1);
         }
         let passed = self.content.bytes_before(self.next.as_ref().unwrap_or(&self.end));
         if passed > self.passed.0 {
@@ -143,8 +143,9 @@ impl Producer {
     /// The bytes are the same each time, since frames depend only on the content.
     fn seek(&mut self, offset: u64) -> Result<(), Fault> {
         if offset < self.at {
-            self.marks.retain(|(at, ..)| *at <= offset);
-            (self.at, self.next, self.encoder) = self.marks[self.marks.len() - 1].clone();
+            self.seek_points.retain(|(at, ..)| *at <= offset);
+            (self.at, self.next, self.encoder) =
+                self.seek_points[self.seek_points.len() - 1].clone();
         }
         while self.at < offset && !self.next((offset - self.at).min(1 << 20) as usize)?.is_empty() {
         }

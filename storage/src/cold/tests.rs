@@ -78,8 +78,8 @@ fn state(cold: &Cold) -> (Option<Vec<u8>>, Content) {
     (cold.meta(), content(cold))
 }
 
-/// Some keys of checkpoint `n`: one that all change, one that each adds, one that each removes,
-/// and enough others that frames and engine batches are more than one.
+/// The changes of checkpoint `n`: an overwrite, an insert, a delete, and enough other keys to span several frames and
+/// engine batches.
 fn changes(n: u32) -> Vec<Change> {
     let mut changes = vec![put("always", n.to_string()), put(&format!("only-{n}"), "x")];
     changes.push(delete(&format!("only-{}", n.wrapping_sub(2))));
@@ -107,7 +107,7 @@ fn bytes_of(disk: &SimDisk, path: &Path) -> Vec<u8> {
     bytes
 }
 
-/// A snapshot file of another node, and the state that it brings.
+/// Another node's snapshot file, and the state that it contains.
 fn foreign_snapshot() -> (Vec<u8>, (Option<Vec<u8>>, Content)) {
     let node = Node::new();
     let cold = node.open().unwrap();

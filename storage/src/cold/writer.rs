@@ -22,7 +22,7 @@ const MAX_FRAME_CHANGES: usize = 4_096;
 /// Encodes a file sequentially.
 #[derive(Clone)]
 pub(super) struct Encoder {
-    /// Whole frames that were not taken yet.
+    /// Complete frames that the caller has not consumed yet.
     ready: Vec<u8>,
     frames: u64,
     changes: u64,
@@ -30,7 +30,7 @@ pub(super) struct Encoder {
     open: OpenFrame,
 }
 
-/// The encoded changes that wait for their frame to be full.
+/// The encoded changes buffered for the current frame.
 #[derive(Clone, Default)]
 struct OpenFrame {
     changes: usize,
@@ -40,7 +40,7 @@ struct OpenFrame {
 }
 
 impl Encoder {
-    /// Begins a file with its head.
+    /// Starts a file by encoding its header.
     pub(super) fn begin(kind: FileKind, head: Head) -> Result<Self, Fault> {
         let mut ready = kind.magic().to_vec();
         ready.push(VERSION);

@@ -17,8 +17,7 @@ pub struct Batch {
     pub commands: Vec<Command>,
 }
 
-/// The header of consecutive commands (a *run*) from one forwarded batch. Each is applied once, even if the log has
-/// duplicates.
+/// The header of a range of commands from one forwarded batch. Each is applied once, even if the log has duplicates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Forwarded {
@@ -26,9 +25,9 @@ pub struct Forwarded {
     pub origin: u64,
     /// The batch's sequence number in that process. Unless it is [`Pipelined`], all earlier batches are settled.
     pub batch: u64,
-    /// Where in the batch the run begins: a large one takes several entries.
+    /// The range's offset in the batch. A large batch spans several log entries.
     pub first: u32,
-    /// How many commands the run has.
+    /// The number of commands in the range.
     pub count: u32,
 }
 
@@ -44,11 +43,11 @@ impl Forwarded {
     }
 }
 
-/// A run of a batch that was forwarded while its predecessor was in flight.
+/// The header of a batch that was forwarded while its predecessor was in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Pipelined {
-    /// The run.
+    /// The range of commands.
     pub run: Forwarded,
     /// The process has answered or abandoned every batch up to this number.
     pub settled: u64,
@@ -57,7 +56,7 @@ pub struct Pipelined {
 }
 
 impl Pipelined {
-    /// A run that is applied only after all of its predecessor, unless that is settled.
+    /// A header whose commands are applied only after the whole preceding batch, unless that is settled.
     pub fn new(run: Forwarded, settled: u64, previous_len: u32) -> Self {
         Self { run, settled, previous_len }
     }

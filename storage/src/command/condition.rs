@@ -38,7 +38,7 @@ pub enum Condition {
     Feed(Option<FeedKept>),
     /// The facts on which a policy allowed a user's command still hold. Since version 7.
     Grounds {
-        /// Whose command.
+        /// The user who issued the command.
         user: UserId,
         /// At most [`MAX_MEMBERS_PER_COMMAND`](crate::members::MAX_MEMBERS_PER_COMMAND).
         grounds: Vec<Ground>,
@@ -82,7 +82,7 @@ pub enum Ground {
 pub struct Guarded(Box<Command>);
 
 impl Guarded {
-    /// Takes the command out.
+    /// Unwraps the command.
     pub fn into_command(self) -> Command {
         *self.0
     }
@@ -120,8 +120,8 @@ impl<'de> Deserialize<'de> for Guarded {
 }
 
 impl Command {
-    /// This command, refused with [`Rejection::Changed`](crate::command::Rejection::Changed) unless the condition holds when it
-    /// is applied. The condition replaces any earlier ones.
+    /// Makes this command conditional: it is rejected with [`Rejection::Changed`](crate::command::Rejection::Changed)
+    /// unless the condition holds when it is applied. The condition replaces any earlier ones.
     pub fn only_if(mut self, condition: Condition) -> Self {
         while let Self::If { then, .. } = self {
             self = then.into_command();

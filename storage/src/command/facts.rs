@@ -116,7 +116,7 @@ macro_rules! commands {
                 }
             }
 
-            /// What distinguishes a send, or a change of a message, from another with the same client ID.
+            /// The content hash that distinguishes sends, edits and recalls with the same client ID.
             pub fn fingerprint(&self) -> Option<Fingerprint> {
                 match self {
                     $(Self::$name $({ $($field),* })? $(($value))? => commands!(@fingerprint $retry $($retry_with)?),)*

@@ -11,7 +11,7 @@ use crate::store::MetadataKey;
 pub enum Reply {
     /// To `Command::Send`.
     Sent {
-        /// The conversation that took it.
+        /// The conversation that the message was stored in.
         conversation: ConversationId,
         /// The message's sequence in it.
         seq: u64,
@@ -24,7 +24,7 @@ pub enum Reply {
     Created {
         /// The conversation.
         conversation: ConversationId,
-        /// Whether it was there before, by an earlier attempt or as the direct conversation.
+        /// Whether it already existed, from an earlier attempt or as the users' direct conversation.
         duplicate: bool,
     },
     /// To the membership commands.
@@ -66,7 +66,7 @@ pub enum Reply {
     },
     /// To `Command::BeginFile` and `Command::AddParts`.
     File {
-        /// The file; an earlier one, if the client ID named it.
+        /// The file's ID; that of the existing upload if the client ID is a duplicate.
         id: FileId,
         /// How many of its bytes are stored.
         received: u64,
@@ -76,7 +76,7 @@ pub enum Reply {
 /// Why a command was refused: deterministic, and without any change to the store.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
-    /// The command contradicts itself or the state.
+    /// The command is invalid, or conflicts with the state.
     #[error("{0}")]
     BadRequest(String),
     /// The user may not do this.
@@ -88,7 +88,7 @@ pub enum Rejection {
     /// There is no such conversation, message or device.
     #[error("{0} not found")]
     NotFound(String),
-    /// The client id named another request within the dedup window.
+    /// The client ID was used for a different request within the dedup window.
     #[error("this client id was used for another request")]
     ClientIdReused,
     /// A store limit would be exceeded.

@@ -22,7 +22,7 @@ use crate::queues::item::SpanContent;
 use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::lookup::Lookup;
-use crate::store::query::lists::Listed as _;
+use crate::store::query::lists::MembershipLookup as _;
 use crate::store::summaries::READ_REFERENCES;
 
 /// Beyond this many references, reading all memberships is cheaper than scanning further.
@@ -39,7 +39,7 @@ pub struct Activity {
     pub id: ConversationId,
 }
 
-/// Conversations in their order, each once.
+/// A set of conversations, sorted by activity.
 #[derive(Debug, Default)]
 struct Positions {
     order: BTreeSet<Activity>,
@@ -76,7 +76,7 @@ pub(crate) struct ActivityOrder {
     /// The queue range that is still to be scanned: exclusive start, inclusive end.
     left: (u64, u64),
     /// The conversations referenced by the scanned part of the queue.
-    named: Positions,
+    scanned: Positions,
     /// The scanned conversations that were imported and have had no activity since.
     imported: Positions,
     /// All others, with their own times, once the search has ended.
@@ -88,8 +88,8 @@ pub(crate) struct ActivityOrder {
 
 impl ActivityOrder {
     /// An upper bound on the activity time of conversations not yet seen.
-    fn rest_ms(&self) -> u64 {
-        self.named.order.last().map_or(u64::MAX, |position| position.at_ms.0)
+    fn unscanned_bound_ms(&self) -> u64 {
+        self.scanned.order.last().map_or(u64::MAX, |position| position.at_ms.0)
     }
 
     /// Up to `limit` positions after `after`; `None` if the scan must continue first.
@@ -106,19 +106,26 @@ impl ActivityOrder {
         after: Option<&Activity>,
         limit: usize,
     ) -> Option<Vec<Activity>> {
-        let rest_ms = self.rest_ms();
-        let certain = self.named.after(after).take_while(|position| position.at_ms.0 > rest_ms);
+        let unscanned_bound_ms = self.unscanned_bound_ms();
+        let certain =
+            self.scanned.after(after).take_while(|position| position.at_ms.0 > unscanned_bound_ms);
         let mut page: Vec<Activity> = certain.take(limit).cloned().collect();
         if page.len() == limit {
             return Some(page);
         }
         let others = self.others.as_ref()?;
-        let is_last = |position: &&Activity| position.at_ms.0 >= rest_ms;
-        let named =
-            self.named.order.iter().rev().take_while(|position| position.at_ms.0 == rest_ms);
-        let tied = named.chain(others.order.iter().take_while(is_last));
-        let tied =
-            tied.map(|position| Activity { at_ms: Reverse(rest_ms), id: position.id.clone() });
+        let is_last = |position: &&Activity| position.at_ms.0 >= unscanned_bound_ms;
+        let scanned = self
+            .scanned
+            .order
+            .iter()
+            .rev()
+            .take_while(|position| position.at_ms.0 == unscanned_bound_ms);
+        let tied = scanned.chain(others.order.iter().take_while(is_last));
+        let tied = tied.map(|position| Activity {
+            at_ms: Reverse(unscanned_bound_ms),
+            id: position.id.clone(),
+        });
         let mut tied: Vec<_> =
             tied.filter(|position| after.is_none_or(|after| position > after)).collect();
         tied.sort_unstable();
@@ -128,7 +135,7 @@ impl ActivityOrder {
     }
 
     fn remove(&mut self, id: &ConversationId) {
-        self.named.remove(id);
+        self.scanned.remove(id);
         self.imported.remove(id);
         self.others.iter_mut().for_each(|others| others.remove(id));
     }
@@ -139,11 +146,11 @@ impl ActivityOrder {
     }
 
     fn has_found(&self, id: &ConversationId) -> bool {
-        self.named.times.contains_key(id) || self.imported.times.contains_key(id)
+        self.scanned.times.contains_key(id) || self.imported.times.contains_key(id)
     }
 
     fn len(&self) -> usize {
-        self.named.times.len()
+        self.scanned.times.len()
             + self.imported.times.len()
             + self.others.as_ref().map_or(0, |others| others.times.len())
     }
@@ -233,10 +240,10 @@ impl View<'_> {
         }
     }
 
-    /// Removes conversations that the user is no longer in from the end of the named ones. The last one gives the others
+    /// Removes conversations that the user is no longer in from the end of the scanned ones. The last one gives the others
     /// their time, which must be the same for each page and at each node.
     fn drop_ended_last(&self, user: &UserId, order: &mut ActivityOrder) -> Result<(), Fault> {
-        while let Some(id) = order.named.order.last().map(|position| position.id.clone())
+        while let Some(id) = order.scanned.order.last().map(|position| position.id.clone())
             && self.membership(user, &id)?.is_none()
         {
             order.remove(&id);
@@ -253,7 +260,7 @@ impl View<'_> {
     ) -> Result<(), Fault> {
         let (last, to) = order.left;
         // Read larger batches when many references have yielded few conversations.
-        let each = (order.tail - to) / (order.named.times.len() as u64 + 1) + 1;
+        let each = (order.tail - to) / (order.scanned.times.len() as u64 + 1) + 1;
         let from =
             to.saturating_sub(READ_REFERENCES.min(each * (remaining as u64 + 1))).max(last) + 1;
         let head = self.queue_bounds(user)?.head;
@@ -280,15 +287,16 @@ impl View<'_> {
                 && changed.insert(id)
                 && let Some(at_ms) = self.imported_ms(user, id)?
             {
-                let at_ms = order.clamp(at_ms, order.rest_ms());
+                let at_ms = order.clamp(at_ms, order.unscanned_bound_ms());
                 order.imported.insert(id.clone(), at_ms);
             }
             if let Some(id) = span.content.active_in(user)
                 && !order.has_found(id)
                 && let Some(membership) = self.membership(user, id)?
             {
-                let at_ms = order.clamp(self.activity_ms(id, &membership)?, order.rest_ms());
-                order.named.insert(id.clone(), at_ms);
+                let at_ms =
+                    order.clamp(self.activity_ms(id, &membership)?, order.unscanned_bound_ms());
+                order.scanned.insert(id.clone(), at_ms);
                 remaining -= 1;
                 if remaining == 0 {
                     break;
@@ -344,11 +352,11 @@ impl View<'_> {
             }
         }
         // Only after a clock was ahead.
-        if order.named.has_later_than(oldest_ms) || order.imported.has_later_than(oldest_ms) {
+        if order.scanned.has_later_than(oldest_ms) || order.imported.has_later_than(oldest_ms) {
             return Ok(None);
         }
-        front.into_iter().for_each(|(id, at_ms)| order.named.insert(id, at_ms));
-        for id in unreported.into_iter().filter(|id| !order.named.times.contains_key(id)) {
+        front.into_iter().for_each(|(id, at_ms)| order.scanned.insert(id, at_ms));
+        for id in unreported.into_iter().filter(|id| !order.scanned.times.contains_key(id)) {
             order.imported.remove(&id);
             // The queue may refer to a conversation that was recreated.
             if Lookup::conversation(self, &id)?.is_some_and(|record| record.tail > 0) {
@@ -384,7 +392,7 @@ impl View<'_> {
                 return Ok(membership.joined_at_ms);
             }
             // The newest message is always stored, but a newer one may have arrived by now.
-            if let Some(newest) = self.messages_left(id, tail, tail)?.pop() {
+            if let Some(newest) = self.remaining_messages(id, tail, tail)?.pop() {
                 return Ok(newest.at_ms.max(membership.joined_at_ms));
             }
         }

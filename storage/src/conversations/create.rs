@@ -17,7 +17,7 @@ use crate::imports::record::check_not_held;
 use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Role};
 use crate::messages::send::check_ttl;
 use crate::model::{ClientId, ConversationId, UserId};
-use crate::relations::{check_welcome, with_blocks};
+use crate::relations::{check_not_blocked, with_blocks};
 use crate::retention::release::check_member_count;
 use crate::retention::{Released, Retention};
 use crate::store::apply::check_size;
@@ -33,7 +33,7 @@ use crate::{Fault, Gather as _, files, version};
 /// A conversation request that has passed stateless validation.
 pub(crate) struct NewConversation {
     kind: ConversationKind,
-    /// All members, with their roles; they join when the conversation is made.
+    /// The initial members and their roles.
     pub(crate) members: Members,
     name: Option<String>,
     retention: Retention,
@@ -76,7 +76,7 @@ impl NewConversation {
         Self { kind, members, name, retention, terms }
     }
 
-    /// The direct conversation that a send to a user makes.
+    /// The direct conversation that a first send to a user creates implicitly.
     pub(crate) fn direct(sender: &UserId, peer: &UserId) -> Self {
         let member = Member { role: Role::Member, joined_at_ms: 0 };
         let members =
@@ -99,14 +99,14 @@ pub(crate) fn create(
     let fingerprint = dedup::create_fingerprint(*kind, members, name.as_deref(), *retention);
     let key = DedupKeyRef { sender: owner, client_id };
     let ticket = match tx.admit(key, fingerprint, attempt)? {
-        Admission::Before(reply) => return Ok(reply),
+        Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
     let (conversation, existed) = match kind {
         ConversationKind::Direct => direct(tx, owner, request)?,
         ConversationKind::Group | ConversationKind::Channel => {
             check_not_deleted(tx, request.members.keys())?;
-            check_welcome(tx, owner, request.members.keys())?;
+            check_not_blocked(tx, owner, request.members.keys())?;
             (assigned(tx, request)?, false)
         }
     };
@@ -139,7 +139,7 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
     let fingerprint = dedup::fields_fingerprint(b"details", &(plain, &details));
     let request = DedupKeyRef { sender: &owner, client_id: &client_id };
     let ticket = match tx.admit(request, fingerprint, attempt)? {
-        Admission::Before(reply) => return Ok(reply),
+        Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
     let Details { key, picture, data, terms } = details;
@@ -151,7 +151,7 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
         }
         None => {
             check_not_deleted(tx, params.members.keys())?;
-            check_welcome(tx, &owner, params.members.keys())?;
+            check_not_blocked(tx, &owner, params.members.keys())?;
             let (id, file) = (next_id(tx, kind)?, picture.as_deref().and_then(FileId::of_picture));
             let holder = files::keys::conversation_picture(&id);
             holders::check_picture(tx, (!by_backend).then_some(&owner), &holder, file)?;
@@ -212,7 +212,7 @@ fn direct(
         return Ok((id, true));
     }
     let request = with_blocks(tx, owner, &peer, request)?;
-    make(tx, &id, request)?;
+    insert_conversation(tx, &id, request)?;
     Ok((id, false))
 }
 
@@ -237,7 +237,7 @@ fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault>
 pub(crate) fn assigned(tx: &mut Tx<'_>, request: NewConversation) -> Result<ConversationId, Fault> {
     let id = next_id(tx, request.kind)?;
     index::rename(tx, (Names::Conversations, id.as_str()), None, request.name.as_deref())?;
-    let slot = make(tx, &id, request)?;
+    let slot = insert_conversation(tx, &id, request)?;
     tx.load_members(slot)?;
     tx.write(|to| {
         to.ledger.state.assigned += 1;
@@ -283,7 +283,7 @@ pub(crate) fn renew(
         joining.push((user, tx.load_membership(user, id)?, member.role));
     }
     tx.write(|to| {
-        to.renew_conversation(slot, name, retention);
+        to.recreate_conversation(slot, name, retention);
         for (id, user, role) in joining {
             to.join(slot, (id, user), role);
         }
@@ -292,7 +292,7 @@ pub(crate) fn renew(
 }
 
 /// Makes a conversation whose id is free, with its members; returns its slot.
-pub(crate) fn make(
+pub(crate) fn insert_conversation(
     tx: &mut Tx<'_>,
     id: &ConversationId,
     request: NewConversation,

@@ -19,9 +19,9 @@ use crate::{Fault, files, imports, members, streams, version};
 
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     let tail = tx.live(id)?.tail;
-    files::gc_index::list_deleted(tx, id, tail)?;
+    files::gc_index::index_deleted(tx, id, tail)?;
     holders::set_picture(tx, files::keys::conversation_picture(id), None)?;
-    imports::corrections::note_deletion(tx, id)?;
+    imports::corrections::record_deletion(tx, id)?;
     index::forget_conversation(tx, id)?;
     imports::record::forget(tx, id)?;
     let slot = tx.conversation_slot(id)?;
@@ -31,7 +31,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
         begin_steps(tx, id, slot)?;
         return Ok(Reply::Deleted);
     }
-    // The list is copied on its change only if somebody else holds it.
+    // The member list is copy-on-write, so hold no reference to it while it changes.
     let users: Vec<UserId> = MemberLookup::members(tx, id)?.keys().cloned().collect();
     forget_metadata(tx, id)?;
     let mut leaving = Vec::with_capacity(users.len());

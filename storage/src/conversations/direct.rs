@@ -51,7 +51,7 @@ pub(crate) trait Direct: Lookup + Sized {
 
     /// Whether both users are in this direct conversation.
     fn are_in(&self, id: &ConversationId, users: [&UserId; 2]) -> Result<bool, Fault> {
-        let MemberSet::Few(members) = self.member_set(id)? else { return Ok(false) };
+        let MemberSet::Inline(members) = self.member_set(id)? else { return Ok(false) };
         Ok(users.into_iter().all(|user| members.contains_key(user)))
     }
 

@@ -28,12 +28,12 @@ enum StoredExistence {
         after: u64,
     },
     /// Adds the permissions. Since version 4.
-    Under {
+    WithPermissions {
         terms: Terms,
         existence: Existence,
     },
     /// Adds the extent of the messages that retention has deleted. Since version 5.
-    Reduced {
+    WithPurged {
         let_go: Released,
         terms: Terms,
         existence: Existence,
@@ -49,8 +49,10 @@ impl From<StoredConversation> for ConversationRecord {
             StoredExistence::Renewed { after } => {
                 (Existence::Renewed { after }, Terms::default(), Released::default())
             }
-            StoredExistence::Under { terms, existence } => (existence, terms, Released::default()),
-            StoredExistence::Reduced { let_go, terms, existence } => (existence, terms, let_go),
+            StoredExistence::WithPermissions { terms, existence } => {
+                (existence, terms, Released::default())
+            }
+            StoredExistence::WithPurged { let_go, terms, existence } => (existence, terms, let_go),
         };
         Self { kind, name, retention, created_at_ms, tail, existence, terms, let_go }
     }
@@ -61,12 +63,12 @@ impl Serialize for ConversationRecord {
         let (terms, existence, let_go) = (self.terms, self.existence, self.let_go);
         let end = match (terms == Terms::default(), existence) {
             _ if let_go != Released::default() => {
-                StoredExistence::Reduced { let_go, terms, existence }
+                StoredExistence::WithPurged { let_go, terms, existence }
             }
             (true, Existence::Lasting) => StoredExistence::Lasting,
             (true, Existence::Deleted) => StoredExistence::Deleted,
             (true, Existence::Renewed { after }) => StoredExistence::Renewed { after },
-            (false, existence) => StoredExistence::Under { terms, existence },
+            (false, existence) => StoredExistence::WithPermissions { terms, existence },
         };
         let mut stored = serializer.serialize_struct("ConversationRecord", 6)?;
         stored.serialize_field("kind", &self.kind)?;
@@ -81,11 +83,11 @@ impl Serialize for ConversationRecord {
 
 /// Permissions as encoded in tables and commands.
 #[derive(Serialize, Deserialize)]
-pub(super) struct StoredTerms([Option<Who>; 3], TermsEnd);
+pub(super) struct StoredTerms([Option<Who>; 3], PermissionsTail);
 
 /// The last field of stored permissions. The first two variants encode like the former `hides_past: Option<bool>`.
 #[derive(Serialize, Deserialize)]
-enum TermsEnd {
+enum PermissionsTail {
     Unset,
     HidesPast(bool),
     /// Since version 10.
@@ -95,9 +97,9 @@ enum TermsEnd {
 impl From<Terms> for StoredTerms {
     fn from(Terms { write, add, change, hides_past, is_open }: Terms) -> Self {
         let end = match (hides_past, is_open) {
-            (None, None) => TermsEnd::Unset,
-            (Some(hides_past), None) => TermsEnd::HidesPast(hides_past),
-            (hides_past, Some(is_open)) => TermsEnd::Open(hides_past, is_open),
+            (None, None) => PermissionsTail::Unset,
+            (Some(hides_past), None) => PermissionsTail::HidesPast(hides_past),
+            (hides_past, Some(is_open)) => PermissionsTail::Open(hides_past, is_open),
         };
         Self([write, add, change], end)
     }
@@ -106,9 +108,9 @@ impl From<Terms> for StoredTerms {
 impl From<StoredTerms> for Terms {
     fn from(StoredTerms([write, add, change], end): StoredTerms) -> Self {
         let (hides_past, is_open) = match end {
-            TermsEnd::Unset => (None, None),
-            TermsEnd::HidesPast(hides_past) => (Some(hides_past), None),
-            TermsEnd::Open(hides_past, is_open) => (hides_past, Some(is_open)),
+            PermissionsTail::Unset => (None, None),
+            PermissionsTail::HidesPast(hides_past) => (Some(hides_past), None),
+            PermissionsTail::Open(hides_past, is_open) => (hides_past, Some(is_open)),
         };
         Self { write, add, change, hides_past, is_open }
     }

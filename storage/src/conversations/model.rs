@@ -1,4 +1,5 @@
-//! Conversation records and command payloads.
+//! Conversation records and command payloads. A conversation's [`Terms`] are its permissions, and its [`Card`] is its
+//! display metadata.
 
 use std::collections::BTreeMap;
 
@@ -10,22 +11,22 @@ use crate::command::Attempt;
 use crate::files::FileId;
 use crate::members::Role;
 use crate::model::{ClientId, UserId};
-use crate::retention::model::Lifetimes;
+use crate::retention::model::ExpiryPolicy;
 use crate::retention::{Released, Retention};
 use crate::version;
 
 /// The type of a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ConversationKind {
-    /// Two users (or one, with itself); its id derives from theirs.
+    /// A one-to-one chat, or a user's chat with themselves. Its ID is derived from the user IDs.
     Direct,
-    /// Members who all read and write.
+    /// A group chat, in which all members can post.
     Group,
-    /// Many readers; its owner and admins write.
+    /// A broadcast channel, in which the owner and admins post.
     Channel,
 }
 
-/// A conversation's own record; its members and messages are stored beside it.
+/// A conversation's main record. Its members and messages are stored separately.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(from = "StoredConversation")]
 pub struct ConversationRecord {
@@ -33,7 +34,7 @@ pub struct ConversationRecord {
     pub name: Option<String>,
     /// How long it keeps messages.
     pub retention: Retention,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// Creation time, in milliseconds since the Unix epoch.
     pub created_at_ms: u64,
     /// The newest message's sequence.
     pub tail: u64,
@@ -41,20 +42,20 @@ pub struct ConversationRecord {
     pub existence: Existence,
     /// Its permissions.
     pub terms: Terms,
-    /// How many of its oldest messages were deleted (*released*) by retention or eviction.
+    /// The prefix of its history that retention or eviction has purged.
     pub let_go: Released,
 }
 
 /// A conversation's lifecycle state. The first two variants match the first release's stored flag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Existence {
-    /// It was never deleted.
+    /// Active, and never deleted.
     Lasting,
     /// An administrator deleted it. A group's or channel's id is never used again.
     Deleted,
-    /// A direct conversation that was deleted and then restarted.
+    /// A direct conversation that was deleted and then recreated.
     Renewed {
-        /// The last message before the restart. All up to it are gone.
+        /// The last sequence before it was recreated. Messages up to it stay deleted.
         after: u64,
     },
 }
@@ -65,12 +66,12 @@ impl ConversationRecord {
         self.existence == Existence::Deleted
     }
 
-    /// The newest message that was deleted or released; 0 for none.
+    /// The highest sequence that was purged, or deleted with the conversation; 0 if none.
     pub fn gone_to(&self) -> u64 {
         self.deleted_to().max(self.let_go.to)
     }
 
-    /// The newest message that is gone with a deletion; 0 for none.
+    /// The highest sequence covered by a deletion of the conversation; 0 if it was never deleted.
     pub(crate) fn deleted_to(&self) -> u64 {
         match self.existence {
             Existence::Lasting => 0,
@@ -84,9 +85,9 @@ impl ConversationRecord {
         self.let_go.places + 1
     }
 
-    /// The lifetimes that apply to its messages.
-    pub(crate) fn lifetimes(&self) -> Lifetimes {
-        Lifetimes { retention: self.retention, former: self.let_go.former }
+    /// The expiry policy for its messages.
+    pub(crate) fn lifetimes(&self) -> ExpiryPolicy {
+        ExpiryPolicy { retention: self.retention, former: self.let_go.former }
     }
 }
 
@@ -101,12 +102,12 @@ pub enum ConversationChange {
     Changed,
 }
 
-/// A conversation's description, apart from its name.
+/// A conversation's display metadata: picture, custom data and pinned messages.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Card {
     /// The number of changes, including renames.
     pub version: u64,
-    /// The picture's address.
+    /// The picture's URL.
     pub picture: Option<CompactString>,
     /// The application's own data.
     pub data: BTreeMap<CompactString, CompactString>,

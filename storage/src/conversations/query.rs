@@ -16,7 +16,7 @@ use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
-use crate::store::query::lists::Listed as _;
+use crate::store::query::lists::MembershipLookup as _;
 
 /// The minimum batch of memberships to read once ended ones were found.
 pub(crate) const MIN_SCAN_BATCH: usize = 64;
@@ -34,9 +34,9 @@ pub struct ConversationSummary {
     pub role: Role,
     /// The newest sequence that the user has read.
     pub read: u64,
-    /// How many messages after that are still shown.
+    /// The number of visible messages after the read position.
     pub unread: u64,
-    /// Its newest message that is still shown.
+    /// Its newest visible message.
     pub last: Option<Message>,
     /// In a direct conversation: the other user, or the user itself if there is no other.
     pub with: Option<UserId>,
@@ -46,21 +46,21 @@ pub struct ConversationSummary {
     pub mentions: u64,
     /// The user's preferences.
     pub wishes: Preferences,
-    /// Until when the user may not write, in milliseconds since the Unix epoch.
+    /// When the user's mute ends, in milliseconds since the Unix epoch.
     pub muted_until_ms: Option<u64>,
     /// Its description, apart from the name.
     pub card: Card,
 }
 
-/// Reads a conversation's card, for handlers and queries.
-pub(super) trait CardLookup: Metadata {
+/// Reads a conversation's description, for handlers and queries.
+pub(super) trait DescriptionLookup: Metadata {
     /// A conversation's description, apart from its name.
     fn card(&self, conversation: &ConversationId) -> Result<Card, Fault> {
         self.decoded_or_default("a conversation's card", &keys::card(conversation))
     }
 }
 
-impl<L: Metadata + ?Sized> CardLookup for L {}
+impl<L: Metadata + ?Sized> DescriptionLookup for L {}
 
 impl View<'_> {
     /// A conversation; `None` if there is none or it was deleted.
@@ -76,7 +76,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn card(&self, conversation: &ConversationId) -> Result<Card, Fault> {
-        CardLookup::card(self, conversation)
+        DescriptionLookup::card(self, conversation)
     }
 
     /// A user's conversations above `after` in the order of their ids, and whether there are more.
@@ -117,8 +117,7 @@ impl View<'_> {
         }
     }
 
-    /// A conversation in its member's list. A membership ends before its conversation is deleted, so one may
-    /// vanish under us.
+    /// Builds a member's list entry. The conversation may be deleted concurrently, after the membership was read.
     pub(crate) fn summary(
         &self,
         id: &ConversationId,
@@ -127,11 +126,11 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<Option<ConversationSummary>, Fault> {
         let Some(record) = self.conversation(id)? else { return Ok(None) };
-        let last = self.last_shown(id, &record, now_ms)?;
+        let last = self.last_visible(id, &record, now_ms)?;
         let unread = self.unread(id, &record, (user, read), now_ms)?.count;
         let member_set = self.member_set(id)?;
         let with = match &member_set {
-            MemberSet::Few(members) if record.kind == ConversationKind::Direct => {
+            MemberSet::Inline(members) if record.kind == ConversationKind::Direct => {
                 Some(members.keys().find(|member| *member != user).unwrap_or(user).clone())
             }
             _ => None,
@@ -151,7 +150,7 @@ impl View<'_> {
             card: Card::default(),
         };
         if self.has_metadata() {
-            summary.card = CardLookup::card(self, id)?;
+            summary.card = DescriptionLookup::card(self, id)?;
             summary.wishes = self.preferences(id, user)?;
             summary.muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
             if unread > 0 {
@@ -185,7 +184,7 @@ impl View<'_> {
         let mut times =
             vec![summary.muted_until_ms, summary.last.as_ref().and_then(|it| it.expires_at_ms)];
         if summary.unread > 0 {
-            times.push(Some(self.unread(id, record, (user, *read), now_ms)?.holds_ms.end));
+            times.push(Some(self.unread(id, record, (user, *read), now_ms)?.valid_ms.end));
         }
         for &seq in &summary.card.pinned {
             times.push(self.seen(id, record, seq, seq)?.pop().and_then(|it| it.expires_at_ms));

@@ -7,7 +7,7 @@ use compact_str::CompactString;
 use super::keys::Names;
 use super::limits::{MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED};
 use super::model::{Card, ConversationChange, ConversationRecord, ConversationUpdate, Terms};
-use super::query::CardLookup as _;
+use super::query::DescriptionLookup as _;
 use super::{index, keys};
 use crate::command::{Actor, Rejection, Reply};
 use crate::files::{FileId, holders};
@@ -41,8 +41,8 @@ pub(crate) fn describe(
     data.as_ref().map_or(Ok(()), check_data)?;
     let act = if terms == Terms::default() { Action::Describe } else { Action::SetTerms };
     permit(tx, actor.user(), conversation, act)?;
-    let known = tx.card(conversation)?;
-    let mut shown = Card { version: known.version + 1, ..known.clone() };
+    let current = tx.card(conversation)?;
+    let mut shown = Card { version: current.version + 1, ..current.clone() };
     let key = files::keys::conversation_picture(conversation);
     let file = picture
         .as_deref()
@@ -61,11 +61,11 @@ pub(crate) fn describe(
     if let Some(name) = name {
         new.name = Some(String::from(name)).filter(|name| !name.is_empty());
     }
-    if let Some(version) = version.filter(|version| *version != known.version) {
+    if let Some(version) = version.filter(|version| *version != current.version) {
         // A retry after a lost reply finds the change already made.
-        let exists = shown == Card { version: shown.version, ..known.clone() } && new == old;
-        let done = exists && version.checked_add(1) == Some(known.version);
-        return Ok(Reply::Described { version: known.version, done });
+        let exists = shown == Card { version: shown.version, ..current.clone() } && new == old;
+        let done = exists && version.checked_add(1) == Some(current.version);
+        return Ok(Reply::Described { version: current.version, done });
     }
     let named = (Names::Conversations, conversation.as_str());
     index::rename(tx, named, old.name.as_deref(), new.name.as_deref())?;
@@ -102,9 +102,9 @@ pub(crate) fn pin(
         return Ok(Reply::Done);
     }
     if on {
-        for known in std::mem::take(&mut card.pinned) {
-            match shown(tx, conversation, &head, known) {
-                Ok(_) => card.pinned.push(known),
+        for pinned in std::mem::take(&mut card.pinned) {
+            match shown(tx, conversation, &head, pinned) {
+                Ok(_) => card.pinned.push(pinned),
                 Err(Refusal::Rejected(_)) => {}
                 Err(fault) => return Err(fault),
             }
@@ -112,7 +112,7 @@ pub(crate) fn pin(
         check_size("pinned messages", card.pinned.len() + 1, MAX_PINNED)?;
         card.pinned.push(seq);
     } else {
-        card.pinned.retain(|known| *known != seq);
+        card.pinned.retain(|pinned| *pinned != seq);
     }
     metadata::put(tx, keys::card(conversation), Some(codec::encode(&card).into()))?;
     let slot = tx.conversation_slot(conversation)?;

@@ -27,7 +27,7 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions, LsmError};
 use lsm_tree::{AbstractTree as _, Guard as _, InternalValue, ValueType};
 
 use self::compaction::{Compactor, MAX_DEPTH};
-use self::layout::{Layout, PIECES_PER_TABLE};
+use self::layout::{Layout, SPLIT_DIVISOR};
 use self::tables::Output;
 use self::tree::{STAGING, Tree, Version};
 use super::{
@@ -48,14 +48,14 @@ const MERGE_BYTES: usize = 128;
 /// A fjall database.
 pub struct FjallEngine {
     wake: SyncSender<()>,
-    /// Ends once `wake` is dropped.
+    /// The compaction thread, which exits when `wake` is dropped.
     worker: Option<Worker>,
     compactor: Arc<Compactor>,
     _db: Database,
 }
 
 impl FjallEngine {
-    /// Opens the database in a folder, or makes it.
+    /// Opens or creates the database in a directory.
     pub fn open(path: &Path) -> Result<Self, Fault> {
         Self::with_cache(path, ENGINE_CACHE_BYTES)
     }
@@ -112,7 +112,7 @@ impl FjallEngine {
             let table_bytes = self.compactor.table_bytes(stored.max(written / 2));
             if ends.first().is_some_and(|end| previous >= *end) {
                 ends = &ends[ends.partition_point(|end| *end <= previous)..];
-                if std::mem::take(&mut in_range) >= table_bytes / PIECES_PER_TABLE {
+                if std::mem::take(&mut in_range) >= table_bytes / SPLIT_DIVISOR {
                     output.end_table().map_err(fault)?;
                 }
             }

@@ -5,8 +5,8 @@
 //! sled/, fjall/ the engine's own files
 //! ```
 //!
-//! The marker is durable before the engine makes its first file, so an engine never meets a folder
-//! with another's content and takes it for empty.
+//! The marker is durable before the engine creates its first file, so an engine never mistakes another engine's
+//! directory for an empty one.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -21,9 +21,9 @@ use crate::fs::real::{make_folders, sync_folder};
 use crate::limits::ENGINE_CACHE_BYTES;
 
 const MARKER: &str = "ENGINE";
-const MARKER_DRAFT: &str = "ENGINE.tmp";
+const MARKER_TEMP: &str = "ENGINE.tmp";
 
-/// Opens the engine in a folder, which is made and marked if there is none.
+/// Opens the engine in a directory, creating and marking the directory if needed.
 ///
 /// # Errors
 /// [`Fault::Engine`] if the folder belongs to another engine, or the engine can't open its files;
@@ -89,14 +89,14 @@ fn claim(kind: EngineKind, path: &Path) -> Result<(), Fault> {
     }
 }
 
-/// The engine whose files are in a folder, whatever became of the marker.
+/// Detects the engine from the directory's contents, ignoring the marker.
 pub fn whose_files(path: &Path) -> Option<EngineKind> {
     [EngineKind::Fjall, EngineKind::Sled].into_iter().find(|kind| path.join(kind.as_str()).is_dir())
 }
 
 fn is_new(path: &Path) -> io::Result<bool> {
     for entry in fs::read_dir(path)? {
-        if entry?.file_name() != MARKER_DRAFT {
+        if entry?.file_name() != MARKER_TEMP {
             return Ok(false);
         }
     }
@@ -104,7 +104,7 @@ fn is_new(path: &Path) -> io::Result<bool> {
 }
 
 fn mark(kind: EngineKind, path: &Path) -> io::Result<()> {
-    let draft = path.join(MARKER_DRAFT);
+    let draft = path.join(MARKER_TEMP);
     let mut file = File::create(&draft)?;
     file.write_all(format!("{kind}\n").as_bytes())?;
     file.sync_all()?;

@@ -30,7 +30,7 @@ use crate::fs::real::sync_folder;
 use crate::limits::ENGINE_CACHE_BYTES;
 
 /// Maximum unwritten bytes: a few of the 512 KiB segments that sled's seven threads write.
-const AHEAD_BYTES: usize = 1024 * 1024;
+const MAX_UNFLUSHED_BYTES: usize = 1024 * 1024;
 /// Approximate write overhead of a change, which occasionally rewrites a whole page.
 const PAGE_BYTES: usize = 4 * 1024;
 
@@ -39,7 +39,7 @@ pub struct SledEngine {
     db: sled::Db,
     config: sled::Config,
     /// Approximate bytes submitted since the last flush.
-    ahead: AtomicUsize,
+    unflushed_bytes: AtomicUsize,
     /// Whether a write failed.
     failed: AtomicBool,
     files: Files,
@@ -64,7 +64,7 @@ impl Files {
 
     fn sync(&self) -> io::Result<()> {
         let mut durable = self.blobs.lock();
-        let mut there = HashSet::new();
+        let mut present = HashSet::new();
         let blobs = self.folder.join("blobs");
         for entry in fs::read_dir(&blobs)? {
             let entry = entry?;
@@ -76,19 +76,19 @@ impl Files {
                     file => file?.sync_all()?,
                 }
             }
-            there.insert(name);
+            present.insert(name);
         }
-        if *durable != there {
+        if *durable != present {
             sync_folder(&blobs)?;
         }
-        *durable = there;
+        *durable = present;
         self.db.sync_all()?;
         sync_folder(&self.folder)
     }
 }
 
 impl SledEngine {
-    /// Opens the database in a folder, or makes it.
+    /// Opens or creates the database in a directory.
     pub fn open(path: &Path) -> Result<Self, Fault> {
         Self::with_cache(path, ENGINE_CACHE_BYTES)
     }
@@ -100,7 +100,13 @@ impl SledEngine {
         let db = config.open().map_err(|error| cannot_open(path, error.into()))?;
         let files = Files::open(path)
             .map_err(|error| Fault::io(format!("open the files in {}", path.display()), error))?;
-        Ok(Self { db, config, ahead: AtomicUsize::new(0), failed: AtomicBool::new(false), files })
+        Ok(Self {
+            db,
+            config,
+            unflushed_bytes: AtomicUsize::new(0),
+            failed: AtomicBool::new(false),
+            files,
+        })
     }
 
     fn apply(&self, changes: Vec<Change>) -> sled::Result<()> {
@@ -118,8 +124,8 @@ impl SledEngine {
 
     /// Applies backpressure: waits for sled's threads once enough is pending.
     fn apply_backpressure(&self, bytes: usize) -> sled::Result<()> {
-        if self.ahead.fetch_add(bytes, Ordering::Relaxed) + bytes >= AHEAD_BYTES {
-            self.ahead.store(0, Ordering::Relaxed);
+        if self.unflushed_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= MAX_UNFLUSHED_BYTES {
+            self.unflushed_bytes.store(0, Ordering::Relaxed);
             self.db.flush()?;
         }
         Ok(())

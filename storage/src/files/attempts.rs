@@ -29,7 +29,7 @@ pub(super) fn begin(
     let is_resumable = upload.is_resumable;
     let reply = uploads::begin(tx, owner, upload, quota)?;
     let Reply::File { id, .. } = reply else { return Ok(reply) };
-    let (mut record, details) = (holders::known(tx, id)?, tx.details(id)?);
+    let (mut record, details) = (holders::require_record(tx, id)?, tx.details(id)?);
     if details.metadata.is_empty() {
         put_details(tx, id, &FileDetails { metadata, ..details })?;
     }

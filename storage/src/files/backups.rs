@@ -35,15 +35,15 @@ pub struct BackupHold {
     pub entries: RangeInclusive<u64>,
     /// When it ends unless it is renewed, in milliseconds since the Unix epoch.
     pub until_ms: u64,
-    /// The entry that began it. It needs no file that was deleted earlier.
+    /// The log index at which the hold was taken. Files deleted earlier are not covered.
     begun: u64,
 }
 
 pub(super) type Holds = BTreeMap<u64, BackupHold>;
 
-/// A deleted file whose parts stay.
+/// A deleted file whose parts are retained for a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(super) struct RetainedFile {
     pub(super) hold: u64,
     /// The entries that completed and deleted it.
     pub(super) completed: u64,
@@ -52,7 +52,7 @@ pub(super) struct Kept {
     pub(super) size: u64,
 }
 
-impl Kept {
+impl RetainedFile {
     /// The hold that still needs this file, if any.
     fn held_by<'a>(&self, holds: &'a Holds) -> Option<&'a BackupHold> {
         holds.get(&self.hold).filter(|hold| hold.entries.contains(&self.completed))
@@ -110,14 +110,18 @@ pub(super) fn dispose(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault>
         return erase(tx, id, parts);
     }
     let (completed, deleted) = (tx.details(id)?.completed, entry_index(tx));
-    keep_or_erase(tx, id, Kept { hold: LOG_HOLD, completed, deleted, parts, size: record.received })
+    keep_or_erase(
+        tx,
+        id,
+        RetainedFile { hold: LOG_HOLD, completed, deleted, parts, size: record.received },
+    )
 }
 
-fn keep_or_erase(tx: &mut Tx<'_>, id: FileId, kept: Kept) -> Result<(), Fault> {
+fn keep_or_erase(tx: &mut Tx<'_>, id: FileId, kept: RetainedFile) -> Result<(), Fault> {
     let needs =
         |hold: &BackupHold| hold.begun <= kept.deleted && hold.entries.contains(&kept.completed);
     if let Some((hold, _)) = holds(tx)?.into_iter().find(|(_, hold)| needs(hold)) {
-        let kept = Kept { hold, ..kept };
+        let kept = RetainedFile { hold, ..kept };
         bucket::apply::remove(tx, id, true)?;
         put_value(tx, keys::kept_by(hold, kept.completed, id), Some(&kept))?;
         return put_value(tx, keys::of_file(Kind::KeptFile, id), Some(&kept));
@@ -141,7 +145,7 @@ pub(super) fn release(tx: &mut Tx<'_>, files: &[FileId]) -> Result<Reply, Refusa
     holds.retain(|_, hold| tx.ledger.state.settled_ms() < hold.until_ms);
     put_holds(tx, &holds)?;
     for &id in files {
-        let kept: Option<Kept> = tx.file_metadata(&keys::of_file(Kind::KeptFile, id))?;
+        let kept: Option<RetainedFile> = tx.file_metadata(&keys::of_file(Kind::KeptFile, id))?;
         if let Some(kept) = kept.filter(|it| parts < DROPPED_PARTS && it.held_by(&holds).is_none())
         {
             parts += kept.parts;
@@ -184,7 +188,7 @@ impl View<'_> {
                 break;
             }
             for (key, value) in page {
-                let kept: Kept = decode(&value)?;
+                let kept: RetainedFile = decode(&value)?;
                 if let Some(hold) = kept.held_by(holds) {
                     after = keys::kept_by(kept.hold, *hold.entries.end(), FileId([u8::MAX; 16]));
                     break;
@@ -206,7 +210,7 @@ impl View<'_> {
             Some(record) => record.is_complete().then_some(self.details(id)?.completed),
             None => self
                 .file_metadata(&keys::of_file(Kind::KeptFile, id))?
-                .map(|kept: Kept| kept.completed),
+                .map(|kept: RetainedFile| kept.completed),
         };
         let holds = holds(self)?;
         Ok(completed.is_some_and(|at| holds.values().any(|hold| hold.entries.contains(&at))))
@@ -247,7 +251,7 @@ mod tests {
     fn holds_and_kept_files_keep_their_bytes() {
         let holds = Holds::from([(7, BackupHold { entries: 2..=3, until_ms: 4, begun: 5 })]);
         assert_eq!(codec::encode(&holds), [1, 1, 7, 2, 3, 4, 5]);
-        let kept = Kept { hold: 7, completed: 2, deleted: 6, parts: 1, size: 9 };
+        let kept = RetainedFile { hold: 7, completed: 2, deleted: 6, parts: 1, size: 9 };
         assert_eq!(codec::encode(&kept), [1, 7, 2, 6, 1, 9]);
         assert_eq!(
             keys::kept_by(7, 2, FileId([9; 16]))[..20],

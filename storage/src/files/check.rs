@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
-use super::backups::Kept;
+use super::backups::RetainedFile;
 use super::model::{Delivered, FileId, FileRecord, FileUsage, Keeping, Part};
 use super::query::decode;
 use super::{bucket, gc_index, keys};
@@ -24,7 +24,7 @@ pub(crate) struct FileCheck {
     holders: BTreeMap<FileId, u64>,
 }
 
-fn wrong(id: FileId, what: &str) -> Fault {
+fn corruption(id: FileId, what: &str) -> Fault {
     Fault::corrupt(format!("file {id} {what}"))
 }
 
@@ -78,16 +78,16 @@ impl FileCheck {
         })?;
         each(cold, keys::root(Kind::RemovedFile), |key, holders: u64| {
             let id = keys::last_file(key)?;
-            let is_right = self.holders.remove(&id) == Some(holders);
-            is_right
+            let is_valid = self.holders.remove(&id) == Some(holders);
+            is_valid
                 .then_some(())
-                .ok_or_else(|| wrong(id, "was removed, and counts other holders than it has"))
+                .ok_or_else(|| corruption(id, "was removed, and counts other holders than it has"))
         })?;
-        each(cold, keys::root(Kind::KeptFile), |key, kept: Kept| {
+        each(cold, keys::root(Kind::KeptFile), |key, kept: RetainedFile| {
             let id = keys::last_file(key)?;
             listed.insert(keys::kept_by(kept.hold, kept.completed, id));
-            let is_right = received.remove(&id) == Some(kept.size);
-            is_right.then_some(()).ok_or_else(|| wrong(id, "is kept without its parts"))
+            let is_valid = received.remove(&id) == Some(kept.size);
+            is_valid.then_some(()).ok_or_else(|| corruption(id, "is kept without its parts"))
         })?;
         let mut usage = BTreeMap::<Option<UserId>, FileUsage>::new();
         each(cold, keys::all_files(), |_, record: FileRecord| {
@@ -102,10 +102,10 @@ impl FileCheck {
                 if record.keeping == Keeping::Over { Kind::EndedFile } else { Kind::UnsentByTime };
             listed.extend(expected_state.1.map(|at| keys::index_entry(kind, at, &id.0)));
             if found != expected_state {
-                return Err(wrong(id, "counts other holders than it has"));
+                return Err(corruption(id, "counts other holders than it has"));
             }
             if received.remove(&id).unwrap_or(0) != record.received {
-                return Err(wrong(id, "has other parts than it counts"));
+                return Err(corruption(id, "has other parts than it counts"));
             }
             for owner in record.owner.map(Some).into_iter().chain([None]) {
                 let sum = usage.entry(owner).or_default();
@@ -114,16 +114,16 @@ impl FileCheck {
             Ok(())
         })?;
         if let Some(id) = self.holders.keys().chain(received.keys()).chain(unheld.keys()).next() {
-            return Err(wrong(*id, "is referred to, but has no record"));
+            return Err(corruption(*id, "is referred to, but has no record"));
         }
         for (owner, sum) in usage {
-            let mut is_right = false;
+            let mut is_valid = false;
             let key = keys::file_usage(owner.as_ref());
             each(cold, key, |_, recorded: FileUsage| {
-                is_right = recorded == sum;
+                is_valid = recorded == sum;
                 Ok(())
             })?;
-            if !is_right {
+            if !is_valid {
                 return Err(Fault::corrupt("files take other space than is noted"));
             }
         }
@@ -133,10 +133,12 @@ impl FileCheck {
 
 /// Checks that the indexes have exactly these keys, or some of them during the migration.
 fn check_indexes(cold: &dyn Pairs, mut expected: BTreeSet<Vec<u8>>) -> Result<(), Fault> {
-    let wrong = || Fault::corrupt("an index of files differs from their records");
+    let corruption = || Fault::corrupt("an index of files differs from their records");
     for kind in [Kind::UnsentByTime, Kind::EndedFile, Kind::DeliveredByTime, Kind::KeptByHold] {
         let range = (keys::root(kind), store::keys::after_prefix(keys::root(kind)));
-        each_pair(cold, range, &mut |key, _| expected.remove(key).then_some(()).ok_or_else(wrong))?;
+        each_pair(cold, range, &mut |key, _| {
+            expected.remove(key).then_some(()).ok_or_else(corruption)
+        })?;
     }
     each(cold, keys::root(Kind::FileMigration), |_, after: Option<Vec<u8>>| {
         if after.is_some() {
@@ -144,5 +146,5 @@ fn check_indexes(cold: &dyn Pairs, mut expected: BTreeSet<Vec<u8>>) -> Result<()
         }
         Ok(())
     })?;
-    expected.is_empty().then_some(()).ok_or_else(wrong)
+    expected.is_empty().then_some(()).ok_or_else(corruption)
 }

@@ -73,7 +73,7 @@ impl FileCommand {
             Self::EvictUnsent { files } => removal::evict_unsent(tx, &files),
             Self::Hold { id, entries, ttl_ms } => backups::hold(tx, id, entries, ttl_ms),
             Self::ReleaseKept { files } => backups::release(tx, &files),
-            Self::Index => gc_index::index_older(tx),
+            Self::Index => gc_index::backfill_index(tx),
         }
     }
 }

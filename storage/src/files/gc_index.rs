@@ -23,7 +23,7 @@ pub(super) fn entry_index(tx: &Tx<'_>) -> u64 {
 }
 
 /// Moves a file to the index for its retention state. `None` removes it from the indexes.
-pub(super) fn list_file(
+pub(super) fn index_file(
     tx: &mut Tx<'_>,
     id: FileId,
     keeping: Option<Keeping>,
@@ -64,7 +64,7 @@ pub(super) fn list(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Fault> {
 }
 
 /// Keeps a deleted conversation indexed while it has [`Delivered`] records up to `deleted_to`.
-pub(crate) fn list_deleted(
+pub(crate) fn index_deleted(
     tx: &mut Tx<'_>,
     id: &ConversationId,
     deleted_to: u64,
@@ -82,10 +82,10 @@ pub(crate) fn list_deleted(
 }
 
 /// Updates the conversation's listing after the delivered message under `key` was indexed or removed.
-pub(super) fn relist_deleted(tx: &mut Tx<'_>, key: &[u8]) -> Result<(), Fault> {
+pub(super) fn reindex_deleted(tx: &mut Tx<'_>, key: &[u8]) -> Result<(), Fault> {
     let (id, _) = keys::delivered_message(key)?;
     let deleted_to = tx.conversation(&id)?.map_or(0, |record| record.deleted_to());
-    list_deleted(tx, &id, deleted_to)
+    index_deleted(tx, &id, deleted_to)
 }
 
 /// The backfill's progress: `None` if none was needed, and otherwise the last indexed key until it finishes.
@@ -107,18 +107,18 @@ pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault
     put_value(tx, keys::root(Kind::FileMigration), start.as_ref())
 }
 
-pub(super) fn index_older(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
+pub(super) fn backfill_index(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     let Some(after) = migration(tx)?.flatten() else { return Ok(Reply::Done) };
     let mut last = None;
     for (key, _) in tx.metadata_after(keys::all_unheld(), &after, FILES_PER_STEP)? {
         let id = keys::last_file(&key)?;
-        list_file(tx, id, Some(holders::known(tx, id)?.keeping))?;
+        index_file(tx, id, Some(holders::require_record(tx, id)?.keeping))?;
         last = Some(key);
     }
     if last.is_none() {
         for (key, value) in tx.metadata_after(keys::all_delivered(), &after, FILES_PER_STEP)? {
             list(tx, delivered_key(&key, &decode(&value)?))?;
-            relist_deleted(tx, &key)?;
+            reindex_deleted(tx, &key)?;
             last = Some(key);
         }
     }

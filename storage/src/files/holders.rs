@@ -25,7 +25,7 @@ use crate::users::ERASED_RELATIONS;
 use crate::{Fault, version};
 
 /// The record of a file that something refers to.
-pub(super) fn known(tx: &Tx<'_>, id: FileId) -> Result<FileRecord, Fault> {
+pub(super) fn require_record(tx: &Tx<'_>, id: FileId) -> Result<FileRecord, Fault> {
     tx.any_file(id)?.ok_or_else(|| Fault::invariant(format!("file {id} has no record")))
 }
 
@@ -49,14 +49,14 @@ pub(super) fn usable(
     Ok(record.upload.file)
 }
 
-/// Counts one more holder of a file that is [`usable`].
+/// Increments the reference count of a [`usable`] file.
 pub(super) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
-    let record = known(tx, id)?;
+    let record = require_record(tx, id)?;
     let holders = if let Keeping::Held(holders) = record.keeping { holders } else { 0 };
     put_record(tx, &FileRecord { keeping: Keeping::Held(holders + 1), ..record })
 }
 
-/// Decrements a file's holder count.
+/// Decrements a file's reference count.
 pub(super) fn release(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     release_to(tx, id, Keeping::Over)
 }
@@ -67,7 +67,7 @@ fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault>
     if let Some(holders) = tx.file_metadata::<u64>(&removed)? {
         return put_value(tx, removed, (holders > 1).then_some(&(holders - 1)));
     }
-    let record = known(tx, id)?;
+    let record = require_record(tx, id)?;
     let keeping = match record.keeping {
         Keeping::Held(holders @ 2..) => Keeping::Held(holders - 1),
         Keeping::Held(_) if record.owner.is_some() => unheld,
@@ -78,7 +78,7 @@ fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault>
 }
 
 /// Stateless validation of the files that a sender attaches.
-pub(crate) fn check_asked(files: &Files) -> Result<(), Rejection> {
+pub(crate) fn check_requested(files: &Files) -> Result<(), Rejection> {
     let asked = match files {
         Files::None => return Ok(()),
         Files::Asked(asked) if !asked.is_empty() => asked,
@@ -199,7 +199,7 @@ pub(crate) fn recall_delivered(
     (id, head): (&ConversationId, &Head),
     seq: u64,
 ) -> Result<bool, Refusal> {
-    let is_released = head.renewed_after < seq && seq <= head.gone_to;
+    let is_released = head.recreated_after < seq && seq <= head.gone_to;
     if !is_released || !tx.ledger.state.since(version::FILE_LIFECYCLE) {
         return Ok(false);
     }
@@ -224,7 +224,7 @@ fn remove_delivered(tx: &mut Tx<'_>, key: &[u8], delivered: &Delivered) -> Resul
     }
     metadata::put(tx, gc_index::delivered_key(key, delivered), None)?;
     metadata::put(tx, key.to_vec(), None)?;
-    gc_index::relist_deleted(tx, key)?;
+    gc_index::reindex_deleted(tx, key)?;
     delivered.files.iter().try_for_each(|id| release(tx, *id))
 }
 

@@ -53,7 +53,7 @@ impl FileSearch {
         Self { clear, ..Self::default() }
     }
 
-    /// Whether it has seen everything.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }
@@ -88,7 +88,7 @@ impl View<'_> {
         }
         let is_indexed = state.since(version::FILE_LIFECYCLE);
         let times = (now_ms, self.evicted_to_ms(state.now_ms, now_ms)?);
-        // Eviction goes by the time of sending, which has no index.
+        // Eviction selects by send time, which is not indexed.
         if !search.has_seen_delivered && (!is_indexed || times.1.is_some()) {
             let entries =
                 self.metadata_after(keys::all_delivered(), &search.after, FILES_PER_STEP)?;

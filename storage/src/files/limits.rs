@@ -26,7 +26,7 @@ pub const DROPPED_PARTS: u32 = 2_048;
 pub const UPLOAD_LEASE_MS: u64 = 40_000;
 /// Maximum attempts that may add to one upload at a time. A further one replaces the oldest.
 pub const MAX_UPLOAD_ATTEMPTS: usize = 3;
-/// Longest text that a client keeps with an upload, in bytes.
+/// Maximum size of an upload's client metadata, in bytes.
 pub const MAX_UPLOAD_METADATA_BYTES: usize = 4_096;
 /// How long after its last progress an unsent file is safe from eviction, in milliseconds.
 pub const UNSENT_GRACE_MS: u64 = 60_000;

@@ -88,7 +88,7 @@ impl View<'_> {
                 (messages, page.next) = (Vec::new(), Some(last));
             }
             if first <= last {
-                let older = self.messages_left(id, first, last)?;
+                let older = self.remaining_messages(id, first, last)?;
                 messages.extend(older.iter().filter(|it| !it.files().is_empty()).map(|it| it.seq));
             }
         }

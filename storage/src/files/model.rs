@@ -13,17 +13,17 @@ use crate::model::{ClientId, ConversationId, UserId};
 /// The prefix of a profile or conversation picture that is a file. The file's ID follows.
 pub const PICTURE_PREFIX: &str = "roost-file:";
 
-/// A file's name in the cluster: 128 random bits, written as 32 lowercase hexadecimal digits.
+/// A file's cluster-wide ID: 128 random bits, written as 32 lowercase hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FileId(pub [u8; 16]);
 
-/// A text that is not a [`FileId`].
+/// The error for a string that is not a valid [`FileId`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a file's ID has 32 lowercase hexadecimal digits")]
 pub struct InvalidFileId;
 
 impl FileId {
-    /// The file that a picture names, if it names one.
+    /// Parses the file ID from a picture URL, if it has one.
     pub fn of_picture(picture: &str) -> Option<Self> {
         picture.strip_prefix(PICTURE_PREFIX)?.parse().ok()
     }
@@ -56,7 +56,7 @@ impl fmt::Debug for FileId {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     pub id: FileId,
-    /// Its name, which is only ever text.
+    /// Its display name, which is never used as a path.
     pub name: CompactString,
     pub content_type: CompactString,
     /// Its length in bytes.
@@ -65,7 +65,7 @@ pub struct Attachment {
     pub dimensions: Option<(u32, u32)>,
     /// How long a recording lasts, in milliseconds.
     pub duration_ms: Option<u64>,
-    /// A small picture of it: another file, which this one holds.
+    /// Its thumbnail: another file, which this one references.
     pub thumbnail: Option<FileId>,
 }
 
@@ -96,12 +96,12 @@ pub enum Files {
     None,
     /// In a command: the files that the sender attaches.
     Asked(Vec<FileRef>),
-    /// In a stored message: those that it holds.
+    /// In a stored message: the resolved attachments.
     Attached(Vec<Attachment>),
 }
 
 impl Files {
-    /// Those that a stored message holds.
+    /// A stored message's attachments.
     pub fn attached(&self) -> &[Attachment] {
         match self {
             Self::Attached(files) => files,

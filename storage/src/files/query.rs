@@ -29,7 +29,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<T, Fault> {
     codec::decode("a note about a file", bytes, MAX_VALUE_BYTES)
 }
 
-/// The parts that the state in a snapshot file names, except those of files that wait for their deletion.
+/// Lists the file parts that a snapshot references, excluding files that await deletion.
 ///
 /// # Errors
 /// What is wrong with the file.
@@ -41,7 +41,7 @@ pub fn parts_of_snapshot_file(
     Ok(files_of_snapshot_file(disk, path, shard)?.into_iter().flat_map(|file| file.parts).collect())
 }
 
-/// A file of the state in a snapshot file.
+/// An uploaded file, as recorded in a snapshot.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct SnapshotFile {
@@ -101,7 +101,7 @@ pub(crate) trait FileLookup: Rights + Sized {
         self.metadata_at(key)?.as_ref().map(decode).transpose()
     }
 
-    /// A file's record, also while it waits for its deletion.
+    /// A file's record, even if it awaits deletion.
     fn any_file(&self, id: FileId) -> Result<Option<FileRecord>, Fault> {
         self.file_metadata(&keys::file(id))
     }
@@ -165,7 +165,7 @@ pub(crate) trait FileLookup: Rights + Sized {
             return Ok(Vec::new());
         }
         if seq > record.gone_to()
-            && let Some(message) = self.messages_left(id, seq, seq)?.pop()
+            && let Some(message) = self.remaining_messages(id, seq, seq)?.pop()
             && let Some(more) = &message.more
         {
             let end = record.lifetimes().end_of(&message);

@@ -24,13 +24,13 @@ pub(super) fn no_file() -> Rejection {
     Rejection::NotFound("file".to_owned())
 }
 
-fn bad(why: &str) -> Refusal {
+fn bad_request(why: &str) -> Refusal {
     Rejection::BadRequest(why.to_owned()).into()
 }
 
 /// Stores a file's record, and indexes the file for garbage collection if it is unreferenced.
 pub(super) fn put_record(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
-    gc_index::list_file(tx, record.upload.file.id, Some(record.keeping))?;
+    gc_index::index_file(tx, record.upload.file.id, Some(record.keeping))?;
     put_value(tx, keys::file(record.upload.file.id), Some(record))
 }
 
@@ -78,14 +78,14 @@ pub(crate) fn begin(
     check_size("bytes of `name`", file.name.len(), MAX_FILE_NAME_BYTES)?;
     check_size("bytes of `content_type`", file.content_type.len(), MAX_CONTENT_TYPE_BYTES)?;
     if !(1..=MAX_PART_BYTES).contains(&upload.part_bytes) {
-        return Err(bad("no such length of a part"));
+        return Err(bad_request("no such length of a part"));
     }
     let max = u64::from(upload.part_bytes) * u64::from(MAX_PARTS);
     if file.size > max {
         return Err(Rejection::TooLarge(format!("`size`: {}, at most {max}", file.size)).into());
     }
     check_not_deleted(tx, [owner])?;
-    if let Some(known) = begun(tx, owner, &upload)? {
+    if let Some(known) = existing_upload(tx, owner, &upload)? {
         let same = Attachment { id: file.id, ..known.upload.file.clone() };
         return match same == *file && known.owner.as_ref() == Some(owner) {
             true => Ok(reply(&known)),
@@ -101,7 +101,7 @@ pub(crate) fn begin(
     if let Some(id) = file.thumbnail {
         let thumbnail = holders::usable(tx, Some(owner), &FileRef { id, from: None })?;
         if thumbnail.thumbnail.is_some() {
-            return Err(bad("a thumbnail has no thumbnail of its own"));
+            return Err(bad_request("a thumbnail has no thumbnail of its own"));
         }
         holders::hold(tx, id)?;
     }
@@ -129,7 +129,11 @@ pub(super) fn set_quota(
 }
 
 /// The upload that an earlier attempt began.
-fn begun(tx: &Tx<'_>, owner: &UserId, upload: &Upload) -> Result<Option<FileRecord>, Refusal> {
+fn existing_upload(
+    tx: &Tx<'_>,
+    owner: &UserId,
+    upload: &Upload,
+) -> Result<Option<FileRecord>, Refusal> {
     if let Some(known) = tx.any_file(upload.file.id)? {
         return if known.keeping == Keeping::Over {
             Err(no_file().into())
@@ -155,11 +159,11 @@ pub(crate) fn add_parts(
     check_size("parts in one command", parts.len(), MAX_PARTS_PER_COMMAND)?;
     let mut record = tx.live_file(id)?.ok_or_else(no_file)?;
     let (full, size) = (record.upload.part_bytes, record.upload.file.size);
-    let Some((last, others)) = parts.split_last() else { return Err(bad("no parts")) };
+    let Some((last, others)) = parts.split_last() else { return Err(bad_request("no parts")) };
     let end = (u64::from(first) + others.len() as u64) * u64::from(full) + u64::from(last.len);
     let are_whole = others.iter().all(|part| part.len == full) && (1..=full).contains(&last.len);
     if !are_whole || offset / u64::from(full) != u64::from(first) || end <= offset || end > size {
-        return Err(bad("these parts do not fit the file"));
+        return Err(bad_request("these parts do not fit the file"));
     }
     let numbered = || (first..).zip(parts);
     if offset != record.received {
@@ -227,7 +231,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     backups::dispose(tx, record)?;
     disown(tx, record)?;
     count(tx, None, size, false)?;
-    gc_index::list_file(tx, id, None)?;
+    gc_index::index_file(tx, id, None)?;
     metadata::put(tx, keys::file(id), None)?;
     put_details(tx, id, &FileDetails::default())?;
     let Some(thumbnail) = thumbnail else { return Ok(()) };
@@ -265,7 +269,7 @@ fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
 pub(super) fn disown_some(tx: &mut Tx<'_>, user: &UserId, max: usize) -> Result<usize, Fault> {
     let owned = tx.metadata_after(keys::owned_by(user), &[], max)?;
     for (key, _) in &owned {
-        let mut record = holders::known(tx, keys::last_file(key)?)?;
+        let mut record = holders::require_record(tx, keys::last_file(key)?)?;
         disown(tx, &record)?;
         (record.owner, record.upload.client_id) = (None, None);
         let id = record.upload.file.id;

@@ -68,7 +68,7 @@ fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
                 create::renew(tx, &id, new)?;
                 metadata::put_value(tx, keys::restart(&id), Some(&began_ms))?;
             } else {
-                create::make(tx, &id, new)?;
+                create::insert_conversation(tx, &id, new)?;
             }
             id
         }

@@ -60,7 +60,7 @@ pub(crate) fn changed_by(command: &Command) -> Option<&ConversationId> {
     }
 }
 
-pub(crate) fn note_use(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
+pub(crate) fn record_use(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
     let Some(record) = opened(tx, id)? else { return Ok(()) };
     metadata::put_value(tx, keys::opened(id.as_str()), Some(&Opened { is_changed: true, ..record }))
 }
@@ -88,7 +88,7 @@ pub(crate) fn is_discarded(tx: &Tx<'_>, id: &ConversationId, seq: u64) -> Result
 }
 
 /// Remembers the deletion of an imported conversation, before its key is freed.
-pub(crate) fn note_deletion(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
+pub(crate) fn record_deletion(tx: &mut Tx<'_>, id: &ConversationId) -> Result<(), Fault> {
     tx.import_record(id)?.map_or(Ok(()), |_| set_erased(tx, id, true))
 }
 

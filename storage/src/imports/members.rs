@@ -137,7 +137,7 @@ fn admit<'a>(
         }
         let role = match member.role {
             _ if id.is_direct() => match members.iter().find(|other| other.user != *user) {
-                Some(other) if tx.is_barred(user, &other.user)? => Role::Muted,
+                Some(other) if tx.is_blocked_by(user, &other.user)? => Role::Muted,
                 // The peer is a deleted user's placeholder, which is marked as such only after its
                 // files are uploaded.
                 Some(other)
@@ -203,7 +203,7 @@ fn join(
             );
             to.journals.silent_joins.push((member.user.clone(), id.clone()), to.thresholds);
             let (conversation, change) = (slot(slot_index), ConversationChange::Created);
-            to.refer(user, HotContent::Conversation { conversation, change });
+            to.enqueue(user, HotContent::Conversation { conversation, change });
         }
     });
     Ok(())

@@ -1,4 +1,4 @@
-//! Appends imported messages to a held conversation.
+//! Appends imported messages to a conversation that is not yet open to members.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::messages::revise::shown;
 use crate::messages::send::{check_content, record_outsider};
 use crate::messages::{Message, MessageDetails, Progress};
 use crate::model::{ConversationId, UserId};
-use crate::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS, Reacted, Reaction};
+use crate::reactions::{MAX_REACTION_BYTES, MAX_REACTIONS, Reaction, ReactionMask};
 use crate::retention::expiry;
 use crate::store::apply::check_size;
 use crate::store::tx::{Head, Refusal, Tx};
@@ -152,7 +152,7 @@ fn prepare(
     } = message;
     holders::hold_all(tx, id, seq, &extras.files)?;
     let mut more = MessageDetails { extras, edited_at_ms, reactions: Vec::new() };
-    let mut reacted = BTreeMap::<UserId, Reacted>::new();
+    let mut reacted = BTreeMap::<UserId, ReactionMask>::new();
     for (bit, (text, users)) in reactions.into_iter().enumerate() {
         more.reactions.push(Reaction { text, count: users.len() as u32 });
         users.into_iter().for_each(|user| *reacted.entry(user).or_default() |= 1 << bit);

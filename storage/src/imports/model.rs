@@ -31,7 +31,7 @@ pub enum Import {
     },
     /// Adds to a relation, unless an import has added this kind before.
     Relation { user: UserId, other: UserId, relation: ImportedRelation },
-    /// Creates a held conversation, at the default position.
+    /// Creates a conversation in the staging (`Held`) state, at the initial position.
     Begin(Source),
     /// Continues an import. It is rejected as `Changed` at any other position, or in the wrong stage.
     Continue { source: Source, at: Position, step: Step },
@@ -45,7 +45,7 @@ pub enum Import {
     /// Like [`Self::Begin`], but takes over a conversation that has never had a message. A small
     /// one of the same kind keeps its ID.
     Adopt(Source),
-    /// Replaces a profile that is as an import has set it. It is rejected as `Changed` for any other.
+    /// Replaces a profile that is unchanged since its import. Otherwise it is rejected as `Changed`.
     ReplaceProfile {
         user: UserId,
         #[serde(deserialize_with = "maybe_copied")]

@@ -78,7 +78,7 @@ pub(crate) trait ImportLookup: Lookup + Sized {
 
 impl<L: Lookup> ImportLookup for L {}
 
-/// Refuses another command's change of a held conversation.
+/// Rejects non-import changes to a conversation that is still being staged.
 pub(crate) fn check_not_held(tx: &Tx<'_>, id: &ConversationId) -> Result<(), Refusal> {
     if tx.ledger.state.since(version::IMPORTS) && tx.is_held(id)? {
         return Err(Rejection::Forbidden("this conversation is being imported".to_owned()).into());

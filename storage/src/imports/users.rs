@@ -101,7 +101,7 @@ impl View<'_> {
         Ok([has(CONTACT)? || has(REQUEST)?, has(REMARK)?, has(BLOCK)?])
     }
 
-    /// Whether a profile is as an import has set it; `None` if no import has offered one.
+    /// Whether a profile is unchanged since its import; `None` if no import supplied one.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -119,7 +119,7 @@ pub(super) fn relation(
     relation: ImportedRelation,
 ) -> Result<Reply, Refusal> {
     let known = tx.relation(user, other)?;
-    let contact = (!known.blocks && !tx.is_barred(user, other)?).then_some(true);
+    let contact = (!known.blocks && !tx.is_blocked_by(user, other)?).then_some(true);
     let none = RelationUpdate::default();
     let (which, update) = match relation {
         ImportedRelation::Contact => (CONTACT, RelationUpdate { contact, ..none }),

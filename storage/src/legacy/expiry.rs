@@ -128,10 +128,10 @@ impl View<'_> {
         }
         let record: Option<ConversationRecord> =
             lookup::stored(self.cold(), "a conversation", &store::keys::conversation(id))?;
-        let own_alone = self.in_hot(|hot| hot.state.since(version::RETENTION));
+        let only_own_ttl = self.in_hot(|hot| hot.state.since(version::RETENTION));
         let known = record.map(|record| {
             let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
-            (record.head(), ExpiryFilter { gone_to, lifetimes, own_alone })
+            (record.head(), ExpiryFilter { gone_to, lifetimes, only_own_ttl })
         });
         search.conversation = Some((id.clone(), known));
         Ok(known)

@@ -200,7 +200,7 @@ impl View<'_> {
         };
         let from = record.head().max(after + 1);
         let to = record.tail.min(from + MAX_PAGE as u64 - 1);
-        for message in self.messages_left(&id, from, to)? {
+        for message in self.remaining_messages(&id, from, to)? {
             search.bytes += codec::encoded_len(&message);
             let sender = message.sender;
             if seen.insert(sender.clone()) {

@@ -17,12 +17,12 @@
 //! end      zeros, a frame header's length or up to the file's end | anything
 //! ```
 //!
-//! Version 1 had zeros up to the file's end. Since version 2 a segment may lie in the file of one that
-//! was purged, whose frames are still behind the end. They are no frames of this one: its salt differs.
+//! Version 1 had zeros up to the end of the file. Since version 2 a segment may reuse a purged segment's file, so stale
+//! frames can follow the end marker. They fail validation, because the salt differs.
 //!
-//! A frame is what one sync made durable, and sequences of frames ascend by one over all segments.
-//! A frame is written only after the one before it was synced: so where a frame's *header* can be
-//! read, everything before it was durable once, and what can't be read there is corrupt, not torn.
+//! A frame holds the records of one sync, and frame sequence numbers are consecutive across segments. A frame is
+//! written only after its predecessor was synced. So a valid frame *header* proves that everything before it was
+//! durable: unreadable data there is corrupt, not torn.
 //!
 //! The frame header's checksum also covers the segment's salt, which depends on everything logged
 //! before that segment: nobody can smuggle in bytes that look like a frame inside a payload (a log's
@@ -61,7 +61,7 @@ pub(super) const MAX_FRAME_BYTES: usize = 2 * MAX_RECORD_BYTES;
 pub(super) const FIRST_SALT: u64 = 0;
 
 const SEGMENT_MAGIC: [u8; 8] = *b"ROOSTLOG";
-/// Its first byte is never part of UTF-8, so that it is rare in what people write.
+/// Its first byte is invalid in UTF-8, so it rarely occurs in message text.
 pub(super) const FRAME_MAGIC: [u8; 4] = *b"\xf7RFM";
 const HEADER_PREFIX_BYTES: usize = 17;
 

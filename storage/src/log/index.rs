@@ -24,7 +24,7 @@ pub(super) struct Location {
     pub(super) len: u32,
 }
 
-/// An entry as a reader finds it.
+/// The result of looking up an entry.
 #[derive(Debug)]
 pub(super) enum Found {
     Cached(LogEntry),
@@ -62,8 +62,7 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// The index of a log that holds no entries here, though its state may name some that an older
-    /// segment held.
+    /// An empty index. `state` may refer to entries in segments that were already removed.
     pub(super) fn new(state: LogState, cache_bytes: usize) -> Self {
         Self {
             state,
@@ -80,7 +79,7 @@ impl Index {
         &self.state
     }
 
-    /// The first entry that is here.
+    /// The first indexed entry.
     pub(super) fn first(&self) -> Option<u64> {
         (!self.slots.is_empty()).then_some(self.first)
     }
@@ -97,7 +96,7 @@ impl Index {
         self.cached_bytes
     }
 
-    /// Adds entries; all or, if one does not follow, none. Gives the first one's ticket.
+    /// Appends entries, or none of them if they are not consecutive. Returns the first one's ticket.
     pub(super) fn append(&mut self, entries: &[LogEntry]) -> Result<u64, Fault> {
         let mut last = self.state.last;
         for LogEntry { position, payload, .. } in entries {

@@ -22,7 +22,7 @@ pub(super) struct Ledger {
     state: LogState,
     /// Ascending in segments and in entries.
     spans: VecDeque<Span>,
-    /// The last entry that only segments before the first one can hold; they are gone.
+    /// The last entry written before the oldest remaining segment.
     unseen: Option<u64>,
 }
 
@@ -42,7 +42,7 @@ impl Ledger {
         self.spans.front().map(|span| span.segment)
     }
 
-    /// The last of the entries that ought to be live but lie in no segment that was seen.
+    /// The last entry that should be live but is in none of the replayed segments.
     pub(super) fn missing(&self) -> Option<u64> {
         self.unseen.filter(|&unseen| self.state.purged.is_none_or(|purged| purged.index < unseen))
     }

@@ -5,7 +5,7 @@
 //! history, since version 2   length u32 | crc32c u32 | bytes that say which history the entries belong to
 //! ```
 //!
-//! The records are those of a [segment](super::format), each with its checksum. A file without the last one was cut.
+//! Records have the checksummed [segment](super::format) format. A file without the final record is truncated.
 
 use std::io::{ErrorKind, Read, Write};
 
@@ -41,8 +41,8 @@ impl Log {
         let follows = match purged {
             Some(purged) if purged.index >= after.index => purged == after,
             _ => {
-                let there = self.read(after.index, after.index + 1, 0)?;
-                there.first().is_some_and(|entry| entry.position == after)
+                let found = self.read(after.index, after.index + 1, 0)?;
+                found.first().is_some_and(|entry| entry.position == after)
             }
         };
         if !follows {
@@ -67,7 +67,7 @@ impl Log {
                 last = entry.position;
                 Record::Entry(entry).encode(&mut bytes);
             }
-            // Purged meanwhile, if it has not come that far.
+            // No progress means that the entries were purged concurrently.
             if bytes.is_empty() {
                 return Ok(None);
             }

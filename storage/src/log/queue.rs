@@ -33,7 +33,7 @@ impl Call {
 struct Waiting {
     calls: Vec<Call>,
     bytes: usize,
-    /// Whether somebody waits for a call to be durable.
+    /// Whether a caller is waiting for durability.
     urgent: bool,
     closed: bool,
 }
@@ -44,8 +44,8 @@ pub(super) type Wake = Box<dyn Fn() + Send + Sync>;
 #[derive(Default)]
 pub(super) struct Queue {
     waiting: Mutex<Waiting>,
-    filled: Condvar,
-    emptied: Condvar,
+    not_empty: Condvar,
+    not_full: Condvar,
     /// Wakes a non-blocking consumer. Producers then never block either, since the consumer may share their thread.
     wake: Option<Wake>,
 }
@@ -71,7 +71,7 @@ impl Queue {
     pub(super) fn push(&self, call: Call) -> Result<(), Call> {
         let mut waiting = self.waiting.lock();
         while self.blocks(&waiting) {
-            self.emptied.wait(&mut waiting);
+            self.not_full.wait(&mut waiting);
         }
         if waiting.closed {
             return Err(call);
@@ -88,18 +88,17 @@ impl Queue {
         // to wake.
         drop(waiting);
         if urgent {
-            self.filled.notify_one();
+            self.not_empty.notify_one();
             self.wake.iter().for_each(|wake| wake());
         }
         Ok(())
     }
 
-    /// Waits for a call that must be durable, or the end, and takes all that are there. `None`
-    /// when the queue is closed and empty.
+    /// Blocks until a call needs a sync or the queue closes, and then drains it. `None` if it is closed and empty.
     pub(super) fn take(&self) -> Option<Vec<Call>> {
         let mut waiting = self.waiting.lock();
         while !waiting.urgent && !waiting.closed {
-            self.filled.wait(&mut waiting);
+            self.not_empty.wait(&mut waiting);
         }
         self.empty(&mut waiting)
     }
@@ -110,7 +109,7 @@ impl Queue {
         waiting.urgent || waiting.closed
     }
 
-    /// Takes all that are there if one of them must be durable or the queue is closed.
+    /// Drains the queue if a call needs a sync or the queue is closed.
     pub(super) fn try_take(&self) -> Option<Vec<Call>> {
         let mut waiting = self.waiting.lock();
         if waiting.urgent || waiting.closed { self.empty(&mut waiting) } else { None }
@@ -120,15 +119,15 @@ impl Queue {
         let calls = std::mem::take(&mut waiting.calls);
         waiting.bytes = 0;
         waiting.urgent = false;
-        self.emptied.notify_all();
+        self.not_full.notify_all();
         (!calls.is_empty()).then_some(calls)
     }
 
     /// Refuses later calls; those that wait can still be taken.
     pub(super) fn close(&self) {
         self.waiting.lock().closed = true;
-        self.filled.notify_all();
-        self.emptied.notify_all();
+        self.not_empty.notify_all();
+        self.not_full.notify_all();
     }
 }
 

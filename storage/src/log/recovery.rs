@@ -56,7 +56,7 @@ pub(super) struct Recovered {
     pub(super) next_sequence: u64,
     /// The digest of all frames.
     pub(super) chain: u64,
-    /// Files of purged segments, for later ones.
+    /// Files of purged segments, available for reuse.
     pub(super) retired: Vec<Blank>,
 }
 
@@ -67,7 +67,7 @@ pub(super) fn recover(segments: &Segments, cache_bytes: usize) -> Result<Recover
     let Some(&newest) = numbers.last() else {
         return begin(segments, unfinished, cache_bytes);
     };
-    let run = numbers.len() - consecutive_from_the_back(&numbers);
+    let run = numbers.len() - consecutive_suffix_len(&numbers);
     let (leftover, live) = numbers.split_at(run);
     let mut replay = Replay::begin(segments, live[0], cache_bytes)?;
     for &number in &live[..live.len() - 1] {
@@ -129,7 +129,7 @@ fn header_block<'a>(reader: &'a mut Reader<'_>) -> Result<&'a [u8], Fault> {
 }
 
 /// The length of the consecutive run at the end of `numbers`.
-fn consecutive_from_the_back(numbers: &[u32]) -> usize {
+fn consecutive_suffix_len(numbers: &[u32]) -> usize {
     let breaks = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
     numbers.len() - breaks.map_or(0, |at| at + 1)
 }

@@ -51,7 +51,7 @@ pub(super) struct Segments {
     retry_policy: RetryPolicy,
 }
 
-/// A file of the usual length that is to become a segment.
+/// A preallocated or recycled file for a future segment.
 #[derive(Debug)]
 pub(super) struct Blank {
     path: PathBuf,
@@ -71,7 +71,7 @@ impl Segments {
         &self.retry_policy
     }
 
-    /// The length of a usual segment, in bytes.
+    /// The default segment length, in bytes.
     pub(super) fn usual_bytes(&self) -> u64 {
         self.segment_bytes
     }
@@ -86,7 +86,7 @@ impl Segments {
         Fault::corrupt(format!("{} at byte {offset}: {what}", self.path(number).display()))
     }
 
-    /// An operating system's error at a segment.
+    /// Wraps an I/O error with the segment's path.
     pub(super) fn io(&self, doing: &str, number: u32, source: io::Error) -> Fault {
         Fault::io(format!("{doing} {}", self.path(number).display()), source)
     }

@@ -74,7 +74,7 @@ mod tests {
     use crate::log::{Log, LogEntry, LogOptions};
     use crate::model::LogPosition;
 
-    /// A disk that opens nothing while something is short.
+    /// A disk whose `open` fails while an error is injected.
     #[derive(Debug, Clone, Default)]
     struct ExhaustedDisk {
         disk: SimDisk,

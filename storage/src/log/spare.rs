@@ -23,7 +23,7 @@ pub(super) struct Spares {
     /// The result; `None` if the disk failed.
     ready: Receiver<Option<Blank>>,
     /// Whether a spare file was requested and not yet taken. A second request would use the same path.
-    asked: bool,
+    is_requested: bool,
     /// Measures the time between segments.
     laps: Laps,
     /// Exits when the request channel closes.
@@ -34,7 +34,7 @@ impl Spares {
     /// Starts the thread; `None` if it cannot be spawned.
     pub(super) fn start(segments: Segments, activity: Activity) -> Option<Self> {
         let (requested, requests) = sync_channel(1);
-        let (give, ready) = sync_channel(1);
+        let (ready_sender, ready) = sync_channel(1);
         let work = move || {
             while let Ok(time) = requests.recv() {
                 let _step = activity.begin();
@@ -43,7 +43,7 @@ impl Spares {
                     // A partial file would only waste space.
                     drop(segments.remove_spare());
                 });
-                if give.send(spare.ok()).is_err() {
+                if ready_sender.send(spare.ok()).is_err() {
                     break;
                 }
             }
@@ -57,7 +57,7 @@ impl Spares {
         Some(Self {
             requests: requested,
             ready,
-            asked: false,
+            is_requested: false,
             laps: Laps::begin(),
             _worker: worker,
         })
@@ -66,7 +66,7 @@ impl Spares {
     /// Takes the spare file, if ready. The next one is prepared on request.
     pub(super) fn take(&mut self) -> Option<Blank> {
         let blank = self.ready.try_recv().ok()?;
-        self.asked = false;
+        self.is_requested = false;
         blank
     }
 
@@ -81,9 +81,9 @@ impl Spares {
 
     /// Requests a spare file, unless one is pending.
     pub(super) fn ask(&mut self, time: Duration) {
-        if !self.asked {
-            // A thread that ended gives none.
-            self.asked = self.requests.try_send(time.min(MAX_FILL_TIME)).is_ok();
+        if !self.is_requested {
+            // The send fails if the thread has exited.
+            self.is_requested = self.requests.try_send(time.min(MAX_FILL_TIME)).is_ok();
         }
     }
 }
@@ -137,7 +137,7 @@ mod tests {
     /// Waits for the next file's result.
     fn taken(spares: &mut Spares) -> Option<Blank> {
         spares.ask(Duration::ZERO);
-        while spares.asked {
+        while spares.is_requested {
             if let Some(blank) = spares.take() {
                 return Some(blank);
             }

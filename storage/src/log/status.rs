@@ -10,17 +10,17 @@ impl Log {
         self.shared.inner.lock().stopped.clone()
     }
 
-    /// Figures for metrics.
+    /// Statistics for metrics.
     pub fn stats(&self) -> LogStats {
         self.shared.inner.lock().stats(self.segments.usual_bytes())
     }
 
-    /// How long the disk took to make frames durable.
+    /// The sync latency histogram.
     pub fn syncs(&self) -> &Timings {
         &self.shared.syncs
     }
 
-    /// Whether a write would block its thread until the disk has taken earlier ones.
+    /// Whether a write would block because the queue is full.
     pub fn is_congested(&self) -> bool {
         self.shared.queue.is_full()
     }

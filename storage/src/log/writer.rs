@@ -104,7 +104,7 @@ impl Writer {
         let written = calls
             .try_for_each(|call| self.stage(call))
             .and_then(|()| self.flush())
-            .and_then(|()| self.retire_meanwhile());
+            .and_then(|()| self.retire_while_idle());
         if let Err(fault) = written {
             self.stop(fault, calls);
         }
@@ -215,7 +215,7 @@ impl Writer {
     }
 
     /// Retires purged segments until a call arrives that must be durable.
-    fn retire_meanwhile(&mut self) -> Result<(), Fault> {
+    fn retire_while_idle(&mut self) -> Result<(), Fault> {
         while self.retiring && !self.shared.queue.is_urgent() {
             self.retire_purged()?;
         }

@@ -17,7 +17,7 @@ use crate::legacy::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::limits::MAX_FAN_OUT;
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
-use crate::relations::check_welcome;
+use crate::relations::check_not_blocked;
 use crate::retention::release::check_member_count;
 use crate::store::apply::check_size;
 use crate::store::hot::slot;
@@ -44,7 +44,7 @@ pub(crate) fn add(
     }
     check_not_deleted(tx, &new)?;
     if let Actor::User(actor) = actor {
-        check_welcome(tx, actor, &new)?;
+        check_not_blocked(tx, actor, &new)?;
     }
     admit(tx, (conversation, &head), &new, Role::Owner)
 }
@@ -115,7 +115,7 @@ fn check_written(
     conversation: &ConversationId,
     new: &BTreeSet<UserId>,
 ) -> Result<(), Refusal> {
-    let mut written = tx.written_count(conversation)?;
+    let mut written = tx.fan_out_count(conversation)?;
     if written + new.len() > MAX_FAN_OUT {
         for user in new {
             written += usize::from(

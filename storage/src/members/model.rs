@@ -9,7 +9,7 @@ use crate::model::UserId;
 /// A member's role in a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Role {
-    /// Made the conversation; may do all.
+    /// Has all permissions. Initially the conversation's creator.
     Owner,
     /// May add and remove members.
     Admin,
@@ -46,7 +46,7 @@ pub struct MembershipRecord {
     pub role: Role,
     /// When the user joined, in milliseconds since the Unix epoch.
     pub joined_at_ms: u64,
-    /// The newest sequence that the user has read; sending reads up to the own message.
+    /// The user's read position. Sending a message advances it to that message.
     pub read: u64,
 }
 
@@ -55,7 +55,7 @@ pub struct MembershipRecord {
 pub enum MemberChange {
     /// The user became a member.
     Joined,
-    /// The user left by its own will.
+    /// The user left voluntarily.
     Left,
     /// Somebody else removed the user.
     Removed,

@@ -1,4 +1,4 @@
-//! Command handlers that change a member's role, and that mute or ban (*restrain*) a user.
+//! Command handlers that change a member's role, and that mute or ban a user.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ pub(crate) fn mute_or_ban(
     user: &UserId,
     request: MuteOrBan,
 ) -> Result<Reply, Refusal> {
-    permit(tx, actor.user(), conversation, Action::Restrain)?;
+    permit(tx, actor.user(), conversation, Action::MuteOrBan)?;
     let role = tx.membership(user, conversation)?.map(|membership| membership.role);
     permit_mute_or_ban(role)?;
     match (request, role) {
@@ -46,12 +46,12 @@ fn mute(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
     user: &UserId,
-    known: Role,
+    current: Role,
     until_ms: u64,
 ) -> Result<(), Refusal> {
     let is_muted = until_ms > tx.now_ms();
     let role = if is_muted { Role::Muted } else { Role::Member };
-    if role == known && (!is_muted || tx.muted_until_ms(conversation, user)? == until_ms) {
+    if role == current && (!is_muted || tx.muted_until_ms(conversation, user)? == until_ms) {
         return Ok(());
     }
     let value = is_muted.then(|| codec::encode(&until_ms).into());
@@ -61,7 +61,7 @@ fn mute(
     let member = tx.load_membership(user, conversation)?;
     tx.write(|to| {
         let (conversation, change) = (slot(slot_index), ConversationChange::Changed);
-        to.refer(member, HotContent::Conversation { conversation, change });
+        to.enqueue(member, HotContent::Conversation { conversation, change });
         to.report(HotContent::Conversation { conversation, change });
         to.set_role(slot_index, (user, member), role);
     });
@@ -86,8 +86,8 @@ fn ban(
     check_size("banned users", banned.len(), MAX_BANNED)?;
     if is_member {
         let audience = check_audience(tx, tx.member_set(conversation)?.len() - 1, 1)?;
-        let gone = BTreeSet::from([user.clone()]);
-        part(tx, conversation, &gone, MemberChange::Removed, audience)?;
+        let leaving = BTreeSet::from([user.clone()]);
+        part(tx, conversation, &leaving, MemberChange::Removed, audience)?;
     }
     put_banned(tx, conversation, &banned)?;
     users::traces::set(tx, user, &Trace::Banned(conversation.clone()), on)?;
@@ -114,11 +114,11 @@ pub(crate) fn set_role(
     role: Role,
 ) -> Result<Reply, Refusal> {
     permit(tx, actor.user(), conversation, Action::SetRole)?;
-    let known = tx.require_membership(user, conversation)?.role;
-    if known == role || (known, role) == (Role::Muted, Role::Member) {
+    let current = tx.require_membership(user, conversation)?.role;
+    if current == role || (current, role) == (Role::Muted, Role::Member) {
         return Ok(Reply::Done);
     }
-    if known == Role::Owner {
+    if current == Role::Owner {
         return Err(forbidden("an owner hands the conversation over to somebody else"));
     }
     let slot = tx.conversation_slot(conversation)?;

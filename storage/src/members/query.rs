@@ -23,7 +23,7 @@ pub struct MemberSummary {
     pub role: Role,
     /// The newest message that it has read.
     pub read: u64,
-    /// Until when it may not write, in milliseconds since the Unix epoch.
+    /// When its mute ends, in milliseconds since the Unix epoch.
     pub muted_until_ms: Option<u64>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) trait MemberLookup: Metadata {
         after: Option<&UserId>,
         limit: usize,
     ) -> Result<Vec<(UserId, Member)>, Fault> {
-        let MemberSet::Few(members) = member_set else {
+        let MemberSet::Inline(members) = member_set else {
             return self.decoded_by_user("a member", keys::members_of(id), after, limit);
         };
         let bounds = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
@@ -63,8 +63,8 @@ pub(crate) trait MemberLookup: Metadata {
     /// All of a conversation's members, however many they are.
     fn members(&self, id: &ConversationId) -> Result<Arc<Members>, Fault> {
         match self.member_set(id)? {
-            MemberSet::Few(members) => Ok(members),
-            MemberSet::Many(_) => {
+            MemberSet::Inline(members) => Ok(members),
+            MemberSet::Counted(_) => {
                 let all = self.members_after(id, None, usize::MAX)?;
                 Ok(Arc::new(all.into_iter().collect()))
             }

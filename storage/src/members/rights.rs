@@ -42,12 +42,12 @@ pub(crate) enum Action {
     Leave,
     SetRole,
     /// Mutes or bans.
-    Restrain,
+    MuteOrBan,
 }
 
 /// The role that an action requires.
 #[derive(Debug, Clone, Copy)]
-enum Needs {
+enum RequiredRole {
     /// Any member.
     Member,
     /// The role set by one of the conversation's permissions.
@@ -59,7 +59,7 @@ enum Needs {
 
 /// The requirements of one action.
 struct Rule {
-    needs: Needs,
+    needs: RequiredRole,
     /// Whether the action exists in direct conversations.
     in_direct: bool,
     /// Whether a mute or block is reported as the reason for a rejection. No permission setting admits a muted member
@@ -71,7 +71,7 @@ struct Rule {
 
 impl Action {
     fn rule(self, terms: Terms) -> Rule {
-        use Needs::{Admin, Member, Owner, Term};
+        use RequiredRole::{Admin, Member, Owner, Term};
         let (needs, in_direct, unmuted, only) = match self {
             Self::Write => (Term(terms.write), true, true, "its owner and admins write here"),
             Self::Edit | Self::React => (Member, true, true, ""),
@@ -90,7 +90,7 @@ impl Action {
             Self::Add => (Term(terms.add), false, false, "its owner and admins add members here"),
             Self::Remove => (Admin, false, false, "owner and admins remove other members"),
             Self::SetRole => (Owner, false, false, "its owner gives members other rights"),
-            Self::Restrain => (Admin, false, false, "its owner and admins mute and ban"),
+            Self::MuteOrBan => (Admin, false, false, "its owner and admins mute and ban"),
         };
         Rule { needs, in_direct, unmuted, only }
     }
@@ -101,11 +101,11 @@ impl Action {
 pub(crate) struct DecisionContext {
     /// In milliseconds since the Unix epoch.
     pub(crate) now_ms: u64,
-    /// Whether version 7 is active: before it, an expired mute still held for some acts.
+    /// Whether version 7 is active. Before it, an expired mute still blocked some actions.
     pub(super) checks_all_permissions: bool,
 }
 
-/// The decisions, for handlers and queries.
+/// Authorization checks, for handlers and queries.
 pub(crate) trait Rights: Metadata + Direct {
     /// Authorizes a user or a backend in an existing conversation. Returns their role.
     fn permit(
@@ -133,23 +133,23 @@ pub(crate) trait Rights: Metadata + Direct {
         check_kind(head, act)?;
         let Rule { needs, unmuted, only, .. } = act.rule(head.terms);
         if role == Role::Muted && (unmuted || at.checks_all_permissions) {
-            match self.why_muted(id, head.kind, user, at.now_ms)? {
+            match self.mute_reason(id, head.kind, user, at.now_ms)? {
                 None => role = Role::Member,
                 Some(why) if unmuted => return Err(why.into()),
                 Some(_) => {}
             }
         }
         let is_enough = match needs {
-            Needs::Member => true,
-            Needs::Term(who) => head.kind.lets(role, who),
-            Needs::Admin => role.runs() || head.kind == ConversationKind::Direct,
-            Needs::Owner => role == Role::Owner,
+            RequiredRole::Member => true,
+            RequiredRole::Term(who) => head.kind.lets(role, who),
+            RequiredRole::Admin => role.runs() || head.kind == ConversationKind::Direct,
+            RequiredRole::Owner => role == Role::Owner,
         };
         if is_enough { Ok(role) } else { Err(forbidden(format!("only {only}"))) }
     }
 
     /// Why a muted member may not write now; `None` once the mute has expired.
-    fn why_muted(
+    fn mute_reason(
         &self,
         id: &ConversationId,
         kind: ConversationKind,

@@ -20,14 +20,14 @@ use crate::{codec, version};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum MemberSet {
     /// The full member list.
-    Few(Arc<Members>),
+    Inline(Arc<Members>),
     /// Only the count. A set never returns to the small form. Since version 4.
-    Many(usize),
+    Counted(usize),
 }
 
 impl Default for MemberSet {
     fn default() -> Self {
-        Self::Few(Arc::default())
+        Self::Inline(Arc::default())
     }
 }
 
@@ -35,21 +35,21 @@ impl MemberSet {
     /// The number of members.
     pub(crate) fn len(&self) -> usize {
         match self {
-            Self::Few(members) => members.len(),
-            Self::Many(count) => *count,
+            Self::Inline(members) => members.len(),
+            Self::Counted(count) => *count,
         }
     }
 
-    /// Whether nothing is stored of them.
-    pub(crate) fn is_nobody(&self) -> bool {
-        matches!(self, Self::Few(members) if members.is_empty())
+    /// Whether this is an empty list, which is not stored.
+    pub(crate) fn is_empty_list(&self) -> bool {
+        matches!(self, Self::Inline(members) if members.is_empty())
     }
 
     /// Its memory use in bytes.
     pub(crate) fn memory(&self) -> usize {
         match self {
-            Self::Few(members) => members.len() * MEMBER_BYTES,
-            Self::Many(_) => 0,
+            Self::Inline(members) => members.len() * MEMBER_BYTES,
+            Self::Counted(_) => 0,
         }
     }
 }
@@ -59,8 +59,8 @@ impl MemberSet {
 impl Serialize for MemberSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Self::Few(members) => members.serialize(serializer),
-            Self::Many(count) => (Members::new(), *count as u64).serialize(serializer),
+            Self::Inline(members) => members.serialize(serializer),
+            Self::Counted(count) => (Members::new(), *count as u64).serialize(serializer),
         }
     }
 }
@@ -80,10 +80,10 @@ impl<'de> Deserialize<'de> for MemberSet {
                 let missing = || A::Error::custom("a list of members is missing");
                 let members: Members = parts.next_element()?.ok_or_else(missing)?;
                 if !members.is_empty() {
-                    return Ok(MemberSet::Few(Arc::new(members)));
+                    return Ok(MemberSet::Inline(Arc::new(members)));
                 }
                 let count: u64 = parts.next_element()?.ok_or_else(missing)?;
-                usize::try_from(count).map(MemberSet::Many).map_err(A::Error::custom)
+                usize::try_from(count).map(MemberSet::Counted).map_err(A::Error::custom)
             }
         }
 
@@ -121,7 +121,7 @@ impl Writer<'_> {
         self.report_member(conversation, user, MemberChange::Joined);
     }
 
-    /// Adds somebody to a conversation's members, whose queue is referred to from then on.
+    /// Adds a user to a conversation's members and fan-out recipients.
     pub(crate) fn enter(&mut self, conversation: usize, named: UserSlot<'_>, member: Member) {
         let count =
             self.active.conversations[conversation].members.as_ref().map_or(0, MemberSet::len);
@@ -144,7 +144,7 @@ impl Writer<'_> {
         let entry = &mut self.active.conversations[conversation];
         entry.members_changed = true;
         let member_set = entry.members.as_mut().expect("members are loaded before they change");
-        let MemberSet::Few(members) = member_set else {
+        let MemberSet::Inline(members) = member_set else {
             return self.store_member(conversation, (id, user), new.as_ref());
         };
         let members = Arc::make_mut(members);
@@ -190,7 +190,9 @@ impl Writer<'_> {
             let MembershipRecord { role, joined_at_ms, .. } = *record;
             Member { role, joined_at_ms }
         });
-        if let Some(MemberSet::Many(count)) = &mut self.active.conversations[conversation].members {
+        if let Some(MemberSet::Counted(count)) =
+            &mut self.active.conversations[conversation].members
+        {
             *count = *count + usize::from(new.is_some()) - usize::from(old.is_some());
         }
         let old = old.as_ref().map(encode);
@@ -200,9 +202,9 @@ impl Writer<'_> {
     /// Gives each member of a list a record of its own.
     fn store_members(&mut self, conversation: usize) {
         let member_set = &mut self.active.conversations[conversation].members;
-        let Some(MemberSet::Few(members)) = member_set else { return };
+        let Some(MemberSet::Inline(members)) = member_set else { return };
         let members = std::mem::take(members);
-        *member_set = Some(MemberSet::Many(members.len()));
+        *member_set = Some(MemberSet::Counted(members.len()));
         let (id, hash) = self.conversation(conversation);
         for (user, member) in &*members {
             let listed = digest::member(hash, digest::id(user.as_str()), member);
@@ -223,10 +225,10 @@ mod tests {
         let member = Member { role: Role::Admin, joined_at_ms: 7 };
         let few = Members::from([("al".parse().unwrap(), member)]);
         let bytes = codec::encode(&few);
-        let few = MemberSet::Few(Arc::new(few));
+        let few = MemberSet::Inline(Arc::new(few));
         assert_eq!(codec::encode(&few), bytes);
-        assert_eq!(codec::encode(&MemberSet::Many(300)), [1, 0, 0xfb, 0x2c, 1]);
-        for member_set in [few, MemberSet::Many(300), MemberSet::Many(0)] {
+        assert_eq!(codec::encode(&MemberSet::Counted(300)), [1, 0, 0xfb, 0x2c, 1]);
+        for member_set in [few, MemberSet::Counted(300), MemberSet::Counted(0)] {
             let read: MemberSet = records::record("members", &codec::encode(&member_set)).unwrap();
             assert_eq!(read, member_set);
         }

@@ -45,7 +45,7 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
     }
     let key = DedupKeyRef { sender: &requester, client_id: &client_id };
     let ticket = match tx.admit(key, fingerprint, attempt)? {
-        Admission::Before(reply) => return Ok(reply),
+        Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
     let user = actor.user();
@@ -102,7 +102,7 @@ pub(super) fn edit(
     let mut new = Message { changed: tx.change(), ..old.clone() };
     if tx.ledger.state.since(version::METADATA) {
         let more = new.more.get_or_insert_default();
-        // The body that finishes a message is its first one, if it continues what was shown.
+        // The final body of a streamed message is not marked as an edit if it extends the streamed text.
         if body.is_some() && (is_replaced || progress == more.extras.progress) {
             more.edited_at_ms = Some(at_ms);
         }

@@ -32,32 +32,32 @@ pub(crate) enum Direction {
 }
 
 /// A cursor that skips a conversation's ended messages.
-pub(crate) struct Ended<'a> {
+pub(crate) struct VisibilityCursor<'a> {
     view: &'a View<'a>,
     id: &'a ConversationId,
     now_ms: u64,
     /// Up to this sequence, an indexed end time may come from a retention setting that has since changed.
-    doubtful_to: u64,
+    unreliable_to: u64,
     block: Option<(u64, Arc<EndingBlock>)>,
     summaries: Option<BTreeMap<u64, BlockSummary>>,
 }
 
-impl<'a> Ended<'a> {
+impl<'a> VisibilityCursor<'a> {
     pub(crate) fn new(view: &'a View<'a>, id: &'a ConversationId, now_ms: u64) -> Self {
-        Self { view, id, now_ms, doubtful_to: 0, block: None, summaries: None }
+        Self { view, id, now_ms, unreliable_to: 0, block: None, summaries: None }
     }
 
     /// Makes the cursor exact, for a reader that must not miss any visible message.
     pub(crate) fn exactly(self, record: &ConversationRecord) -> Self {
-        Self { doubtful_to: record.let_go.former.map_or(0, |(to, _)| to), ..self }
+        Self { unreliable_to: record.let_go.former.map_or(0, |(to, _)| to), ..self }
     }
 
-    /// Whether a message is known not to be shown.
+    /// Whether the index shows that a message is hidden.
     pub(super) fn is_hidden(&mut self, seq: u64) -> Result<bool, Fault> {
         Ok(self.entry(seq)?.is_some_and(|entry| hidden_from_ms(entry) <= self.trusted_ms(seq)))
     }
 
-    /// A message's entry among the endings.
+    /// A message's entry in the index of end times.
     fn entry(&mut self, seq: u64) -> Result<Option<u64>, Fault> {
         let first = block_of(seq);
         let known = match self.block.take().filter(|(known, _)| *known == first) {
@@ -67,13 +67,13 @@ impl<'a> Ended<'a> {
         Ok(self.block.insert(known).1.ends().get(&seq).copied())
     }
 
-    /// Up to which time the recorded ends from this message on have passed for certain.
+    /// The time up to which indexed end times are reliable, for this message and later ones.
     fn trusted_ms(&self, seq: u64) -> u64 {
-        if seq > self.doubtful_to { self.now_ms } else { 0 }
+        if seq > self.unreliable_to { self.now_ms } else { 0 }
     }
 
-    /// The first message of `range`, seen in this direction, that may be shown.
-    pub(super) fn next_shown(
+    /// The first message of `range`, in scan direction, that may be visible.
+    pub(super) fn next_visible(
         &mut self,
         mut range: Range<u64>,
         direction: Direction,
@@ -114,19 +114,19 @@ impl<'a> Ended<'a> {
 pub(crate) struct Unread {
     pub(crate) count: u64,
     /// The period for which the count is valid unless the conversation changes, in milliseconds since the Unix epoch.
-    pub(crate) holds_ms: Range<u64>,
+    pub(crate) valid_ms: Range<u64>,
 }
 
 impl Unread {
-    pub(crate) const NONE: Self = Self { count: 0, holds_ms: 0..u64::MAX };
+    pub(crate) const NONE: Self = Self { count: 0, valid_ms: 0..u64::MAX };
 
     /// Accounts for `messages` that count as unread until `ends_ms`.
     fn end(&mut self, messages: u64, ends_ms: u64, now_ms: u64) {
         if ends_ms <= now_ms {
             self.count = self.count.saturating_sub(messages);
-            self.holds_ms.start = self.holds_ms.start.max(ends_ms);
+            self.valid_ms.start = self.valid_ms.start.max(ends_ms);
         } else {
-            self.holds_ms.end = self.holds_ms.end.min(ends_ms);
+            self.valid_ms.end = self.valid_ms.end.min(ends_ms);
         }
     }
 }
@@ -150,8 +150,8 @@ impl View<'_> {
             self.decoded_or_default("a member's own messages", &keys::own_unread(user, id))?;
         if let Some(ttl_ms) = record.retention.ttl_ms() {
             if self.is_out_of_order(ttl_ms, now_ms) {
-                let count = self.count_shown(id, record, first, &own, now_ms)?;
-                return Ok(Unread { count, holds_ms: now_ms..now_ms.saturating_add(1) });
+                let count = self.count_visible(id, record, first, &own, now_ms)?;
+                return Ok(Unread { count, valid_ms: now_ms..now_ms.saturating_add(1) });
             }
             from = self.first_after(id, first, tail, now_ms.checked_sub(ttl_ms))?;
             if from > first {
@@ -160,11 +160,11 @@ impl View<'_> {
             if from > tail {
                 return Ok(unread);
             }
-            for oldest in self.messages_left(id, from, from)? {
+            for oldest in self.remaining_messages(id, from, from)? {
                 unread.end(0, oldest.at_ms.saturating_add(ttl_ms), now_ms);
             }
         }
-        let mut ended = Ended::new(self, id, now_ms);
+        let mut ended = VisibilityCursor::new(self, id, now_ms);
         for seq in own.into_iter().filter(|seq| (from..=tail).contains(seq)) {
             let counts = ended.entry(seq)?.is_none_or(|entry| now_ms < uncounted_from_ms(entry));
             unread.count -= u64::from(counts);
@@ -197,7 +197,7 @@ impl View<'_> {
     }
 
     /// Counts the shown messages from `from` on one by one.
-    fn count_shown(
+    fn count_visible(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,
@@ -220,13 +220,13 @@ impl View<'_> {
     }
 
     /// The newest message that is still shown.
-    pub(crate) fn last_shown(
+    pub(crate) fn last_visible(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,
         now_ms: u64,
     ) -> Result<Option<Message>, Fault> {
-        let mut ended = Ended::new(self, id, now_ms);
+        let mut ended = VisibilityCursor::new(self, id, now_ms);
         let mut lowest = record.gone_to() + 1;
         let mut next = Some(record.tail).filter(|tail| *tail >= lowest);
         for missed in 0..=LAST_MESSAGE_LOOKBACK {
@@ -236,9 +236,9 @@ impl View<'_> {
                 return Ok(Some(message));
             }
             if missed == 0 {
-                lowest = self.first_shown(id, record, now_ms)?;
+                lowest = self.first_visible(id, record, now_ms)?;
             }
-            next = ended.next_shown(lowest..seq, Direction::Older)?;
+            next = ended.next_visible(lowest..seq, Direction::Older)?;
         }
         Ok(None)
     }

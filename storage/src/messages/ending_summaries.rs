@@ -20,23 +20,23 @@ type Blocks = BTreeMap<u64, BlockSummary>;
 
 #[derive(Debug)]
 pub(crate) struct EndingSummaries {
-    kept: Bounded<ConversationId, Arc<Blocks>>,
-    /// Counts the checkpoints, and is held while `kept` changes.
+    cache: Bounded<ConversationId, Arc<Blocks>>,
+    /// Counts the checkpoints, and is held while `cache` changes.
     checkpoints: Mutex<u64>,
 }
 
 impl EndingSummaries {
     pub(crate) fn with_capacity(bytes: usize) -> Self {
-        Self { kept: bounded(bytes), checkpoints: Mutex::new(0) }
+        Self { cache: bounded(bytes), checkpoints: Mutex::new(0) }
     }
 
     pub(crate) fn clear(&self) {
-        self.kept.clear();
+        self.cache.clear();
     }
 
     fn keep(&self, id: &ConversationId, blocks: Arc<Blocks>) {
         let bytes = SUMMARY_BYTES + blocks.len() * 2 * size_of::<BlockSummary>();
-        self.kept.insert(id.clone(), (blocks, bytes));
+        self.cache.insert(id.clone(), (blocks, bytes));
     }
 
     /// Merges a checkpointed generation into the cache, before it leaves the hot tier.
@@ -44,7 +44,7 @@ impl EndingSummaries {
         let mut checkpoints = self.checkpoints.lock();
         *checkpoints += 1;
         for (id, changed) in &generation.endings {
-            if let Some((_, (blocks, _))) = self.kept.remove(id) {
+            if let Some((_, (blocks, _))) = self.cache.remove(id) {
                 let mut blocks = Arc::unwrap_or_clone(blocks);
                 blocks.extend(changed.iter().map(|(first, block)| (*first, block.summary())));
                 blocks.retain(|_, summary| summary.entry_count > 0);
@@ -73,7 +73,7 @@ impl View<'_> {
         let summaries = &self.summaries.endings;
         let began = {
             let checkpoints = summaries.checkpoints.lock();
-            if let Some((blocks, _)) = summaries.kept.get(id) {
+            if let Some((blocks, _)) = summaries.cache.get(id) {
                 return Ok(blocks);
             }
             *checkpoints

@@ -108,7 +108,7 @@ pub(super) fn block(
 }
 
 impl Tx<'_> {
-    /// Makes the block of endings to which a message belongs part of the active generation.
+    /// Loads a message's block of end times into the active generation.
     pub(crate) fn load_endings(&mut self, id: &ConversationId, seq: u64) -> Result<(), Fault> {
         let first = block_of(seq);
         if self.hot.active.endings(id, first).is_none() {

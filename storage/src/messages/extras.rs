@@ -59,13 +59,13 @@ pub struct Replies {
     pub last: u64,
 }
 
-/// Whether a message's body arrives piece by piece. The pieces are not stored. Times are in milliseconds since the Unix epoch.
+/// A message's streaming state. The streamed chunks are not stored. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Progress {
     /// It was not streamed.
     #[default]
     Whole,
-    /// An edit will bring its body.
+    /// Still streaming. An edit will supply the final body.
     Streaming,
     /// An edit has supplied its body.
     Finished {
@@ -81,7 +81,7 @@ pub enum Progress {
 
 /// The last field of encoded [`Extras`]. Encoding is positional, so newer fields are added as variants here.
 #[derive(Serialize, Deserialize)]
-enum Ending<R, A, F> {
+enum EncodedTail<R, A, F> {
     Normal,
     Silent,
     System,
@@ -92,33 +92,36 @@ enum Ending<R, A, F> {
 
 impl Serialize for Extras {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        let extended =
-            || Ending::Extended(self.tone, &self.files, self.thread, self.replies, self.progress);
-        let ending = match (&self.files, self.tone) {
+        let extended = || {
+            EncodedTail::Extended(self.tone, &self.files, self.thread, self.replies, self.progress)
+        };
+        let tail = match (&self.files, self.tone) {
             (_, Tone::Notice) => extended(),
             _ if self.is_extended() => extended(),
-            (Files::None, Tone::Normal) => Ending::Normal,
-            (Files::None, Tone::Silent) => Ending::Silent,
-            (Files::None, Tone::System) => Ending::System,
-            (Files::Asked(files), tone) => Ending::Asked(tone, files),
-            (Files::Attached(files), tone) => Ending::Attached(tone, files),
+            (Files::None, Tone::Normal) => EncodedTail::Normal,
+            (Files::None, Tone::Silent) => EncodedTail::Silent,
+            (Files::None, Tone::System) => EncodedTail::System,
+            (Files::Asked(files), tone) => EncodedTail::Asked(tone, files),
+            (Files::Attached(files), tone) => EncodedTail::Attached(tone, files),
         };
-        (self.reply_to, &self.mentions, &self.data, ending).serialize(to)
+        (self.reply_to, &self.mentions, &self.data, tail).serialize(to)
     }
 }
 
 impl<'de> Deserialize<'de> for Extras {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        type Owned = Ending<Vec<FileRef>, Vec<Attachment>, Files>;
-        let (reply_to, mentions, data, ending): (_, _, _, Owned) = Deserialize::deserialize(from)?;
+        type Owned = EncodedTail<Vec<FileRef>, Vec<Attachment>, Files>;
+        let (reply_to, mentions, data, tail): (_, _, _, Owned) = Deserialize::deserialize(from)?;
         let plain = Self { reply_to, mentions, data, ..Self::default() };
-        Ok(match ending {
-            Ending::Normal => plain,
-            Ending::Silent => Self { tone: Tone::Silent, ..plain },
-            Ending::System => Self { tone: Tone::System, ..plain },
-            Ending::Asked(tone, files) => Self { tone, files: Files::Asked(files), ..plain },
-            Ending::Attached(tone, files) => Self { tone, files: Files::Attached(files), ..plain },
-            Ending::Extended(tone, files, thread, replies, progress) => {
+        Ok(match tail {
+            EncodedTail::Normal => plain,
+            EncodedTail::Silent => Self { tone: Tone::Silent, ..plain },
+            EncodedTail::System => Self { tone: Tone::System, ..plain },
+            EncodedTail::Asked(tone, files) => Self { tone, files: Files::Asked(files), ..plain },
+            EncodedTail::Attached(tone, files) => {
+                Self { tone, files: Files::Attached(files), ..plain }
+            }
+            EncodedTail::Extended(tone, files, thread, replies, progress) => {
                 Self { tone, files, thread, replies, progress, ..plain }
             }
         })

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::ended::{Direction, Ended};
+use super::ended::{Direction, VisibilityCursor};
 use super::model::Message;
 use crate::Fault;
 use crate::conversations::ConversationRecord;
@@ -33,7 +33,7 @@ pub struct HistoryPage {
 }
 
 impl View<'_> {
-    /// A page of the messages that are still shown, as far as this reader may see them.
+    /// A page of the messages that are visible to this reader.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -80,7 +80,7 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<u64, Fault> {
         let first = reader.map_or(Ok(1), |reader| self.first_for(id, record, reader))?;
-        Ok(self.first_shown(id, record, now_ms)?.max(first))
+        Ok(self.first_visible(id, record, now_ms)?.max(first))
     }
 
     /// Up to `limit` visible messages of this range, in scan order.
@@ -92,13 +92,13 @@ impl View<'_> {
         limit: usize,
         now_ms: u64,
     ) -> Result<Vec<Message>, Fault> {
-        let mut ended = Ended::new(self, id, now_ms).exactly(record);
+        let mut ended = VisibilityCursor::new(self, id, now_ms).exactly(record);
         let (mut shown, mut is_first) = (Vec::new(), true);
         while !seqs.is_empty() && shown.len() < limit {
             let mut count = (limit - shown.len()) as u64;
-            // Most pages meet no message that has ended. After one did, only the others are read.
+            // Most pages contain no expired or recalled message. Once one is found, use the index to skip the rest.
             if !std::mem::take(&mut is_first) {
-                let Some(seq) = ended.next_shown(seqs.clone(), direction)? else { break };
+                let Some(seq) = ended.next_visible(seqs.clone(), direction)? else { break };
                 seqs =
                     if direction == Direction::Older { seqs.start..seq + 1 } else { seq..seqs.end };
                 let nth = |n| if direction == Direction::Older { seq - n } else { seq + n };

@@ -53,20 +53,20 @@ impl Change {
         self.0.get()
     }
 
-    /// The moment when this many requests were accepted.
+    /// The logical time after this many accepted requests.
     pub(crate) fn after(accepted: u64) -> Self {
         Self(Self::FIRST.0.saturating_add(accepted))
     }
 }
 
 impl Message {
-    /// A copy without content, keeping its position, sender and time.
+    /// Returns a tombstone: a copy without content that keeps its sequence, sender and time.
     #[must_use]
     pub fn emptied(&self) -> Self {
         Self { body: Bytes::new(), content_type: None, more: None, ..self.clone() }
     }
 
-    /// Whether [`Message::emptied`] would take anything away.
+    /// Whether it has content that [`Message::emptied`] would remove.
     pub fn has_content(&self) -> bool {
         !self.body.is_empty() || self.content_type.is_some() || self.more.is_some()
     }
@@ -115,7 +115,7 @@ impl Message {
         self.more.as_ref().map_or(&[], |more| more.extras.files.attached())
     }
 
-    /// Whether it counts as unread, and is notified of.
+    /// Whether it counts as unread and triggers notifications.
     pub fn counts(&self) -> bool {
         self.more
             .as_ref()

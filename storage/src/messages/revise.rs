@@ -22,7 +22,7 @@ pub(crate) struct MessageRef {
     pub(crate) seq: u64,
 }
 
-/// Changes a message. `asked` identifies the original request, if it was rewritten.
+/// Changes a message. `original_fingerprint` identifies the original request, if it was rewritten.
 pub(crate) fn revise(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -30,7 +30,7 @@ pub(crate) fn revise(
     client_id: &ClientId,
     attempt: Attempt,
     revision: Revision,
-    asked: Option<Fingerprint>,
+    original_fingerprint: Option<Fingerprint>,
 ) -> Result<Reply, Refusal> {
     let by_backend = revision == Revision::TakeDown;
     if by_backend {
@@ -42,10 +42,10 @@ pub(crate) fn revise(
     };
     check_size("bytes of the body", body.map_or(0, <[u8]>::len), MAX_BODY_BYTES)?;
     let MessageRef { conversation, seq } = key;
-    let fingerprint =
-        asked.unwrap_or_else(|| dedup::revision_fingerprint(&conversation, seq, body));
+    let fingerprint = original_fingerprint
+        .unwrap_or_else(|| dedup::revision_fingerprint(&conversation, seq, body));
     let ticket = match tx.admit(DedupKeyRef { sender: user, client_id }, fingerprint, attempt)? {
-        Admission::Before(reply) => return Ok(reply),
+        Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
     let (head, role) = permit(tx, Some(user), &conversation, act)?;
@@ -92,16 +92,16 @@ pub(crate) fn revise(
     }))
 }
 
-/// A message that is still shown, as it is stored.
+/// Loads a message in its stored form, or rejects the command if it is no longer visible.
 pub(crate) fn shown(
     tx: &Tx<'_>,
     conversation: &ConversationId,
     head: &Head,
     seq: u64,
 ) -> Result<Message, Refusal> {
-    let there = head.gone_to + 1..=head.tail;
+    let live_range = head.gone_to + 1..=head.tail;
     let message =
-        if there.contains(&seq) { tx.messages(conversation, seq, seq)?.pop() } else { None };
+        if live_range.contains(&seq) { tx.messages(conversation, seq, seq)?.pop() } else { None };
     let shown_ms = tx.ledger.state.shown_ms();
     let shown = message.filter(|message| {
         head.lifetimes.end_of(message).is_none_or(|(ends_ms, _)| shown_ms < ends_ms)

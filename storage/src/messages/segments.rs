@@ -27,17 +27,17 @@ pub(crate) struct SegmentCache {
 }
 
 impl SegmentCache {
-    /// An empty one that holds this many bytes at most.
+    /// An empty cache with this capacity in bytes.
     pub(crate) fn within(max_bytes: usize) -> Self {
         Self { max_bytes, ..Self::default() }
     }
 
-    /// Forgets everything.
+    /// Empties the cache.
     pub(crate) fn clear(&mut self) {
         *self = Self::within(self.max_bytes);
     }
 
-    /// Forgets the segments of conversations some of whose stored messages have changed.
+    /// Invalidates the segments of conversations whose stored messages have changed.
     pub(crate) fn forget(&mut self, has_changed: impl Fn(&ConversationId) -> bool) {
         self.epoch += 1;
         self.segments.retain(|(conversation, _), segment| {
@@ -55,7 +55,7 @@ impl SegmentCache {
         covers(segment, seq).then(|| Arc::clone(segment))
     }
 
-    /// Keeps a segment that was read since `epoch`.
+    /// Caches a segment, unless there was an invalidation since `epoch`.
     fn put(&mut self, conversation: &ConversationId, segment: &Segment, epoch: u64) {
         if self.epoch != epoch {
             return;
@@ -88,17 +88,17 @@ fn size_of_segment(segment: &[Message]) -> usize {
 
 impl View<'_> {
     /// The stored segment that contains a message, cached for later readers.
-    pub(crate) fn kept_segment(
+    pub(crate) fn cached_segment(
         &self,
         conversation: &ConversationId,
         seq: u64,
     ) -> Result<Segment, Fault> {
         let epoch = {
-            let kept = self.segments.lock();
-            if let Some(segment) = kept.get(conversation, seq) {
+            let cache = self.segments.lock();
+            if let Some(segment) = cache.get(conversation, seq) {
                 return Ok(segment);
             }
-            kept.epoch
+            cache.epoch
         };
         let segment = Arc::new(lookup::segment(self.cold, conversation, seq)?);
         self.segments.lock().put(conversation, &segment, epoch);
@@ -126,12 +126,12 @@ mod tests {
             more: None,
         };
         let read: Segment = Arc::new(vec![message]);
-        let mut kept = SegmentCache::within(1 << 20);
-        let before = kept.epoch;
-        kept.forget(|_| true);
-        kept.put(&conversation, &read, before);
-        assert!(kept.get(&conversation, 1).is_none());
-        kept.put(&conversation, &read, kept.epoch);
-        assert!(kept.get(&conversation, 1).is_some());
+        let mut cache = SegmentCache::within(1 << 20);
+        let before = cache.epoch;
+        cache.forget(|_| true);
+        cache.put(&conversation, &read, before);
+        assert!(cache.get(&conversation, 1).is_none());
+        cache.put(&conversation, &read, cache.epoch);
+        assert!(cache.get(&conversation, 1).is_some());
     }
 }

@@ -42,14 +42,14 @@ pub(crate) struct Content {
     pub(crate) ttl_ms: Option<u64>,
     pub(crate) extras: Extras,
     /// The original request's fingerprint, if it was rewritten.
-    pub(crate) asked: Option<Fingerprint>,
+    pub(crate) original_fingerprint: Option<Fingerprint>,
     /// Whether earlier messages stay unread for the sender.
     pub(crate) keeps_unread: bool,
 }
 
 /// The earlier messages that a send refers to: its reply target and thread root.
 #[derive(Clone, Copy)]
-struct Answered {
+struct ReplyTargets {
     quoted: Option<u64>,
     thread: Option<u64>,
 }
@@ -65,7 +65,7 @@ impl Content {
             content_type,
             ttl_ms,
             extras: Extras::default(),
-            asked: None,
+            original_fingerprint: None,
             keeps_unread: false,
         }
     }
@@ -80,8 +80,8 @@ impl Content {
     ) -> Result<Admission, Refusal> {
         let (body, content_type, ttl_ms) = (&self.body, self.content_type.as_deref(), self.ttl_ms);
         let sha256 = || dedup::send_fingerprint(conversation, body, content_type, ttl_ms);
-        let fingerprint = match self.asked {
-            Some(asked) => asked,
+        let fingerprint = match self.original_fingerprint {
+            Some(original_fingerprint) => original_fingerprint,
             None if self.extras != Extras::default() => {
                 dedup::extras_fingerprint(sha256(), &self.extras)
             }
@@ -117,8 +117,8 @@ pub(crate) fn check_content(
         content_type.map_or(0, str::len),
         MAX_CONTENT_TYPE_BYTES,
     )?;
-    holders::check_asked(&extras.files)?;
-    threads::check_asked(extras)?;
+    holders::check_requested(&extras.files)?;
+    threads::check_requested(extras)?;
     check_size("mentions", extras.mentions.len(), MAX_MENTIONS)?;
     check_data(&extras.data)?;
     check_ttl(ttl_ms)
@@ -142,7 +142,7 @@ pub(crate) fn send(
     };
     let key = DedupKeyRef { sender, client_id };
     let ticket = match content.admit(tx, key, &conversation, attempt)? {
-        Admission::Before(reply) => return Ok(reply),
+        Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
     let conversation = match &peer {
@@ -153,14 +153,14 @@ pub(crate) fn send(
         users::delete::check_sender(tx, sender, &conversation)?;
     }
     let files = holders::attached(tx, sender, &content.extras.files)?;
-    let answered = Answered { quoted: content.extras.reply_to, thread: content.extras.thread };
+    let answered = ReplyTargets { quoted: content.extras.reply_to, thread: content.extras.thread };
     let known = tx.known_sender(sender, &conversation);
     // A muted sender's recipient may have been deleted, and the name reused.
     let known = known.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
     let (slot, member, retention) = match known {
         Some((head, role, slot)) => {
             tx.permit_member((sender, role), (&conversation, &head), Action::Write, moment(tx))?;
-            check_answered(tx, sender, (&conversation, &head), answered)?;
+            check_reply_targets(tx, sender, (&conversation, &head), answered)?;
             (slot.conversation, Some(slot), head.retention)
         }
         None if announces && tx.membership(sender, &conversation)?.is_none() => {
@@ -278,16 +278,16 @@ fn load(
     sender: &UserId,
     conversation: &ConversationId,
     peer: Option<UserId>,
-    answered: Answered,
+    answered: ReplyTargets,
 ) -> Result<(SenderSlot, Retention), Refusal> {
     let (slot, retention, found) = match (tx.head(conversation)?, peer) {
         (None, Some(peer)) => {
-            check_answers_nothing(answered)?;
+            check_no_reply_targets(answered)?;
             let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
-            (create::make(tx, conversation, requested)?, Retention::Forever, None)
+            (create::insert_conversation(tx, conversation, requested)?, Retention::Forever, None)
         }
         (Some(head), Some(peer)) if restarts_direct(tx, &head, conversation, sender, &peer)? => {
-            check_answers_nothing(answered)?;
+            check_no_reply_targets(answered)?;
             let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
             (create::renew(tx, conversation, requested)?, Retention::Forever, None)
         }
@@ -296,7 +296,7 @@ fn load(
             let membership = tx.require_membership(sender, conversation)?;
             let member = (sender, membership.role);
             tx.permit_member(member, (conversation, &head), Action::Write, moment(tx))?;
-            check_answered(tx, sender, (conversation, &head), answered)?;
+            check_reply_targets(tx, sender, (conversation, &head), answered)?;
             (tx.conversation_slot(conversation)?, head.retention, Some(membership))
         }
     };
@@ -308,12 +308,12 @@ fn load_for_outsider(
     tx: &mut Tx<'_>,
     sender: &UserId,
     conversation: &ConversationId,
-    answered: Answered,
+    answered: ReplyTargets,
 ) -> Result<(usize, Retention), Refusal> {
     let head = tx.live(conversation)?;
     check_not_held(tx, conversation)?;
     users::delete::check_not_deleted(tx, [sender])?;
-    check_answered(tx, sender, (conversation, &head), answered)?;
+    check_reply_targets(tx, sender, (conversation, &head), answered)?;
     let slot = tx.conversation_slot(conversation)?;
     record_outsider(tx, sender, (conversation, slot))?;
     tx.load_members(slot)?;
@@ -346,34 +346,34 @@ fn restarts_direct(
 }
 
 /// A new conversation has no message to reply to.
-fn check_answers_nothing(answered: Answered) -> Result<(), Rejection> {
+fn check_no_reply_targets(answered: ReplyTargets) -> Result<(), Rejection> {
     match answered {
-        Answered { thread: Some(_), .. } => Err(threads::no_root()),
-        Answered { quoted: Some(_), .. } => Err(nothing_to_answer()),
+        ReplyTargets { thread: Some(_), .. } => Err(threads::no_root()),
+        ReplyTargets { quoted: Some(_), .. } => Err(reply_target_not_found()),
         _ => Ok(()),
     }
 }
 
 /// A reply names a message that its sender may have seen. Devices keep what retention has removed here.
-fn check_answered(
+fn check_reply_targets(
     tx: &Tx<'_>,
     sender: &UserId,
     (conversation, head): (&ConversationId, &Head),
-    Answered { quoted, thread }: Answered,
+    ReplyTargets { quoted, thread }: ReplyTargets,
 ) -> Result<(), Refusal> {
     thread.map_or(Ok(()), |root| threads::check_root(tx, sender, (conversation, head), root))?;
     let Some(answered) = quoted else { return Ok(()) };
     let unseen_to = match tx.ledger.state.since(version::PERMISSIONS) {
-        true => tx.hidden_to(conversation, head.terms, sender)?.max(head.renewed_after),
+        true => tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after),
         false => head.gone_to,
     };
     if answered <= unseen_to || answered > head.tail {
-        return Err(nothing_to_answer().into());
+        return Err(reply_target_not_found().into());
     }
     Ok(())
 }
 
-fn nothing_to_answer() -> Rejection {
+fn reply_target_not_found() -> Rejection {
     Rejection::NotFound("the message that this one answers".to_owned())
 }
 
@@ -393,18 +393,27 @@ pub(crate) fn post(
     user: &UserId,
     client_id: &ClientId,
     attempt: Attempt,
-    asked: Option<Fingerprint>,
+    original_fingerprint: Option<Fingerprint>,
     request: PostRequest,
     keeps_unread: bool,
 ) -> Result<Reply, Refusal> {
     match request {
         PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
-            let content = Content { body, content_type, ttl_ms, extras, asked, keeps_unread };
+            let content =
+                Content { body, content_type, ttl_ms, extras, original_fingerprint, keeps_unread };
             send(tx, user, target, client_id, attempt, content)
         }
         PostRequest::Edit { conversation, seq, body } => {
             let message = MessageRef { conversation, seq };
-            revise(tx, user, message, client_id, attempt, Revision::Edit { body }, asked)
+            revise(
+                tx,
+                user,
+                message,
+                client_id,
+                attempt,
+                Revision::Edit { body },
+                original_fingerprint,
+            )
         }
     }
 }

@@ -75,7 +75,7 @@ pub(super) fn may_stop(
     }
     let quoted = extras.and_then(|extras| extras.reply_to);
     // A system message, or a reply in another thread, may come between a question and its answer.
-    let is_aside = |other: &Message| {
+    let is_unrelated = |other: &Message| {
         other.thread().is_some_and(|root| Some(root) != message.thread())
             || other
                 .more
@@ -90,8 +90,10 @@ pub(super) fn may_stop(
         (None, None) => (1..message.seq).rev().take(REPLY_LOOKBACK).collect(),
     };
     for seq in earlier.into_iter().filter(|seq| *seq > record.gone_to()) {
-        let found =
-            store.messages_left(id, seq, seq)?.pop().filter(|it| quoted.is_some() || !is_aside(it));
+        let found = store
+            .remaining_messages(id, seq, seq)?
+            .pop()
+            .filter(|it| quoted.is_some() || !is_unrelated(it));
         if let Some(question) = found.filter(|it| it.sender != message.sender) {
             return Ok(question.sender == *user);
         }

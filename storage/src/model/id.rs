@@ -1,4 +1,4 @@
-//! The IDs of users, devices, conversations and other things: short texts, whose clones share their bytes.
+//! ID types for users, devices, conversations and so on: short strings that are cheap to clone.
 
 use std::fmt;
 
@@ -94,12 +94,12 @@ macro_rules! id {
 }
 
 id!(
-    /// An account of the embedding application. It exists when it is first named.
+    /// A user account of the application, created implicitly on first use.
     UserId
 );
 
 id!(
-    /// One terminal of a user, unique among that user's devices.
+    /// A user's device, unique among that user's devices.
     DeviceId
 );
 

@@ -20,11 +20,11 @@ pub struct Preferences {
 /// A change of a member's preferences. Unset fields are unchanged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PreferencesUpdate {
-    /// To be notified of messages.
+    /// Enables or mutes notifications.
     pub notifications: Option<bool>,
-    /// At the top of the list.
+    /// Pins the conversation to the top of the list.
     pub pinned: Option<bool>,
-    /// Out of the list until the next message.
+    /// Hides the conversation until the next message.
     pub hidden: Option<bool>,
     /// Marked as unread.
     pub unread: Option<bool>,

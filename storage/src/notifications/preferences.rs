@@ -32,8 +32,8 @@ pub(crate) fn update(
         receipts::read::read(tx, user, conversation, seq, audience)?;
     }
     let read = tx.require_membership(user, conversation)?.read;
-    let known = tx.preferences(conversation, user)?;
-    let mut preferences = known.clone();
+    let current = tx.preferences(conversation, user)?;
+    let mut preferences = current.clone();
     if let Some(on) = notifications {
         preferences.is_quiet = !on;
     }
@@ -47,9 +47,9 @@ pub(crate) fn update(
     if let Some(on) = unread {
         preferences.unread_at = on.then_some(read);
     }
-    set(tx, user, conversation, &known, &preferences)?;
+    set(tx, user, conversation, &current, &preferences)?;
     if notifications.is_some() && tx.ledger.state.since(version::NOTIFICATIONS) {
-        set_mentions_only(tx, user, conversation, false, preferences != known)?;
+        set_mentions_only(tx, user, conversation, false, preferences != current)?;
     }
     Ok(Reply::Done)
 }
@@ -61,9 +61,9 @@ pub(crate) fn notify_of_mentions(
 ) -> Result<Reply, Refusal> {
     tx.live(conversation)?;
     tx.require_membership(user, conversation)?;
-    let known = tx.preferences(conversation, user)?;
-    set(tx, user, conversation, &known, &Preferences { is_quiet: true, ..known.clone() })?;
-    set_mentions_only(tx, user, conversation, true, !known.is_quiet)?;
+    let current = tx.preferences(conversation, user)?;
+    set(tx, user, conversation, &current, &Preferences { is_quiet: true, ..current.clone() })?;
+    set_mentions_only(tx, user, conversation, true, !current.is_quiet)?;
     Ok(Reply::Done)
 }
 
@@ -95,8 +95,8 @@ pub(crate) fn unmark(
     if !tx.ledger.state.since(version::METADATA) {
         return Ok(());
     }
-    let known = tx.preferences(conversation, user)?;
-    set(tx, user, conversation, &known, &Preferences { unread_at: None, ..known.clone() })
+    let current = tx.preferences(conversation, user)?;
+    set(tx, user, conversation, &current, &Preferences { unread_at: None, ..current.clone() })
 }
 
 /// Stores changed preferences, and notifies the member's devices.
@@ -104,10 +104,10 @@ fn set(
     tx: &mut Tx<'_>,
     user: &UserId,
     conversation: &ConversationId,
-    known: &Preferences,
+    current: &Preferences,
     preferences: &Preferences,
 ) -> Result<(), Fault> {
-    if preferences == known {
+    if preferences == current {
         return Ok(());
     }
     let value = (*preferences != Preferences::default()).then(|| codec::encode(preferences).into());
@@ -119,7 +119,7 @@ fn notify(tx: &mut Tx<'_>, user: &UserId, conversation: &ConversationId) -> Resu
     let (slot_index, user) = (tx.conversation_slot(conversation)?, tx.user_slot(user)?);
     tx.write(|to| {
         let (conversation, change) = (slot(slot_index), ConversationChange::Changed);
-        to.refer(user, HotContent::Conversation { conversation, change });
+        to.enqueue(user, HotContent::Conversation { conversation, change });
     });
     Ok(())
 }

@@ -15,7 +15,7 @@ use crate::streams::read::StreamLookup as _;
 use crate::{Fault, Gather as _};
 
 impl Tx<'_> {
-    /// Makes a conversation's members, but not their queues, part of the active generation; returns how many they are.
+    /// Loads a conversation's members, but not their queues, into the active generation. Returns their number.
     pub(crate) fn load_member_set(&mut self, conversation: usize) -> Result<usize, Fault> {
         let known = self.hot.active.conversations.get_index(conversation);
         let (id, entry) = known.expect("a slot is of the active generation");
@@ -47,7 +47,7 @@ impl Tx<'_> {
         }
         self.write(|to| {
             let entry = &mut to.active.conversations[conversation];
-            if matches!(entry.members, Some(MemberSet::Many(_))) {
+            if matches!(entry.members, Some(MemberSet::Counted(_))) {
                 to.active.bytes += size_of_val(fan_out.as_slice());
             }
             entry.fan_out = fan_out;
@@ -61,7 +61,7 @@ impl Writer<'_> {
     pub(crate) fn broadcast(&mut self, conversation: usize, content: &HotContent) {
         let fan_out = std::mem::take(&mut self.active.conversations[conversation].fan_out);
         for recipient in &fan_out {
-            self.refer(recipient.user as usize, content.clone());
+            self.enqueue(recipient.user as usize, content.clone());
         }
         self.active.conversations[conversation].fan_out = fan_out;
         self.broadcast_to_subscribers(conversation, content);
@@ -102,10 +102,10 @@ impl Writer<'_> {
     pub(crate) fn exclude_recipients<'a>(
         &mut self,
         conversation: usize,
-        gone: impl Iterator<Item = UserSlot<'a>>,
+        leaving: impl Iterator<Item = UserSlot<'a>>,
     ) {
         let (id, _) = self.conversation(conversation);
-        let written = gone.filter_map(|(name, user)| {
+        let written = leaving.filter_map(|(name, user)| {
             let is_written = !self.unsubscribe(&id, (name, user));
             is_written.then(|| {
                 self.index_written(&id, name, false);
@@ -116,7 +116,7 @@ impl Writer<'_> {
         self.remove_recipients(conversation, &written);
     }
 
-    /// Writes no more references for these users.
+    /// Removes these users from the fan-out.
     pub(crate) fn remove_recipients(&mut self, conversation: usize, users: &BTreeSet<u32>) {
         let fan_out = &mut self.active.conversations[conversation].fan_out;
         fan_out.retain(|recipient| !users.contains(&recipient.user));

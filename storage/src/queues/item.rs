@@ -13,7 +13,7 @@ use crate::model::{ConversationId, UserId};
 use crate::reactions::Reaction;
 use crate::store::digest;
 use crate::store::digest::SetDigest;
-use crate::streams::model::Stretch;
+use crate::streams::model::StreamSpan;
 use crate::users::UserChange;
 
 /// One element of a queue, resolved for reading.
@@ -65,7 +65,7 @@ pub enum ItemContent {
         /// Whether it was added.
         on: bool,
     },
-    /// A conversation was made or deleted, or changed. In a user's queue it was changed, or made by an import.
+    /// A conversation was created, deleted or changed. User queues get only changes, and creations by an import.
     Conversation { conversation: ConversationId, change: ConversationChange },
     /// A user's relation to another, or remark for them, changed.
     Relation {
@@ -73,15 +73,15 @@ pub enum ItemContent {
         user: UserId,
         other: UserId,
     },
-    /// Something happened to a user; in the feed alone.
+    /// A user lifecycle event. Only in the event feed.
     User { user: UserId, change: UserChange },
-    /// A message stopped streaming; in the feed alone, where members' queues have [`ItemContent::Edited`].
+    /// A message stopped streaming. Only in the event feed; members' queues get [`ItemContent::Edited`].
     Finished {
         conversation: ConversationId,
         /// The message as it is now.
         message: Message,
     },
-    /// Somebody made a report; in the feed alone. It may have been closed since.
+    /// A report was filed, and may since have been closed. Only in the event feed.
     Report { id: u64 },
     /// The referenced content has expired, or its conversation was deleted.
     Expired,
@@ -136,7 +136,7 @@ pub(crate) enum SpanContent<C = ConversationId, U = UserId> {
         other: U,
     },
     /// Events of streams. [`Lookup::spans`](crate::store::lookup::Lookup::spans) gives the references that they stand for.
-    Stretch(Stretch),
+    StreamSpan(StreamSpan),
     /// A message stopped streaming; in the feed alone, since version 10, like the next one.
     Finished { conversation: C, seq: u64 },
     /// Somebody made a report.
@@ -155,7 +155,7 @@ pub(crate) enum Resolution<'a> {
         event: MessageEvent<'a>,
     },
     /// A self-contained item.
-    Nowhere(ItemContent),
+    Inline(ItemContent),
 }
 
 /// The message event that a reference reports.
@@ -176,7 +176,7 @@ impl<C, U> SpanContent<C, U> {
     pub(crate) fn count(&self) -> u64 {
         match self {
             Self::Messages { count, .. } => *count,
-            Self::Stretch(runs) => runs.iter().fold(0, |sum, run| sum.saturating_add(run.count)),
+            Self::StreamSpan(runs) => runs.iter().fold(0, |sum, run| sum.saturating_add(run.count)),
             Self::Member { .. }
             | Self::Revision { .. }
             | Self::Read { .. }
@@ -212,7 +212,7 @@ impl<C, U> SpanContent<C, U> {
                 SpanContent::Reaction { conversation, user, seq: *seq, place: *place, on: *on }
             }
             Self::Relation { user, other } => SpanContent::Relation { user, other },
-            Self::Stretch(runs) => SpanContent::Stretch(runs.clone()),
+            Self::StreamSpan(runs) => SpanContent::StreamSpan(runs.clone()),
             Self::Finished { conversation, seq } => {
                 SpanContent::Finished { conversation, seq: *seq }
             }
@@ -255,7 +255,7 @@ impl<C, U> SpanContent<C, U> {
             Self::Relation { user, other: with } => {
                 SpanContent::Relation { user: other(user)?, other: other(with)? }
             }
-            Self::Stretch(runs) => SpanContent::Stretch(runs),
+            Self::StreamSpan(runs) => SpanContent::StreamSpan(runs),
             Self::Finished { conversation, seq } => {
                 SpanContent::Finished { conversation: named(conversation)?, seq }
             }
@@ -281,7 +281,7 @@ impl SpanContent {
     }
 
     /// The source of its items.
-    pub(crate) fn leads(&self) -> Resolution<'_> {
+    pub(crate) fn resolution(&self) -> Resolution<'_> {
         match self {
             Self::Messages { conversation, first_seq, count } => Resolution::Messages {
                 conversation,
@@ -298,27 +298,27 @@ impl SpanContent {
                 Resolution::Messages { conversation, first_seq: *seq, count: 1, event }
             }
             Self::Member { conversation, user, change } => {
-                Resolution::Nowhere(ItemContent::Member {
+                Resolution::Inline(ItemContent::Member {
                     conversation: conversation.clone(),
                     user: user.clone(),
                     change: *change,
                 })
             }
-            Self::Read { conversation, user, seq } => Resolution::Nowhere(ItemContent::Read {
+            Self::Read { conversation, user, seq } => Resolution::Inline(ItemContent::Read {
                 conversation: conversation.clone(),
                 user: user.clone(),
                 seq: *seq,
             }),
             Self::Conversation { conversation, change } => {
-                Resolution::Nowhere(ItemContent::Conversation {
+                Resolution::Inline(ItemContent::Conversation {
                     conversation: conversation.clone(),
                     change: *change,
                 })
             }
             Self::User { user, change } => {
-                Resolution::Nowhere(ItemContent::User { user: user.clone(), change: *change })
+                Resolution::Inline(ItemContent::User { user: user.clone(), change: *change })
             }
-            Self::Relation { user, other } => Resolution::Nowhere(ItemContent::Relation {
+            Self::Relation { user, other } => Resolution::Inline(ItemContent::Relation {
                 user: user.clone(),
                 other: other.clone(),
             }),
@@ -328,8 +328,8 @@ impl SpanContent {
                 count: 1,
                 event: MessageEvent::Finished,
             },
-            Self::Report { id } => Resolution::Nowhere(ItemContent::Report { id: *id }),
-            Self::Stretch(_) => unreachable!("a reader's spans are expanded"),
+            Self::Report { id } => Resolution::Inline(ItemContent::Report { id: *id }),
+            Self::StreamSpan(_) => unreachable!("a reader's spans are expanded"),
         }
     }
 
@@ -346,9 +346,10 @@ impl SpanContent {
             | Self::Finished { conversation, seq }
             | Self::Read { conversation, seq, .. }
             | Self::Reaction { conversation, seq, .. } => Some((conversation, *seq)),
-            Self::User { .. } | Self::Relation { .. } | Self::Stretch(_) | Self::Report { .. } => {
-                None
-            }
+            Self::User { .. }
+            | Self::Relation { .. }
+            | Self::StreamSpan(_)
+            | Self::Report { .. } => None,
         }
     }
 
@@ -368,7 +369,7 @@ impl SpanContent {
             | Self::Relation { .. }
             | Self::Finished { .. }
             | Self::Report { .. }
-            | Self::Stretch(_) => None,
+            | Self::StreamSpan(_) => None,
         }
     }
 }
@@ -443,8 +444,8 @@ impl SpanContent<u128, u128> {
                     fields.byte(22).number(id);
                 }));
             }
-            // Hash the stretch as a whole. Otherwise writing it would cost as much as writing each of its events.
-            Self::Stretch(ref runs) => each(digest::stretch(user, first, runs)),
+            // Hash the stream span as a whole. Otherwise writing it would cost as much as writing each of its events.
+            Self::StreamSpan(ref runs) => each(digest::stream_span(user, first, runs)),
         }
     }
 

@@ -14,7 +14,7 @@ const MAX_MESSAGES: usize = 16;
 /// For more readers, it is cheaper to encode a message once and copy its bytes.
 const MAX_READERS: usize = 16;
 
-/// A message without details that nobody has changed, and so is the same for all readers.
+/// An unedited message without optional fields, which is therefore identical for all readers.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct PlainMessage<'a> {

@@ -10,7 +10,7 @@ use crate::messages::{Change, Message, Replies};
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::planted::Bug;
-use crate::retention::model::Lifetimes;
+use crate::retention::model::ExpiryPolicy;
 use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::hot::{Hot, HotConversation};
@@ -18,7 +18,7 @@ use crate::store::lookup::Lookup;
 use crate::users::UserRecord;
 use crate::{Fault, planted};
 
-/// The ends of a queue.
+/// The sequence range of a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueueBounds {
     /// The oldest sequence that it still holds; 1 for a new queue.
@@ -41,9 +41,9 @@ pub struct QueuePage {
 /// How much of a conversation a queue's owner may see; looked up once for a page.
 #[derive(Debug, Clone, Copy, Default)]
 struct Visibility {
-    /// The newest message that is gone.
+    /// The highest deleted or purged sequence.
     gone_to: u64,
-    lifetimes: Lifetimes,
+    lifetimes: ExpiryPolicy,
     /// The newest message before the owner joined, if those are hidden from new members.
     past: u64,
     /// The newest one that the owner cleared; looked up only for edits and reactions.
@@ -66,7 +66,7 @@ impl Visibility {
         message.seq <= self.gone_to || changed || is_past
     }
 
-    /// When the owner lost sight of a message: by leaving, unless joining again brought it back.
+    /// When the owner lost access to a message by leaving, unless rejoining restored it.
     fn left_since(&self, message: &Message) -> Option<Change> {
         self.left.filter(|_| !self.is_member || message.seq <= self.past)
     }
@@ -94,17 +94,17 @@ fn resolve_in_hot(
 ) -> usize {
     let mut found: Vec<(&ConversationId, HotConversation<'_>)> = Vec::new();
     for (index, span) in spans.iter().enumerate() {
-        let (conversation, first_seq, count) = match span.content.leads() {
+        let (conversation, first_seq, count) = match span.content.resolution() {
             Resolution::Messages { conversation, first_seq, count, event: MessageEvent::New } => {
                 (conversation, first_seq, count)
             }
             Resolution::Messages { .. } => return index,
-            Resolution::Nowhere(content) => {
+            Resolution::Inline(content) => {
                 items.push(Item { seq: span.first, content });
                 continue;
             }
         };
-        // A page names few conversations: looking through them beats hashing.
+        // A page refers to few conversations, so a linear search beats hashing.
         let known = found.iter().find(|(id, _)| *id == conversation).map(|(_, known)| *known);
         let known = known.unwrap_or_else(|| {
             let known = hot.conversation(conversation);
@@ -262,11 +262,11 @@ impl View<'_> {
         visibilities: &mut BTreeMap<&'a ConversationId, Visibility>,
         items: &mut Vec<Item>,
     ) -> Result<(), Fault> {
-        let (conversation, first_seq, count, event) = match span.content.leads() {
+        let (conversation, first_seq, count, event) = match span.content.resolution() {
             Resolution::Messages { conversation, first_seq, count, event } => {
                 (conversation, first_seq, count, event)
             }
-            Resolution::Nowhere(content) => {
+            Resolution::Inline(content) => {
                 items.push(Item { seq: span.first, content });
                 return Ok(());
             }
@@ -281,7 +281,7 @@ impl View<'_> {
             items.extend(expired(span));
             return Ok(());
         }
-        let messages = self.messages_left(conversation, first_seq, last_seq)?;
+        let messages = self.remaining_messages(conversation, first_seq, last_seq)?;
         if !visibility.is_settled && messages.iter().any(Message::has_changed) {
             visibility.is_member = user.is_feed() || self.membership(user, conversation)?.is_some();
             if !visibility.is_member || visibility.past > 0 {
@@ -314,7 +314,7 @@ impl View<'_> {
         let record = Lookup::conversation(self, id)?;
         let (gone_to, lifetimes) = match &record {
             Some(record) => (record.gone_to(), record.lifetimes()),
-            None => (u64::MAX, Lifetimes::default()),
+            None => (u64::MAX, ExpiryPolicy::default()),
         };
         let past = match record.filter(|_| !user.is_feed()) {
             Some(record) => self.past(id, record.terms, user)?,

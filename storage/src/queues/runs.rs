@@ -12,7 +12,7 @@ use crate::limits::{MAX_VALUE_BYTES, QUEUE_SEGMENT_SPANS};
 use crate::model::{ConversationId, UserId};
 use crate::{Fault, codec};
 
-/// Consecutive references of one queue with one description.
+/// A run-length encoded range of references in one queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Span<C = ConversationId, U = UserId> {
     /// The queue sequence of the first.
@@ -42,13 +42,14 @@ impl<C, U> Span<C, U> {
 }
 
 impl Span {
-    /// The part with queue sequences in `from..=to`, if there is any; of a stretch, all of it.
+    /// Clips the span to the queue sequences `from..=to`; `None` if they do not overlap. Stream spans are returned
+    /// whole.
     pub(crate) fn clip(&self, from: u64, to: u64) -> Option<Self> {
         let (low, high) = (self.first.max(from), self.last().min(to));
         if low > high {
             return None;
         }
-        if matches!(self.content, SpanContent::Stretch(_)) {
+        if matches!(self.content, SpanContent::StreamSpan(_)) {
             return Some(self.clone());
         }
         let mut content = self.content.clone();
@@ -81,7 +82,7 @@ impl SpanRef<'_> {
     }
 }
 
-/// Appends spans to a run, joining where they meet.
+/// Appends spans to a run, merging adjacent ones.
 pub(crate) fn extend(run: &mut Vec<Span>, spans: impl IntoIterator<Item = Span>) {
     for span in spans {
         if !run.last_mut().is_some_and(|last| last.absorb(&span)) {
@@ -95,7 +96,7 @@ pub(crate) fn chunks<C, U>(mut run: &[Span<C, U>]) -> impl Iterator<Item = &[Spa
     std::iter::from_fn(move || {
         let mut size = 0;
         let full = run.iter().position(|span| {
-            size += if let SpanContent::Stretch(runs) = &span.content { runs.len() } else { 1 };
+            size += if let SpanContent::StreamSpan(runs) = &span.content { runs.len() } else { 1 };
             size >= QUEUE_SEGMENT_SPANS
         });
         let (chunk, rest) = run.split_at(full.map_or(run.len(), |last| last + 1));
@@ -146,7 +147,7 @@ pub(crate) fn decode(first: u64, bytes: &[u8]) -> Result<Vec<Span>, Fault> {
         {
             return Err(impossible("has an impossible count"));
         }
-        if let SpanContent::Stretch(runs) = &content
+        if let SpanContent::StreamSpan(runs) = &content
             && (runs.is_empty()
                 || runs
                     .iter()

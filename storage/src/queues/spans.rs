@@ -7,7 +7,7 @@
 use super::item::SpanContent;
 use super::runs::{Span, SpanRef};
 use crate::store::hot::{Generation, UserEntry, slot};
-use crate::streams::model::Stretch;
+use crate::streams::model::StreamSpan;
 
 /// [`Span`], with slots of its generation instead of ids.
 pub(crate) type HotSpan = Span<u32, u32>;
@@ -50,10 +50,11 @@ impl Generation {
     }
 
     /// Materializes the computed end of a loaded user's queue. The queue does not grow.
-    pub(crate) fn push_stretch(&mut self, user: usize, stretch: Stretch) {
-        self.bytes += SPAN_BYTES + size_of_val(&*stretch);
+    pub(crate) fn push_stream_span(&mut self, user: usize, stream_span: StreamSpan) {
+        self.bytes += SPAN_BYTES + size_of_val(&*stream_span);
         let entry = &mut self.users[user];
-        let span = HotSpan { first: entry.record.tail + 1, content: HotContent::Stretch(stretch) };
+        let span =
+            HotSpan { first: entry.record.tail + 1, content: HotContent::StreamSpan(stream_span) };
         entry.record.tail = span.last();
         entry.spans.extend(entry.newest.replace(span));
     }

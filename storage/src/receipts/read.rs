@@ -60,7 +60,7 @@ pub(crate) fn read(
         match recipients {
             None => to.broadcast(slot, &content),
             Some(recipients) => {
-                recipients.into_iter().for_each(|member| to.refer(member, content.clone()));
+                recipients.into_iter().for_each(|member| to.enqueue(member, content.clone()));
             }
         }
         to.report(content);
@@ -81,7 +81,7 @@ fn without_blocked(
     let members = MemberLookup::members(tx, conversation)?;
     let mut recipients = Vec::with_capacity(members.len());
     for member in members.keys() {
-        if !tx.is_barred(member, user)? {
+        if !tx.is_blocked_by(member, user)? {
             recipients.push(member);
         }
     }

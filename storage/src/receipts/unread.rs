@@ -65,7 +65,7 @@ impl View<'_> {
         &self,
         user: &UserId,
         device: &DeviceId,
-        is_meant: &dyn Fn(&SpanContent) -> bool,
+        is_match: &dyn Fn(&SpanContent) -> bool,
     ) -> Result<bool, Fault> {
         let Some(record) = self.device(user, device)? else { return Ok(false) };
         let bounds = self.queue_bounds(user)?;
@@ -76,10 +76,10 @@ impl View<'_> {
         let spans = match self.spans(user, from, bounds.tail) {
             // The items may have been trimmed concurrently.
             Err(_) if self.queue_bounds(user)?.head > from => {
-                return self.awaits_any(user, device, is_meant);
+                return self.awaits_any(user, device, is_match);
             }
             spans => spans?,
         };
-        Ok(spans.iter().any(|span| is_meant(&span.content)))
+        Ok(spans.iter().any(|span| is_match(&span.content)))
     }
 }

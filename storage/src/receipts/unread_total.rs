@@ -7,7 +7,7 @@ use crate::limits::MAX_PAGE;
 use crate::messages::ended::Unread;
 use crate::model::{ConversationId, UserId};
 use crate::store::lookup::Lookup as _;
-use crate::store::query::lists::Listed as _;
+use crate::store::query::lists::MembershipLookup as _;
 use crate::store::{Thresholds, View};
 
 /// Approximate bytes per conversation in one of the trees.
@@ -32,22 +32,22 @@ impl UnreadTotal {
     fn set(&mut self, id: ConversationId, new: Unread) {
         if let Some(old) = self.counts.remove(&id) {
             self.total -= old.count;
-            self.starts.remove(&(old.holds_ms.start, id.clone()));
-            self.ends.remove(&(old.holds_ms.end, id.clone()));
+            self.starts.remove(&(old.valid_ms.start, id.clone()));
+            self.ends.remove(&(old.valid_ms.end, id.clone()));
         }
         self.total += new.count;
-        if new.holds_ms.start > 0 {
-            self.starts.insert((new.holds_ms.start, id.clone()));
+        if new.valid_ms.start > 0 {
+            self.starts.insert((new.valid_ms.start, id.clone()));
         }
-        if new.holds_ms.end < u64::MAX {
-            self.ends.insert((new.holds_ms.end, id.clone()));
+        if new.valid_ms.end < u64::MAX {
+            self.ends.insert((new.valid_ms.end, id.clone()));
         }
         if new != Unread::NONE {
             self.counts.insert(id, new);
         }
     }
 
-    /// The conversations whose counts do not hold at this time.
+    /// The conversations whose cached counts are invalid at this time.
     fn outdated(&self, now_ms: u64) -> impl Iterator<Item = &ConversationId> {
         let early = self.starts.iter().rev().take_while(move |(at_ms, _)| *at_ms > now_ms);
         let late = self.ends.iter().take_while(move |(at_ms, _)| *at_ms <= now_ms);

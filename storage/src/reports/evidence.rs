@@ -41,7 +41,7 @@ pub struct MessageReport {
 }
 
 impl MessageReport {
-    /// One without the optional fields.
+    /// Creates a report without the optional fields.
     pub fn new(
         reporter: UserId,
         conversation: ConversationId,
@@ -134,7 +134,7 @@ fn check_received(
     let (is_past, left) = (*seq <= tx.past(id, head.terms, reporter)?, tx.departure(reporter, id)?);
     // A member who was removed and added again may have it from the earlier stay.
     let is_hidden = is_past && !(is_member && left.is_some());
-    if is_hidden || *seq <= cleared_to.max(head.renewed_after) || *seq > head.tail {
+    if is_hidden || *seq <= cleared_to.max(head.recreated_after) || *seq > head.tail {
         return Err(not_found());
     }
     Ok(left.filter(|_| !is_member || is_past))

@@ -1,12 +1,11 @@
-//! Approximate send times of messages that retention has deleted (*released*), so that their queue items can still be
-//! trimmed by age.
+//! Approximate send times of purged messages, so that their queue items can still be trimmed by age.
 //!
 //! Each conversation keeps a short list of marks: "all messages up to this one were sent by then". Older marks are
 //! merged, so a message seems younger than it is by at most a second or an eighth of its age, and never older.
 
 use bytes::Bytes;
 
-use super::keys::release_times;
+use super::keys::purged_send_times;
 use super::retained::Retained as _;
 use crate::imports::record::ImportLookup as _;
 use crate::messages::Message;
@@ -23,20 +22,24 @@ const AGE_PER_GAP: u64 = 8;
 /// Pairs of a message's sequence and its time, ascending in both.
 type Marks = Vec<(u64, u64)>;
 
-/// When a message was sent, at the latest.
+/// An upper bound on a message's send time.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct SentBy {
+pub(crate) struct SendTimeBound {
     pub(crate) at_ms: u64,
-    /// Whether this is the message's own stamp.
+    /// Whether this is the message's exact timestamp.
     pub(super) is_exact: bool,
 }
 
 fn marks(store: &impl Lookup, id: &ConversationId) -> Result<Marks, Fault> {
-    store.decoded_or_default("the times of released messages", &release_times(id))
+    store.decoded_or_default("the times of released messages", &purged_send_times(id))
 }
 
 /// When a message was sent at the latest, whether or not it is still stored.
-pub(crate) fn sent_by(store: &impl Lookup, id: &ConversationId, seq: u64) -> Result<SentBy, Fault> {
+pub(crate) fn sent_by(
+    store: &impl Lookup,
+    id: &ConversationId,
+    seq: u64,
+) -> Result<SendTimeBound, Fault> {
     let mut sent = recorded(store, id, seq)?;
     // An estimate from a later message is too early if that one was imported.
     if !sent.is_exact {
@@ -45,22 +48,22 @@ pub(crate) fn sent_by(store: &impl Lookup, id: &ConversationId, seq: u64) -> Res
     Ok(sent)
 }
 
-fn recorded(store: &impl Lookup, id: &ConversationId, seq: u64) -> Result<SentBy, Fault> {
+fn recorded(store: &impl Lookup, id: &ConversationId, seq: u64) -> Result<SendTimeBound, Fault> {
     let head = store.conversation(id)?.map_or(1, |record| record.head());
     if seq < head
         && let Some((_, at_ms)) = marks(store, id)?.into_iter().find(|(to, _)| seq <= *to)
     {
-        return Ok(SentBy { at_ms, is_exact: false });
+        return Ok(SendTimeBound { at_ms, is_exact: false });
     }
-    // What was released without marks is no younger than the oldest stored message.
+    // Messages purged without marks are no newer than the oldest stored message.
     let stored = seq.max(head);
-    let message = store.messages_left(id, stored, stored)?.pop();
+    let message = store.remaining_messages(id, stored, stored)?.pop();
     let is_exact = stored == seq && message.is_some();
-    Ok(SentBy { at_ms: message.map_or(u64::MAX, |message| message.at_ms), is_exact })
+    Ok(SendTimeBound { at_ms: message.map_or(u64::MAX, |message| message.at_ms), is_exact })
 }
 
-/// A conversation's marks after these messages are released, as their record holds them.
-pub(super) fn with_released(
+/// Encodes a conversation's marks, extended with these purged messages.
+pub(super) fn with_purged(
     store: &impl Lookup,
     id: &ConversationId,
     released: &[Message],

@@ -119,7 +119,7 @@ impl Stage {
                 if *after != before {
                     return Ok(None);
                 }
-                // The records of those messages' files have their names, and go a moment later.
+                // File records contain file names, and are deleted shortly after their messages.
                 let files =
                     store.view(|view| view.unheld_files(&mut FileSearch::default(), cutoff_ms))?;
                 if !files.is_empty() {
@@ -188,8 +188,11 @@ impl View<'_> {
             if let Some(record) = Lookup::conversation(self, &id)? {
                 let next = record.gone_to() + 1;
                 let is_due = policy.messages_to(&id, &record, next, Some(&mut backlogs))? == next
-                    && self.messages_left(&id, next, next)?.iter().any(|it| it.at_ms <= cutoff_ms);
-                if is_due || self.has_remains(&id, &record, record.gone_to())? {
+                    && self
+                        .remaining_messages(&id, next, next)?
+                        .iter()
+                        .any(|it| it.at_ms <= cutoff_ms);
+                if is_due || self.has_purgeable_data(&id, &record, record.gone_to())? {
                     return Ok(false);
                 }
             }

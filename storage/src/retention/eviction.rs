@@ -1,8 +1,8 @@
 //! The replicated state of eviction: deleting the oldest messages and queue items when they fill a node's disk.
 //!
-//! Eviction goes in rounds. A node that is short of space begins one by naming a cutoff time. The leader deletes what
-//! is older and finishes the round. The node then reclaims the space, and says when it has it back. All of this is in
-//! the log, so neither a restart nor a new leader deletes twice for one shortage.
+//! Eviction runs in rounds. A node that is low on space starts one by proposing a cutoff time. The leader deletes older
+//! data and finishes the round. The node then reclaims the space and reports that. All of this is in the log, so
+//! neither a restart nor a new leader deletes twice for one shortage.
 //!
 //! Terminology: `note()` encodes a setting as a metadata record; `goes` means that eviction is enabled.
 
@@ -28,7 +28,7 @@ pub struct Eviction {
     pub min_age_ms: u64,
     /// The running round deletes what was sent before this time, in milliseconds since the Unix epoch; 0 between rounds.
     pub cutoff_ms: u64,
-    /// The node that began the last round, until its space is back.
+    /// The node that started the last round, until it has reclaimed the space.
     pub waiting: Option<Shortage>,
 }
 
@@ -54,7 +54,7 @@ pub enum EvictStep {
     },
     /// Ends the running round: nothing more is deleted for it.
     Finish,
-    /// The node that began the last round has its space back.
+    /// The node that started the last round has reclaimed the space.
     Recovered,
 }
 
@@ -77,8 +77,8 @@ impl Eviction {
     }
 }
 
-/// Changes the settings that are named. A running round was planned under the old ones, so it ends, and since it
-/// may have freed nothing, nobody waits for its space.
+/// Updates the given settings. This cancels a running round, which was planned under the old ones. It may have freed
+/// nothing, so no reclamation is awaited.
 pub(crate) fn set(
     tx: &mut Tx<'_>,
     enabled: Option<bool>,
@@ -87,34 +87,36 @@ pub(crate) fn set(
     if min_age_ms.is_some_and(|min_age_ms| min_age_ms > MAX_TTL_MS) {
         return Err(bad(format!("a minimum age is at most {MAX_TTL_MS} ms")));
     }
-    let (oldest, known) = (tx.oldest()?, tx.eviction()?);
+    let (oldest, current) = (tx.oldest()?, tx.eviction()?);
     let oldest = Oldest { goes: enabled.unwrap_or(oldest.goes), ..oldest };
-    let min_age_ms = min_age_ms.unwrap_or(known.min_age_ms);
-    let unchanged = oldest == tx.oldest()? && min_age_ms == known.min_age_ms;
-    let changed = Eviction { min_age_ms, cutoff_ms: 0, waiting: None, ..known };
-    store(tx, Some(oldest), if unchanged { known } else { changed })
+    let min_age_ms = min_age_ms.unwrap_or(current.min_age_ms);
+    let unchanged = oldest == tx.oldest()? && min_age_ms == current.min_age_ms;
+    let changed = Eviction { min_age_ms, cutoff_ms: 0, waiting: None, ..current };
+    store(tx, Some(oldest), if unchanged { current } else { changed })
 }
 
-/// Takes a step that was decided on this version of the state.
+/// Applies a step, if the eviction state still has this version.
 pub(crate) fn step(tx: &mut Tx<'_>, version: u64, step: EvictStep) -> Result<Reply, Refusal> {
-    let known = tx.eviction()?;
-    if version != known.version {
+    let current = tx.eviction()?;
+    if version != current.version {
         return Err(bad("eviction has changed since this step was decided".to_owned()));
     }
     match step {
         EvictStep::Begin { before_ms, node, held } => {
             let oldest = tx.oldest()?;
-            if !oldest.goes || known.is_running() {
+            if !oldest.goes || current.is_running() {
                 return Err(bad("eviction is disabled, or a round is running".to_owned()));
             }
             // Messages that are sent from now on are never covered.
             let cutoff_ms = before_ms.min(tx.now_ms());
             let oldest = Oldest { before_ms: oldest.before_ms.max(cutoff_ms), ..oldest };
-            let (rounds, waiting) = (known.rounds + 1, Some(Shortage { node, held }));
-            store(tx, Some(oldest), Eviction { rounds, cutoff_ms, waiting, ..known })
+            let (rounds, waiting) = (current.rounds + 1, Some(Shortage { node, held }));
+            store(tx, Some(oldest), Eviction { rounds, cutoff_ms, waiting, ..current })
         }
-        EvictStep::Finish => store(tx, None, Eviction { cutoff_ms: 0, ..known }),
-        EvictStep::Recovered => store(tx, None, Eviction { cutoff_ms: 0, waiting: None, ..known }),
+        EvictStep::Finish => store(tx, None, Eviction { cutoff_ms: 0, ..current }),
+        EvictStep::Recovered => {
+            store(tx, None, Eviction { cutoff_ms: 0, waiting: None, ..current })
+        }
     }
 }
 

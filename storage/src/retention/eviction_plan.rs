@@ -67,7 +67,7 @@ pub struct EvictionSurvey {
     has_read_messages: bool,
     /// The key at which to resume.
     next: Option<Vec<u8>>,
-    /// The current conversation, with the highest stamp seen in it: a message goes only with all before it.
+    /// The current conversation and its highest timestamp so far, since only a prefix of its messages can be evicted.
     current: Option<(ConversationId, u64)>,
     /// Messages and bytes, by send time shifted right by `shift`.
     buckets: BTreeMap<u64, (u64, u64)>,
@@ -94,12 +94,12 @@ impl EvictionSurvey {
         }
     }
 
-    /// Whether it has seen all conversations.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }
 
-    /// The smallest plan that frees `bytes`; `None` if the messages that may go take less.
+    /// The smallest plan that frees `bytes`; `None` if the evictable messages are too small.
     pub fn plan(&self, bytes: u64) -> Option<EvictionPlan> {
         let mut plan = EvictionPlan::default();
         self.buckets.iter().find_map(|(bucket, (messages, held))| {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::keys;
 use super::limits::{EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, RELEASED_PER_COMMAND};
-use super::model::{Lifetimes, Retention};
+use super::model::{ExpiryPolicy, Retention};
 use super::retained::Retained as _;
 use crate::command::{Command, Rejection, Reply};
 use crate::files::holders;
@@ -31,17 +31,17 @@ const MAX_GAP: u64 = 16;
 pub(crate) struct ExpiryFilter {
     /// The newest deleted sequence.
     pub(crate) gone_to: u64,
-    pub(crate) lifetimes: Lifetimes,
+    pub(crate) lifetimes: ExpiryPolicy,
     /// Whether only a message's own lifetime counts. If so, messages past the conversation's retention are
     /// [released](crate::retention::release) instead, since that retention may be extended.
-    pub(crate) own_alone: bool,
+    pub(crate) only_own_ttl: bool,
 }
 
 impl ExpiryFilter {
     /// Whether a message still has content that was deleted or has expired.
     pub(crate) fn matches(self, message: &Message, now_ms: u64) -> bool {
         let ended = |(ends_ms, is_own): (u64, bool)| {
-            (is_own || !self.own_alone)
+            (is_own || !self.only_own_ttl)
                 && (ends_ms.saturating_add(EXPIRED_KEPT_MS) <= now_ms
                     || planted::is(Bug::EmptiedEarly))
         };
@@ -63,7 +63,7 @@ pub struct ExpirySearch {
 }
 
 impl ExpirySearch {
-    /// Whether it has seen everything.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }
@@ -74,7 +74,7 @@ pub(crate) fn index(tx: &mut Tx<'_>, id: &ConversationId, message: &Message) -> 
     set_entry(tx, id, message, Some(Bytes::new()))
 }
 
-/// Removes a message from the index, as its content goes.
+/// Removes a message from the index when its content is removed.
 pub(crate) fn forget(tx: &mut Tx<'_>, id: &ConversationId, message: &Message) -> Result<(), Fault> {
     set_entry(tx, id, message, None)
 }
@@ -95,8 +95,8 @@ fn set_entry(
 
 /// Whether expiry will never have anything to remove from a message: it has ended and is empty, or its lifetime was a
 /// former retention period.
-pub(crate) fn is_settled(lifetimes: Lifetimes, message: &Message, now_ms: u64) -> bool {
-    let own = Lifetimes { retention: Retention::Forever, ..lifetimes }.end_of(message);
+pub(crate) fn is_settled(lifetimes: ExpiryPolicy, message: &Message, now_ms: u64) -> bool {
+    let own = ExpiryPolicy { retention: Retention::Forever, ..lifetimes }.end_of(message);
     own.is_none_or(|(ends_ms, _)| {
         ends_ms.saturating_add(EXPIRED_KEPT_MS) <= now_ms && !message.has_content()
     })
@@ -121,8 +121,11 @@ pub(crate) fn expire(
     let now_ms = tx.ledger.state.settled_ms();
     let mut expired = tx.messages(conversation, first, last)?;
     let Head { gone_to, lifetimes, .. } = head;
-    let filter =
-        ExpiryFilter { gone_to, lifetimes, own_alone: tx.ledger.state.since(version::RETENTION) };
+    let filter = ExpiryFilter {
+        gone_to,
+        lifetimes,
+        only_own_ttl: tx.ledger.state.since(version::RETENTION),
+    };
     for message in &expired {
         if filter.matches(message, now_ms) || is_settled(lifetimes, message, now_ms) {
             forget(tx, conversation, message)?;
@@ -201,14 +204,14 @@ impl View<'_> {
     ) -> Result<(), Fault> {
         let Some(record) = Lookup::conversation(self, id)? else { return Ok(()) };
         let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
-        let filter = ExpiryFilter { gone_to, lifetimes, own_alone: true };
+        let filter = ExpiryFilter { gone_to, lifetimes, only_own_ttl: true };
         let changes =
             |it: &Message| filter.matches(it, now_ms) || is_settled(lifetimes, it, now_ms);
         // A send writes its entry before its message.
         seqs.retain(|seq| *seq <= record.tail);
         seqs.sort_unstable();
         for seq in seqs {
-            if !self.messages_left(id, seq, seq)?.iter().any(changes) {
+            if !self.remaining_messages(id, seq, seq)?.iter().any(changes) {
                 continue;
             }
             match found.last_mut() {

@@ -1,5 +1,4 @@
-//! Storage keys for queue limits, eviction and the expiry index. To *release* messages is to delete a conversation's
-//! oldest ones.
+//! Storage keys for queue limits, eviction, purged messages and the expiry index.
 
 use bytes::Buf as _;
 
@@ -12,12 +11,12 @@ pub(super) fn all_queue_limits() -> Vec<u8> {
     key_for(Kind::QueueLimits, "", "")
 }
 
-/// The approximate send times of a conversation's released messages.
-pub(super) fn release_times(id: &ConversationId) -> Vec<u8> {
+/// The approximate send times of a conversation's purged messages.
+pub(super) fn purged_send_times(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::ReleaseTimes, "", id.as_str())
 }
 
-/// The key of the newest message that a conversation had released when it left `UntilDelivered`.
+/// The highest sequence that a conversation had purged when it left `UntilDelivered`.
 pub(super) fn delivered_to(id: &ConversationId) -> Vec<u8> {
     key_for(Kind::DeliveredTo, "", id.as_str())
 }

@@ -1,9 +1,9 @@
 //! Retention, which deletes data in four ways:
 //!
 //! - *Expiry* removes the content of a message whose lifetime has ended.
-//! - *Release* deletes a conversation's oldest messages.
+//! - *Purging* (`release` in public names) deletes a conversation's oldest messages.
 //! - *Trimming* deletes a queue's oldest items.
-//! - *Eviction* releases and trims early when a disk fills.
+//! - *Eviction* purges and trims early when a disk fills.
 
 pub(crate) mod model;
 mod limits;

@@ -10,15 +10,15 @@ use crate::{codec, version};
 /// How long a conversation keeps its messages.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Retention {
-    /// For ever.
+    /// Messages never expire.
     #[default]
     Forever,
-    /// Each message for this many milliseconds after it was sent.
+    /// Messages expire a fixed time after they are sent.
     Ttl {
         /// Lifetime in milliseconds.
         ttl_ms: u64,
     },
-    /// Each until all devices of all members have it: since version 5.
+    /// Messages are deleted once all devices of all members have them. Since version 5.
     UntilDelivered {
         /// The maximum lifetime in milliseconds, for devices that never return.
         ttl_ms: u64,
@@ -26,7 +26,7 @@ pub enum Retention {
 }
 
 impl Retention {
-    /// After how many milliseconds a message is gone in any case.
+    /// The maximum message lifetime in milliseconds, if any.
     pub fn ttl_ms(self) -> Option<u64> {
         match self {
             Self::Forever => None,
@@ -43,12 +43,12 @@ impl Retention {
     }
 }
 
-/// The prefix of a conversation's messages that retention or eviction has deleted (*released*). Since version 5.
+/// The prefix of a conversation's messages that retention or eviction has purged. Since version 5.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Released {
     /// How many of its oldest messages were removed from the store.
     pub places: u64,
-    /// The newest released message. Its tombstone may still be stored.
+    /// The highest purged sequence. Its tombstone may still be stored.
     pub to: u64,
     /// The last message that may have the conversation's lifetime stored in it, as before version 5, and that lifetime
     /// in milliseconds. Recorded when retention changes, and since version 6 also when a sender requests the same
@@ -58,12 +58,12 @@ pub struct Released {
 
 /// The inputs that determine when a conversation's messages expire.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Lifetimes {
+pub(crate) struct ExpiryPolicy {
     pub(crate) retention: Retention,
     pub(crate) former: Option<(u64, u64)>,
 }
 
-impl Lifetimes {
+impl ExpiryPolicy {
     /// When a message expires, in milliseconds since the Unix epoch, and whether that is before the conversation's
     /// retention ends.
     pub(crate) fn end_of(self, message: &Message) -> Option<(u64, bool)> {
@@ -86,7 +86,7 @@ impl Lifetimes {
         }
     }
 
-    /// A message as readers get it.
+    /// Sets a message's effective expiry time, for readers.
     pub(crate) fn shown(self, message: Message) -> Message {
         let expires_at_ms = self.end_of(&message).map(|(ends_ms, _)| ends_ms);
         Message { expires_at_ms, ..message }
@@ -98,7 +98,7 @@ impl Lifetimes {
 pub struct Oldest {
     /// Whether eviction is enabled. Otherwise a full disk rejects new data.
     pub goes: bool,
-    /// The cutoff of the furthest eviction round, in milliseconds since the Unix epoch; 0 as long as all could stay.
+    /// The highest cutoff of any eviction round, in milliseconds since the Unix epoch; 0 if there was none.
     pub before_ms: u64,
 }
 
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn the_conversations_lifetime_holds_for_what_is_there() {
         let ends = |retention, former, message: &Message| {
-            Lifetimes { retention, former }.end_of(message).map(|(ends_ms, _)| ends_ms)
+            ExpiryPolicy { retention, former }.end_of(message).map(|(ends_ms, _)| ends_ms)
         };
         let (short, long) = (Retention::Ttl { ttl_ms: 10 }, Retention::Ttl { ttl_ms: 1_000 });
         let (plain, own) = (message(3, None), message(3, Some(150)));

@@ -131,7 +131,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         let mut step = 1;
         while to < last {
             let end = last.min(to + step);
-            let messages = self.store.messages_left(id, to + 1, end)?;
+            let messages = self.store.remaining_messages(id, to + 1, end)?;
             if let Some(kept) = messages.iter().find(|message| !is_due(message)) {
                 return Ok(kept.seq - 1);
             }
@@ -216,7 +216,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         let mut newest = None;
         for span in &spans {
             if let Resolution::Messages { conversation, first_seq, count, .. } =
-                span.content.leads()
+                span.content.resolution()
             {
                 let first = backlog.first.entry(conversation.clone()).or_insert(first_seq);
                 *first = first_seq.min(*first);
@@ -227,7 +227,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         }
         if to < tail {
             let newest = match newest {
-                Some((id, seq)) => self.store.messages_left(id, seq, seq)?.pop(),
+                Some((id, seq)) => self.store.remaining_messages(id, seq, seq)?.pop(),
                 None => None,
             };
             // Later items were stamped no earlier, unless the clock was set back since.

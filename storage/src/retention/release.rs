@@ -1,4 +1,5 @@
-//! Changes a conversation's retention, and finds and deletes (*releases*) the oldest messages that it no longer keeps.
+//! Changes a conversation's retention, and purges the oldest messages that it no longer keeps. Public names call
+//! purging *release*.
 //!
 //! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
@@ -36,7 +37,7 @@ pub struct ReleaseSearch {
     backlogs: Backlogs,
     /// Conversations per step, if not [`RELEASE_STEP`].
     step: Option<usize>,
-    /// The conversation that had more to release than one step covers, and its first message then.
+    /// The conversation that had more to purge than one step covers, and its first sequence at that time.
     unfinished: Option<(ConversationId, u64)>,
 }
 
@@ -51,7 +52,7 @@ impl ReleaseSearch {
         Self { step: Some(conversations), ..Self::default() }
     }
 
-    /// The last ID that it has passed.
+    /// The last ID scanned.
     pub fn position(&self) -> Option<&ConversationId> {
         self.after.as_ref()
     }
@@ -61,14 +62,14 @@ impl ReleaseSearch {
         self.after = position;
     }
 
-    /// Whether it has seen all conversations.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }
 }
 
-/// The highest sequence that one scan step may release in a conversation.
-fn releasable_to(
+/// The highest sequence that one scan step may purge in a conversation.
+fn purgeable_to(
     policy: &DeletionPolicy<'_, View<'_>>,
     cache: &mut Backlogs,
     id: &ConversationId,
@@ -83,7 +84,7 @@ fn releasable_to(
     {
         return Ok(record.tail);
     }
-    // The cache may be older than the messages, so fresh evidence decides.
+    // The cache may be stale, so recheck without it.
     policy.messages_to(id, record, gone_to + MAX_TRIMS as u64 * RELEASED_PER_COMMAND, None)
 }
 
@@ -111,7 +112,7 @@ pub(crate) fn retain(
     let first = tx.first_after(conversation, record.gone_to() + 1, record.tail, past_ms)?;
     let Released { places, to, former } = record.let_go;
     let former = former.or(record.retention.ttl_ms().map(|ttl_ms| (record.tail, ttl_ms)));
-    // If it kept all so far, every lifetime in its messages is a sender's, whatever it keeps later.
+    // If retention was unlimited until now, all stored lifetimes were set by senders, regardless of later settings.
     let former = former.or(tx.ledger.state.since(version::EVICTION).then_some((0, 0)));
     record.let_go = Released { places, to: to.max(first - 1), former };
     if matches!(record.retention, Retention::UntilDelivered { .. })
@@ -159,8 +160,8 @@ pub(crate) fn release_due(
     let unplaced = to.min(record.tail.saturating_sub(1));
     if unplaced >= record.head() {
         let released = tx.messages(conversation, record.head(), unplaced)?;
-        let marks = ages::with_released(&*tx, conversation, &released)?;
-        metadata::put(tx, keys::release_times(conversation), Some(marks))?;
+        let marks = ages::with_purged(&*tx, conversation, &released)?;
+        metadata::put(tx, keys::purged_send_times(conversation), Some(marks))?;
     }
     release(tx, conversation, to)
 }
@@ -235,9 +236,10 @@ impl View<'_> {
         let mut found = Vec::new();
         for id in ids {
             if let Some(record) = Lookup::conversation(self, &id)? {
-                let to = releasable_to(&policy, &mut search.backlogs, &id, &record)?;
+                let to = purgeable_to(&policy, &mut search.backlogs, &id, &record)?;
                 if to > record.gone_to()
-                    || search.reasons == Reasons::Settings && self.has_remains(&id, &record, to)?
+                    || search.reasons == Reasons::Settings
+                        && self.has_purgeable_data(&id, &record, to)?
                 {
                     let steps = (to + 1 - record.head()).div_ceil(RELEASED_PER_COMMAND);
                     let conversation = id.clone();
@@ -266,7 +268,7 @@ impl View<'_> {
     }
 
     /// Whether the deleted messages up to `to` still use storage: a tombstone, or the newest one's content and files.
-    pub(super) fn has_remains(
+    pub(super) fn has_purgeable_data(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,
@@ -292,7 +294,7 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<Option<u64>, Fault> {
         let Some(record) = self.conversation(id)? else { return Ok(None) };
-        let first = self.first_shown(id, &record, now_ms)?;
+        let first = self.first_visible(id, &record, now_ms)?;
         let past_ms = retention.ttl_ms().and_then(|ttl_ms| now_ms.checked_sub(ttl_ms));
         let to = self.first_after(id, first, record.tail, past_ms)? - 1;
         let changed =

@@ -11,7 +11,7 @@ use crate::store::lookup::Lookup;
 
 /// Reads messages with their conversation's retention applied, for handlers and queries.
 pub(crate) trait Retained: Lookup {
-    /// The messages in `from..=to` as readers get them, without those that went meanwhile.
+    /// The messages in `from..=to` with their effective expiry times, except those purged concurrently.
     fn seen(
         &self,
         id: &ConversationId,
@@ -20,12 +20,12 @@ pub(crate) trait Retained: Lookup {
         to: u64,
     ) -> Result<Vec<Message>, Fault> {
         let lifetimes = record.lifetimes();
-        let messages = self.messages_left(id, from, to)?;
+        let messages = self.remaining_messages(id, from, to)?;
         Ok(messages.into_iter().map(|message| lifetimes.shown(message)).collect())
     }
 
     /// The messages in `from..=to`, except those removed since the caller read the conversation.
-    fn messages_left(
+    fn remaining_messages(
         &self,
         id: &ConversationId,
         from: u64,
@@ -34,7 +34,7 @@ pub(crate) trait Retained: Lookup {
         match self.messages(id, from, to) {
             Err(gap) => match self.conversation(id)?.map_or(1, |record| record.head()) {
                 head if head > to => Ok(Vec::new()),
-                head if head > from => self.messages_left(id, head, to),
+                head if head > from => self.remaining_messages(id, head, to),
                 _ => Err(gap),
             },
             messages => messages,
@@ -43,7 +43,7 @@ pub(crate) trait Retained: Lookup {
 
     /// The first sequence that may be visible, given deletions and retention. Timestamp order is unreliable while the
     /// range includes a forward clock jump.
-    fn first_shown(
+    fn first_visible(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,
@@ -68,10 +68,10 @@ pub(crate) trait Retained: Lookup {
     ) -> Result<u64, Fault> {
         let (mut low, mut high) = (from, to + 1);
         let Some(past_ms) = past_ms else { return Ok(low) };
-        // The oldest one is mostly new enough.
+        // Probe the oldest message first, since it usually qualifies.
         let mut middle = low;
         while low < high {
-            let message = self.messages_left(id, middle, middle)?.pop();
+            let message = self.remaining_messages(id, middle, middle)?.pop();
             if message.is_none_or(|message| message.at_ms <= past_ms) {
                 low = middle + 1;
             } else {
@@ -82,7 +82,7 @@ pub(crate) trait Retained: Lookup {
         Ok(low)
     }
 
-    /// Whether messages that are younger than this may have been sent in another order than their stamps say.
+    /// Whether a clock rollback may have left timestamps out of order among messages younger than `age_ms`.
     fn is_out_of_order(&self, age_ms: u64, now_ms: u64) -> bool {
         self.in_hot(|hot| hot.state.is_out_of_order(age_ms, now_ms))
     }

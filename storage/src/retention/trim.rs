@@ -1,6 +1,6 @@
 //! Finding queues that exceed their limits, and removing their oldest items.
 
-use super::ages::SentBy;
+use super::ages::SendTimeBound;
 use super::limits::{TRIM_STEP, TRIM_STEP_USERS};
 use super::model::Kept;
 use super::policy::{DeletionPolicy, Reasons};
@@ -32,7 +32,7 @@ impl TrimSearch {
         Self { reasons: Reasons::Eviction, ..Self::default() }
     }
 
-    /// The last ID that it has passed.
+    /// The last ID scanned.
     pub fn position(&self) -> Option<&UserId> {
         self.after.as_ref()
     }
@@ -42,7 +42,7 @@ impl TrimSearch {
         self.after = position;
     }
 
-    /// Whether it has seen all queues.
+    /// Whether the scan is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }
@@ -80,7 +80,7 @@ pub(crate) fn remove_before(
     let spans = tx.written_spans(owner, head, first - 1)?;
     tx.write(|to| to.trim_queue(slot, &spans, first));
     for span in spans.iter().filter(|span| span.last() < first) {
-        if let SpanContent::Stretch(runs) = &span.content {
+        if let SpanContent::StreamSpan(runs) = &span.content {
             streams::apply::release(tx, runs)?;
         }
     }
@@ -218,7 +218,7 @@ impl View<'_> {
         user: &UserId,
         mut from: u64,
         to: u64,
-    ) -> Result<Option<(u64, SentBy)>, Fault> {
+    ) -> Result<Option<(u64, SendTimeBound)>, Fault> {
         let (start, mut page) = (from, 8);
         while from <= to {
             let last = to.min(from + page - 1);

@@ -68,7 +68,7 @@ pub(super) fn pack(
     let by_id = ordered(conversations.iter().copied(), |id| by_text(id.as_str()));
     for (id, entry) in &by_id {
         if let Some(members) = entry.members.as_ref().filter(|_| entry.members_changed) {
-            pack.set(&keys::members(id), Some(members).filter(|members| !members.is_nobody()))?;
+            pack.set(&keys::members(id), Some(members).filter(|members| !members.is_empty_list()))?;
         }
     }
     for (id, entry) in &by_id {
@@ -105,7 +105,7 @@ pub(super) fn pack(
     Ok(pack.obsolete_bytes)
 }
 
-/// New versions of a conversation's older messages, except released ones.
+/// New versions of a conversation's older messages, except purged ones.
 fn revised<'a>(
     generation: &'a Generation,
     id: &ConversationId,
@@ -115,7 +115,7 @@ fn revised<'a>(
     revised.into_iter().flatten()
 }
 
-/// The order of keys whose ids have their lengths in front of them.
+/// The sort order of length-prefixed IDs.
 fn by_length_first(id: &str) -> Rank<'_> {
     (id.len(), id)
 }

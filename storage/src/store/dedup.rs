@@ -56,7 +56,7 @@ impl DedupKeyRef<'_> {
     }
 
     /// Whether it equals `key`.
-    pub(crate) fn names(self, key: &DedupKey) -> bool {
+    pub(crate) fn matches(self, key: &DedupKey) -> bool {
         *self.client_id == key.client_id && *self.sender == key.sender
     }
 
@@ -79,7 +79,7 @@ impl DedupKey {
 pub(crate) struct DedupHash(pub(crate) [u8; 16]);
 
 impl DedupHash {
-    /// A part of it, for filters.
+    /// Its first 64 bits, for Bloom filters.
     pub(super) fn word(&self) -> u64 {
         let (word, _) = self.0.split_first_chunk().expect("sixteen bytes have eight");
         u64::from_le_bytes(*word)

@@ -32,12 +32,12 @@ use crate::webhooks::feed::Feed;
 pub(crate) struct SetDigest(pub(crate) u128);
 
 impl SetDigest {
-    /// Puts a record's hash in.
+    /// Adds a record's hash.
     pub(crate) fn add(&mut self, record: u128) {
         self.0 = self.0.wrapping_add(record);
     }
 
-    /// Takes a record's hash out.
+    /// Subtracts a record's hash.
     pub(crate) fn remove(&mut self, record: u128) {
         self.0 = self.0.wrapping_sub(record);
     }
@@ -59,7 +59,7 @@ impl Fields {
         Self { bytes: [0; 160], len: 0 }
     }
 
-    /// Fields behind a table's byte. Filled in place: moving the array costs more than the hash.
+    /// Hashes a table tag followed by fields. Filled in place: moving the array costs more than the hash.
     fn of(table: Table, fill: impl FnOnce(&mut Self)) -> u128 {
         let mut fields = Self::new();
         fields.byte(table as u8);
@@ -216,17 +216,17 @@ pub(super) fn subscriber(user: u128, record: &UserRecord, subscriptions: &Subscr
     })
 }
 
-/// A whole stretch, by its first sequence.
-pub(crate) fn stretch(user: u128, first: u64, runs: &[Run]) -> u128 {
+/// A whole stream span, by its first sequence.
+pub(crate) fn stream_span(user: u128, first: u64, runs: &[Run]) -> u128 {
     reference(user, first, |fields| {
         fields.byte(13).bytes(&codec::encode(&runs));
     })
 }
 
-/// The turn of the newest event.
-pub(super) fn turn(turn: u64) -> u128 {
+/// The global sequence number of the newest event.
+pub(super) fn global_seq(global_seq: u64) -> u128 {
     Fields::of(Table::Queue, |fields| {
-        fields.number(turn);
+        fields.number(global_seq);
     })
 }
 

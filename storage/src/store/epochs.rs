@@ -1,7 +1,6 @@
 //! The active [state machine version](crate::version), and the cluster's history: its epochs and removed nodes.
 //!
-//! Some stored and public names differ: `rules` holds the version, a `life` is an epoch, and a `mark` is a client's
-//! resume token.
+//! Public names differ: `rules` is the version, a `life` is an epoch, and a `mark` is a client's resume token.
 
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Mark;
 use super::records::State;
-use super::time::{CameBack, Time};
+use super::time::{Rollback, Time};
 use crate::command::{Rejection, Reply};
 use crate::limits::{MAX_LIVES, MAX_RETIRED_NODES};
 use crate::version;
@@ -45,11 +44,11 @@ impl Default for Rules {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct History {
     /// The epochs in order. The last is current.
-    lives: Vec<Epoch>,
+    epochs: Vec<Epoch>,
     /// IDs of removed nodes, ascending.
     retired: Vec<u64>,
     /// Timestamp rollbacks within the dedup window.
-    pub(super) came_back: Vec<CameBack>,
+    pub(super) rollbacks: Vec<Rollback>,
     /// The highest timestamp that was rolled back.
     pub(super) peak_ms: u64,
     /// The last timestamp before each forward jump, newest last.
@@ -92,7 +91,7 @@ impl State {
     pub(crate) fn begin_epoch(&mut self, id: u64) -> Result<Reply, Rejection> {
         self.require(version::EPOCHS)?;
         if !self.knows_life(id) {
-            let epochs = &mut Arc::make_mut(&mut self.rules.history).lives;
+            let epochs = &mut Arc::make_mut(&mut self.rules.history).epochs;
             if epochs.len() >= MAX_LIVES {
                 epochs.remove(0);
             }
@@ -103,7 +102,7 @@ impl State {
 
     /// Whether an epoch has this ID.
     pub(super) fn knows_life(&self, id: u64) -> bool {
-        self.rules.history.lives.iter().rev().any(|epoch| epoch.id == id)
+        self.rules.history.epochs.iter().rev().any(|epoch| epoch.id == id)
     }
 
     /// Records that a node ID must never be reused.
@@ -127,13 +126,13 @@ impl State {
 
     /// The current resume token for clients.
     pub(crate) fn mark(&self) -> Option<Mark> {
-        let epoch = self.rules.history.lives.last()?;
+        let epoch = self.rules.history.epochs.last()?;
         Some(Mark { life: epoch.id, at: self.rules.written })
     }
 
     /// Whether this state or an ancestor issued that resume token.
     pub(super) fn gave(&self, mark: Mark) -> bool {
-        let epochs = &self.rules.history.lives;
+        let epochs = &self.rules.history.epochs;
         let Some(index) = epochs.iter().position(|epoch| epoch.id == mark.life) else {
             return false;
         };
@@ -143,7 +142,7 @@ impl State {
 
     /// Each epoch's id and first index, the oldest first.
     pub(crate) fn epochs(&self) -> impl Iterator<Item = (u64, u64)> {
-        self.rules.history.lives.iter().map(|epoch| (epoch.id, epoch.first))
+        self.rules.history.epochs.iter().map(|epoch| (epoch.id, epoch.first))
     }
 
     /// Frees the IDs of removed nodes.
@@ -202,7 +201,7 @@ mod tests {
         for id in 0..MAX_LIVES as u64 + 5 {
             state.begin_epoch(id).unwrap();
         }
-        assert_eq!(state.rules.history.lives.len(), MAX_LIVES);
+        assert_eq!(state.rules.history.epochs.len(), MAX_LIVES);
         for node in (0..MAX_RETIRED_NODES as u64).rev() {
             state.retire_node(node).unwrap();
         }

@@ -46,7 +46,7 @@ impl Garbage {
         }
     }
 
-    /// Whether a record with such a key may go now. A device may have been signed out again since.
+    /// Whether this record can be removed now. A device may have been signed out again since.
     fn includes(&self, tx: &Tx<'_>, value: &[u8]) -> Result<bool, Fault> {
         let Self::SignOuts(user) = self else { return Ok(true) };
         let at_ms: Option<u64> = records::record("a device's sign-out", value)?;

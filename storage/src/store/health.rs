@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::Fault;
 
-/// The first fault, and whether somebody asked to stop.
+/// The first fault, and whether a stop was requested.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     fault: OnceLock<(String, Diagnosis)>,

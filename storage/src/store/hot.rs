@@ -60,7 +60,7 @@ pub(crate) struct Hot {
 }
 
 impl Hot {
-    /// A tier that holds nothing, over a cold tier in this state.
+    /// An empty hot tier on top of a cold tier in this state.
     pub(crate) fn from_cold(state: State, streams: Streams, thresholds: Thresholds) -> Self {
         let active = Generation::after(&state);
         Self { state, active, streams, thresholds, ..Self::default() }
@@ -100,8 +100,7 @@ impl Hot {
         self.find(membership).unwrap_or(false) && !self.streams.has_ended(conversation)
     }
 
-    /// The references of a queue in `from..=to` that are in memory, and the first sequence from
-    /// which on that is all of them.
+    /// A queue's in-memory references in `from..=to`, and the sequence from which they are complete.
     pub(crate) fn spans(&self, user: &UserId, from: u64, to: u64) -> (Vec<Span>, u64) {
         let mut spans = Vec::new();
         let mut complete_from = u64::MAX;

@@ -12,8 +12,8 @@ use crate::Fault;
 use crate::cold::Pairs;
 use crate::model::{ConversationId, LogPosition, UserId};
 
-/// How many of the largest conversations and queues are named.
-const NAMED: usize = 20;
+/// How many of the largest conversations and queues are reported.
+const TOP_COUNT: usize = 20;
 
 /// A point-in-time summary of a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,9 +26,9 @@ pub struct Inspection {
     pub wrong: Option<String>,
     /// Usage by record kind.
     pub kinds: Vec<(&'static str, Share)>,
-    /// The conversations whose messages take most.
+    /// The largest conversations, by message bytes.
     pub conversations: Vec<(ConversationId, Share)>,
-    /// The users whose queues take most.
+    /// The users with the largest queues.
     pub users: Vec<(UserId, Share)>,
 }
 
@@ -84,6 +84,6 @@ fn largest<T: Ord + Hash>(all: HashMap<T, Share>) -> Vec<(T, Share)> {
     all.sort_unstable_by(|(a, one), (b, other)| {
         (Reverse(one.bytes), a).cmp(&(Reverse(other.bytes), b))
     });
-    all.truncate(NAMED);
+    all.truncate(TOP_COUNT);
     all
 }

@@ -1,13 +1,10 @@
 //! The cold tier's keys: a constructor for each table, and parsing. Features build their metadata keys with [`key_for`].
 //!
-//! A key is a table byte, then ids, then numbers in big-endian order. An id that something follows
-//! carries its length in one byte before it; an id that ends its key does not, so that one user's
-//! devices and conversations are stored in the order of their ids. The shard's prefix is the cold
-//! tier's business.
+//! A key is a table byte, then IDs, then big-endian numbers. An ID has a one-byte length prefix unless it ends the key,
+//! so that a user's devices and conversations sort by ID. The cold tier adds the shard prefix.
 //!
-//! The table bytes order a checkpoint's writes: segments come before the records that promise
-//! them, so a reader that meets a half-written checkpoint finds a record's older value or the whole
-//! of what the newer one promises.
+//! The table bytes determine a checkpoint's write order: segments precede the records that refer to them. A reader of a
+//! half-written checkpoint thus sees either the old record, or the new one with all of its segments.
 
 use super::dedup::DedupHash;
 use super::metadata::MetadataKey;

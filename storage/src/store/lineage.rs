@@ -1,4 +1,4 @@
-//! A state's lineage: the epochs (`lives`) that led to it, which show whether one state descends from another.
+//! A state's lineage: the epochs that led to it, which show whether one state descends from another.
 //!
 //! Clusters restored from one backup use the same terms and indexes for different entries, but their random
 //! [epochs](crate::store::epochs) differ. Backup files include the epochs, so that none is mistaken for the continuation
@@ -84,7 +84,7 @@ impl Lineage {
         codec::encode(&self)
     }
 
-    /// Reads what [`Lineage::encode_from`] gave.
+    /// Decodes the output of [`Lineage::encode_from`].
     ///
     /// # Errors
     /// Those of [`codec::decode`].

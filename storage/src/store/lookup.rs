@@ -50,7 +50,7 @@ pub(crate) trait Lookup {
         self.in_hot(|hot| hot.thresholds)
     }
 
-    /// A conversation, also a deleted one.
+    /// A conversation, even if deleted.
     fn conversation(&self, id: &ConversationId) -> Result<Option<ConversationRecord>, Fault> {
         self.count_read(1);
         let known =
@@ -83,7 +83,7 @@ pub(crate) trait Lookup {
         }
     }
 
-    /// A user's record, with the tail of its whole queue; `None` for one that was never named.
+    /// A user's record, whose tail includes pending stream events; `None` for an unknown user.
     fn user(&self, id: &UserId) -> Result<Option<UserRecord>, Fault> {
         self.with_user(id, |record, subscriptions, streams| UserRecord {
             tail: record.tail + streams.computed(subscriptions),
@@ -346,10 +346,10 @@ pub(crate) trait Lookup {
         let written_to = end.as_ref().map_or(to, |end| end.first - 1);
         let mut spans = self.written_spans(user, from, written_to)?;
         spans.extend(end);
-        if spans.iter().any(|span| matches!(span.content, SpanContent::Stretch(_))) {
+        if spans.iter().any(|span| matches!(span.content, SpanContent::StreamSpan(_))) {
             for span in std::mem::take(&mut spans) {
                 match &span.content {
-                    SpanContent::Stretch(runs) => {
+                    SpanContent::StreamSpan(runs) => {
                         self.expand(user, (span.first, runs), (from, to), &mut spans)?;
                     }
                     _ => spans.push(span),

@@ -69,7 +69,7 @@ impl Store {
     }
 
     /// The caller must hold `maintenance`.
-    fn write_checkpoint(&self, to_learn: &mut Option<FilterLoader>) -> Result<State, Fault> {
+    fn write_checkpoint(&self, filter_loader: &mut Option<FilterLoader>) -> Result<State, Fault> {
         let state = {
             let ledger = self.applier.lock();
             self.health.check()?;
@@ -123,7 +123,7 @@ impl Store {
         if let Some(generation) = released.and_then(Arc::into_inner) {
             generation.free(|| pace.step(|| self.is_checkpoint_urgent()));
         }
-        self.learn(to_learn, state.dedup_head)?;
+        self.learn(filter_loader, state.dedup_head)?;
         Ok(state)
     }
 
@@ -134,10 +134,10 @@ impl Store {
     }
 
     /// Continues loading the dedup filter with the records from before the store was opened.
-    fn learn(&self, to_learn: &mut Option<FilterLoader>, head: u64) -> Result<(), Fault> {
-        if let Some(learning) = to_learn
+    fn learn(&self, filter_loader: &mut Option<FilterLoader>, head: u64) -> Result<(), Fault> {
+        if let Some(learning) = filter_loader
             && learning.step(&self.cold, head)?
-            && let Some(learned) = to_learn.take()
+            && let Some(learned) = filter_loader.take()
         {
             learned.finish(&mut self.applier.lock().seen);
         }

@@ -1,4 +1,4 @@
-//! Metadata records: small values in one table, which features keep beside users, conversations and messages.
+//! Metadata records: a key-value table for small per-feature data about users, conversations and messages.
 
 use std::str::FromStr;
 

@@ -24,7 +24,7 @@ use crate::streams::model::Block;
 use crate::streams::subscriptions::StoredUser;
 
 /// Shards per record kind, each with its own lock. A shard blocks its readers while it grows.
-const PARTS: usize = 64;
+const SHARDS: usize = 64;
 /// Overhead per entry: eviction order, hash table and spare capacity.
 const ENTRY_BYTES: usize = 40;
 /// The share of ghost entries: recently evicted records that are remembered by hash.
@@ -39,14 +39,14 @@ pub(crate) struct Recent {
     conversations: Records<ConversationId, ConversationRecord>,
     members: Records<ConversationId, MemberSet>,
     memberships: Records<(UserId, ConversationId), MembershipRecord>,
-    /// Full blocks of streams. They never change, so whoever reads one adds it.
+    /// Full blocks of streams. They are immutable, so readers may cache them.
     blocks: Records<(ConversationId, u64), Block>,
 }
 
 impl Recent {
     /// A cache of about `bytes`.
     pub(crate) fn with_capacity(bytes: usize) -> Self {
-        // Users are far more than conversations, and small; lists of members are large.
+        // Users are small but far outnumber conversations; member lists are large.
         Self {
             users: with_capacity(bytes / 2),
             conversations: with_capacity(bytes / 8),
@@ -95,7 +95,7 @@ impl Recent {
         self.users.get(id)
     }
 
-    /// A conversation, also a deleted one.
+    /// A conversation, even if deleted.
     pub(crate) fn conversation(&self, id: &ConversationId) -> Option<ConversationRecord> {
         self.conversations.get(id)
     }
@@ -110,8 +110,8 @@ impl Recent {
         self.blocks.get(&(id.clone(), block))
     }
 
-    /// Keeps one for the next reader.
-    pub(crate) fn keep_block(&self, id: &ConversationId, block: u64, events: &Block) {
+    /// Caches a full block.
+    pub(crate) fn cache_block(&self, id: &ConversationId, block: u64, events: &Block) {
         self.blocks.insert((id.clone(), block), Block::clone(events));
     }
 
@@ -138,7 +138,7 @@ where
         .estimated_items_capacity(bytes / smallest)
         .weight_capacity(bytes as u64)
         .ghost_allocation(GHOST_SHARE)
-        .shards(PARTS)
+        .shards(SHARDS)
         .build()
         .expect("all that it asks for is set");
     Cache::with_options(options, Weight, ahash::RandomState::new(), DefaultLifecycle::default())
@@ -219,8 +219,10 @@ impl Weigh for ConversationRecord {
 impl Weigh for MemberSet {
     fn heap(&self) -> usize {
         match self {
-            Self::Few(members) => members.keys().map(|member| MEMBER_BYTES + member.heap()).sum(),
-            Self::Many(_) => 0,
+            Self::Inline(members) => {
+                members.keys().map(|member| MEMBER_BYTES + member.heap()).sum()
+            }
+            Self::Counted(_) => 0,
         }
     }
 }
@@ -298,7 +300,7 @@ mod tests {
                 let_go: Released::default(),
             };
             let slot = generation.insert_conversation(id.clone(), record);
-            generation.conversations[slot].members = Some(MemberSet::Few(Arc::new(members)));
+            generation.conversations[slot].members = Some(MemberSet::Inline(Arc::new(members)));
             recent.absorb(&generation, || ());
             assert_eq!(recent.members(&id).is_some(), kept);
         }

@@ -11,7 +11,7 @@ use crate::model::ConversationId;
 use crate::retention::RELEASE_STEP;
 use crate::{Fault, codec};
 
-/// Bytes of segments that one step of [`Store::trim_segments`] rewrites, about.
+/// Approximate bytes rewritten per step of [`Store::trim_segments`].
 const TRIM_STEP_BYTES: usize = 2 * 1024 * 1024;
 
 impl Store {
@@ -62,7 +62,7 @@ impl Store {
         self.guard(|| self.cold.compact(from, goal))
     }
 
-    /// Removes replaced files that no reader holds any more, and learns of a failed compaction.
+    /// Removes obsolete files that no reader references, and surfaces any compaction error.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
@@ -90,8 +90,8 @@ impl Store {
         self.let_go.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// Removes released messages from the oldest segments of the conversations after `after`, which changes neither a query's
-    /// answer nor the digest. Returns where the next step goes on; `None` at the end.
+    /// Removes purged messages from the oldest segments of the conversations after `after`, which changes neither query
+    /// results nor the digest. Returns the resume position; `None` at the end.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.

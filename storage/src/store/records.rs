@@ -60,9 +60,9 @@ pub(crate) struct State {
     /// Counts setting changes since version 6.
     #[serde(skip)]
     pub(crate) settings_version: u64,
-    /// The turn of the newest event of any [stream](crate::streams). Since version 8.
+    /// The global sequence number of the newest event of any [stream](crate::streams). Since version 8.
     #[serde(skip)]
-    pub(crate) turn: u64,
+    pub(crate) global_seq: u64,
 }
 
 /// [`Counts`], as a checkpoint stores them.
@@ -77,7 +77,7 @@ pub(crate) struct StoredCounts {
 }
 
 impl State {
-    /// Counts as callers see them: the owner of the feed's queue is no user.
+    /// The public counts, which exclude the feed's pseudo-user.
     pub(crate) fn shown_counts(&self, counts: StoredCounts) -> Counts {
         let StoredCounts { users, conversations, messages, references, devices, dedup } = counts;
         let users = users - u64::from(self.feed.has_queue());
@@ -89,7 +89,7 @@ impl State {
         AppliedState { applied: self.applied, membership: self.membership.clone() }
     }
 
-    /// The digest that goes with a sum over all records.
+    /// Combines the sum of all record hashes with the global fields.
     pub(super) fn digest_with(&self, records: SetDigest) -> Digest {
         let applied = self.applied.map_or(0, |position| position.index + 1);
         let globals = digest::globals(&[
@@ -111,7 +111,7 @@ impl State {
             sum.add(digest::settings_version(self.settings_version));
         }
         if self.since(version::STREAMS) {
-            sum.add(digest::turn(self.turn));
+            sum.add(digest::global_seq(self.global_seq));
         }
         Digest(sum.0)
     }
@@ -130,7 +130,7 @@ impl State {
             codec::encode_into(&self.settings_version, &mut bytes);
         }
         if self.since(version::STREAMS) {
-            codec::encode_into(&self.turn, &mut bytes);
+            codec::encode_into(&self.global_seq, &mut bytes);
         }
         bytes
     }
@@ -146,9 +146,9 @@ impl State {
                 Err(Fault::Version { what: what.to_owned(), found, supported: LAYOUT })
             }
             Some((&found, body)) if found >= layout(version::STREAMS) => {
-                let (state, rules, feed, settings_version, turn): (Self, _, Feed, _, _) =
+                let (state, rules, feed, settings_version, global_seq): (Self, _, Feed, _, _) =
                     codec::decode_bare(what, body, MAX_VALUE_BYTES)?;
-                Ok(Self { rules, feed: Arc::new(feed), settings_version, turn, ..state })
+                Ok(Self { rules, feed: Arc::new(feed), settings_version, global_seq, ..state })
             }
             Some((&found, body)) if found >= layout(version::CONDITIONS) => {
                 let (state, rules, feed, settings_version): (Self, _, Feed, _) =
@@ -236,7 +236,7 @@ mod tests {
             rules: Rules::default(),
             feed: Arc::default(),
             settings_version: 0,
-            turn: 0,
+            global_seq: 0,
         }
     }
 
@@ -332,7 +332,7 @@ mod tests {
 
     #[test]
     fn the_state_of_version_8_ends_with_the_turn() {
-        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        let mut state = State { settings_version: 300, global_seq: 9, ..state_with_feed() };
         state.raise_version(version::STREAMS, 5);
         let golden = "0a0102fb2c0101010001aa05010203040600000000000805000000000000000106070108090000fb2c0109";
         assert_eq!(hex(&state.encode()), golden);
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn the_state_of_version_9_differs_only_in_its_numbers() {
-        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        let mut state = State { settings_version: 300, global_seq: 9, ..state_with_feed() };
         state.raise_version(version::FILES, 5);
         let golden = "0b0102fb2c0101010001aa05010203040600000000000905000000000000000106070108090000fb2c0109";
         assert_eq!(hex(&state.encode()), golden);
@@ -350,7 +350,7 @@ mod tests {
 
     #[test]
     fn so_does_the_state_of_version_10() {
-        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        let mut state = State { settings_version: 300, global_seq: 9, ..state_with_feed() };
         state.raise_version(version::THREADS, 5);
         let golden = "0c0102fb2c0101010001aa05010203040600000000000a05000000000000000106070108090000fb2c0109";
         assert_eq!(hex(&state.encode()), golden);
@@ -359,7 +359,7 @@ mod tests {
 
     #[test]
     fn so_does_the_state_of_version_12() {
-        let mut state = State { settings_version: 300, turn: 9, ..state_with_feed() };
+        let mut state = State { settings_version: 300, global_seq: 9, ..state_with_feed() };
         state.raise_version(version::FORWARDED_BATCHES, 5);
         let golden = "0e0102fb2c0101010001aa05010203040600000000000c05000000000000000106070108090000fb2c0109";
         assert_eq!(hex(&state.encode()), golden);

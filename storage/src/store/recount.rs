@@ -53,8 +53,8 @@ pub(crate) fn each_pair(
 /// Scans the cold tier, whose state is `state`.
 pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, StoredCounts), Fault> {
     let streams = StreamCheck::new(cold)?;
-    let (sum, counts, files, leads) = Default::default();
-    let mut scan = Scan { cold, sum, counts, streams, files, leads };
+    let (sum, counts, files, index_keys) = Default::default();
+    let mut scan = Scan { cold, sum, counts, streams, files, index_keys };
     let ends = scan.conversations()?;
     scan.members()?;
     scan.messages(&ends)?;
@@ -65,8 +65,8 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     scan.endings()?;
     scan.departures()?;
     scan.metadata_records()?;
-    scan.leads()?;
-    scan.streams.finish(cold, state.turn, |id| ends.get(id).map(|(_, tail)| *tail))?;
+    scan.index_keys()?;
+    scan.streams.finish(cold, state.global_seq, |id| ends.get(id).map(|(_, tail)| *tail))?;
     scan.files.finish(cold, state.since(crate::version::FILE_LIFECYCLE))?;
     Ok((scan.sum, scan.counts))
 }
@@ -100,7 +100,7 @@ struct Scan<'a> {
     streams: StreamCheck,
     files: FileCheck,
     /// The keys of the index entries for thread replies and streaming messages.
-    leads: BTreeSet<Vec<u8>>,
+    index_keys: BTreeSet<Vec<u8>>,
 }
 
 /// The first and the last message of each conversation.
@@ -154,8 +154,8 @@ impl Scan<'_> {
         self.each(Table::Members, |scan, key, value| {
             let conversation: ConversationId = key.last_id()?;
             let members = match records::record("a conversation's members", value)? {
-                MemberSet::Few(members) => members,
-                MemberSet::Many(count) => {
+                MemberSet::Inline(members) => members,
+                MemberSet::Counted(count) => {
                     many.insert(conversation, count);
                     return Ok(());
                 }
@@ -230,10 +230,10 @@ impl Scan<'_> {
                 let now = revised.remove(&(id.clone(), message.seq)).unwrap_or(message);
                 scan.sum.add(digest::message(hash, &now));
                 scan.files.message(&now);
-                scan.leads
+                scan.index_keys
                     .extend(now.thread().map(|root| threads::keys::reply(&id, root, now.seq)));
                 if now.progress() == Progress::Streaming {
-                    scan.leads.insert(signals::keys::streaming(&id, now.seq));
+                    scan.index_keys.insert(signals::keys::streaming(&id, now.seq));
                 }
                 scan.counts.messages += 1;
                 *expected += 1;
@@ -291,8 +291,8 @@ impl Scan<'_> {
             let kept = runs::decode(first, value)?;
             for span in kept.iter().filter_map(|span| span.clip(*head, u64::MAX)) {
                 check_reference(&user, &span, ends)?;
-                if let SpanContent::Stretch(runs) = &span.content {
-                    scan.streams.stretch(runs)?;
+                if let SpanContent::StreamSpan(runs) = &span.content {
+                    scan.streams.stream_span(runs)?;
                 }
                 span.content.hashes().add_to(&mut scan.sum, digest::id(user.as_str()), span.first);
                 scan.counts.references += span.last() + 1 - span.first.max(*head);
@@ -321,14 +321,14 @@ impl Scan<'_> {
         })
     }
 
-    fn leads(&mut self) -> Result<(), Fault> {
+    fn index_keys(&mut self) -> Result<(), Fault> {
         let wrong = || Fault::corrupt("replies or streaming messages are others than are noted");
         for prefix in [threads::keys::all_replies(), signals::keys::all_streaming()] {
             self.each_between((prefix.clone(), keys::after_prefix(prefix)), |scan, key, _| {
-                if scan.leads.remove(key) { Ok(()) } else { Err(wrong()) }
+                if scan.index_keys.remove(key) { Ok(()) } else { Err(wrong()) }
             })?;
         }
-        if self.leads.is_empty() { Ok(()) } else { Err(wrong()) }
+        if self.index_keys.is_empty() { Ok(()) } else { Err(wrong()) }
     }
 
     fn departures(&mut self) -> Result<(), Fault> {

@@ -52,7 +52,7 @@ pub struct Schedule {
     /// When disk space was last scarce.
     low_space_at: Option<Duration>,
     /// Whether the current disk shortage still needs a compaction of the garbage that routine reclamation leaves.
-    owes_space: bool,
+    needs_compaction: bool,
 }
 
 impl Schedule {
@@ -81,7 +81,7 @@ impl Schedule {
     ) -> Option<Chore> {
         let since = |then| now.saturating_sub(then);
         if is_scarce {
-            self.owes_space |=
+            self.needs_compaction |=
                 self.low_space_at.replace(now).is_none_or(|then| since(then) >= MAX_INTERVAL);
         }
         let (goal, interval, share) = match is_scarce {
@@ -89,7 +89,7 @@ impl Schedule {
             false => (Goal::Routine, MIN_INTERVAL, RECLAIM_SHARE),
         };
         if since(self.reclaimed) >= interval
-            && (is_scarce && std::mem::take(&mut self.owes_space)
+            && (is_scarce && std::mem::take(&mut self.needs_compaction)
                 || store.is_worth_reclaiming(store.letting_go_bytes(), share))
         {
             self.reclaimed = now;

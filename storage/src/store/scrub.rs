@@ -9,7 +9,7 @@ use crate::Fault;
 use crate::cold::Cold;
 
 /// Approximate bytes per part.
-const PART_BYTES: usize = 1024 * 1024;
+const STEP_BYTES: usize = 1024 * 1024;
 
 /// A scrub's progress.
 #[derive(Debug, Default)]
@@ -20,7 +20,7 @@ pub struct Scrub {
 }
 
 impl Scrub {
-    /// Continues one that had reached this [position](Self::position).
+    /// Resumes a scrub at this [position](Self::position).
     pub fn resume(position: Vec<u8>) -> Self {
         Self { next: position, ended: false }
     }
@@ -30,13 +30,13 @@ impl Scrub {
         &self.next
     }
 
-    /// Whether it has read everything.
+    /// Whether the scrub is complete.
     pub fn has_ended(&self) -> bool {
         self.ended
     }
 
     fn step(&mut self, cold: &Cold) -> Result<(), Fault> {
-        match cold.read_on(&self.next, PART_BYTES)? {
+        match cold.read_on(&self.next, STEP_BYTES)? {
             Some(last) => self.next = keys::after(last),
             None => self.ended = true,
         }

@@ -58,7 +58,7 @@ struct Part {
 
 impl Part {
     fn new(capacity: usize, last: u64) -> Self {
-        // Only hashes go in: the seed, which is for other things, is not used.
+        // Only precomputed hashes are inserted, so the seed is unused.
         let filter = BloomFilter::with_num_bits(capacity * BITS_PER_RECORD).seed(&0).hashes(HASHES);
         Self { filter, records: 0, capacity, last }
     }
@@ -98,7 +98,7 @@ impl DedupFilter {
             while self.parts.front().is_some_and(|part| part.last < head) {
                 self.parts.pop_front();
             }
-            self.forget_surplus();
+            self.evict_excess();
         }
         if let Some(newest) = self.parts.back_mut() {
             newest.add(hash);
@@ -116,10 +116,10 @@ impl DedupFilter {
         for part in older.into_iter().rev() {
             self.parts.push_front(part);
         }
-        self.forget_surplus();
+        self.evict_excess();
     }
 
-    fn forget_surplus(&mut self) {
+    fn evict_excess(&mut self) {
         let mut capacity = self.parts.iter().map(|part| part.capacity).sum::<usize>();
         while capacity > self.max_records
             && let Some(oldest) = self.parts.pop_front()

@@ -52,7 +52,7 @@ impl Thresholds {
         trace_step_bytes: 32 * 1024 * 1024,
     };
 
-    /// For tests: a group of four passes for a large one.
+    /// Tiny values for tests: a group of four counts as large.
     pub const SMALL: Self = Self {
         stream_members: 3,
         subscriptions: 2,

@@ -36,7 +36,7 @@ pub(crate) struct Time {
 
 /// A timestamp rollback.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CameBack {
+pub(crate) struct Rollback {
     /// The number of the dedup record that came next.
     dedup_next: u64,
     /// The time after the rollback.
@@ -53,10 +53,10 @@ impl Time {
 impl State {
     /// Applies a batch's timestamp.
     pub(crate) fn stamp(&mut self, at_ms: u64) {
-        let came_back = self.since(version::SETTLED_TIME)
+        let is_rollback = self.since(version::SETTLED_TIME)
             && at_ms >= self.rules.time.settled_ms
             && at_ms.saturating_add(CLOCK_SKEW_MS) < self.now_ms;
-        if came_back {
+        if is_rollback {
             return self.roll_back(at_ms);
         }
         if self.since(version::SETTLED_TIME) && at_ms > self.now_ms.saturating_add(CLOCK_SKEW_MS) {
@@ -80,22 +80,22 @@ impl State {
         let (head, next) = (self.dedup_head, self.dedup_next);
         let history = Arc::make_mut(&mut self.rules.history);
         history.peak_ms = history.peak_ms.max(peak_ms);
-        let came_back = &mut history.came_back;
-        came_back.retain(|each| each.dedup_next > head);
-        if came_back.len() == MAX_CAME_BACK {
-            came_back.remove(0);
+        let rollbacks = &mut history.rollbacks;
+        rollbacks.retain(|each| each.dedup_next > head);
+        if rollbacks.len() == MAX_CAME_BACK {
+            rollbacks.remove(0);
         }
-        came_back.push(CameBack { dedup_next: next, to_ms: at_ms });
+        rollbacks.push(Rollback { dedup_next: next, to_ms: at_ms });
     }
 
-    /// Whether messages that were sent later may have lower stamps, if they are younger than this.
+    /// Whether a clock rollback may have left timestamps out of order among messages younger than `age_ms`.
     pub(crate) fn is_out_of_order(&self, age_ms: u64, now_ms: u64) -> bool {
         self.rules.history.peak_ms.saturating_add(age_ms) > now_ms
     }
 
-    /// When the request with this number in the dedup window was made, at the latest, whatever its stamp says.
-    pub(super) fn made_by_ms(&self, number: u64) -> u64 {
-        let later = self.rules.history.came_back.iter().filter(|each| number < each.dedup_next);
+    /// An upper bound on the time of the dedup record with this number, regardless of its timestamp.
+    pub(super) fn latest_request_ms(&self, number: u64) -> u64 {
+        let later = self.rules.history.rollbacks.iter().filter(|each| number < each.dedup_next);
         later.map(|each| each.to_ms).min().unwrap_or(u64::MAX)
     }
 
@@ -155,7 +155,7 @@ mod tests {
     }
 
     /// A leader's clock report, timestamped like any entry.
-    fn word(state: &mut State, at_ms: u64, shared: bool, ran_ms: u64) {
+    fn report_clock(state: &mut State, at_ms: u64, shared: bool, ran_ms: u64) {
         state.stamp(at_ms);
         state.apply_clock_report(at_ms, shared, ran_ms).unwrap();
     }
@@ -182,11 +182,11 @@ mod tests {
     #[test]
     fn a_majority_settles_the_time_at_once_forward_and_back() {
         let mut state = new();
-        word(&mut state, BEGAN + 40 * DAY, true, 0);
+        report_clock(&mut state, BEGAN + 40 * DAY, true, 0);
         assert_eq!(state.settled_ms(), BEGAN + 40 * DAY);
-        word(&mut state, BEGAN + DAY, false, 0);
+        report_clock(&mut state, BEGAN + DAY, false, 0);
         assert_eq!(state.now_ms, BEGAN + 40 * DAY, "one clock alone");
-        word(&mut state, BEGAN + DAY, true, 0);
+        report_clock(&mut state, BEGAN + DAY, true, 0);
         assert_eq!((state.now_ms, state.settled_ms()), (BEGAN + DAY, BEGAN + DAY));
     }
 
@@ -197,7 +197,7 @@ mod tests {
         while state.settled_ms() < BEGAN + 30 * DAY {
             at_ms += HOUR;
             hours += 1;
-            word(&mut state, at_ms, false, HOUR);
+            report_clock(&mut state, at_ms, false, HOUR);
             assert!(hours <= 24, "{hours}");
         }
         assert_eq!((hours, state.settled_ms()), (24, at_ms));
@@ -205,7 +205,7 @@ mod tests {
         at_ms += 14 * HOUR;
         for _ in 0..4 {
             at_ms += HOUR;
-            word(&mut state, at_ms, false, HOUR);
+            report_clock(&mut state, at_ms, false, HOUR);
         }
         assert_eq!(state.settled_ms(), at_ms);
     }
@@ -214,7 +214,7 @@ mod tests {
     fn what_really_passed_has_passed_whatever_the_clock_says() {
         let mut state = new();
         state.stamp(BEGAN + 40 * DAY);
-        word(&mut state, BEGAN + 40 * DAY + HOUR, false, HOUR);
+        report_clock(&mut state, BEGAN + 40 * DAY + HOUR, false, HOUR);
         assert_eq!(state.settled_ms(), BEGAN + HOUR);
     }
 
@@ -224,18 +224,21 @@ mod tests {
         state.dedup_next = 5;
         state.stamp(BEGAN + 40 * DAY);
         state.stamp(BEGAN + HOUR);
-        assert_eq!((state.made_by_ms(4), state.made_by_ms(5)), (BEGAN + HOUR, u64::MAX));
+        assert_eq!(
+            (state.latest_request_ms(4), state.latest_request_ms(5)),
+            (BEGAN + HOUR, u64::MAX)
+        );
         for _ in 0..2 * MAX_CAME_BACK {
             state.dedup_next += 1;
             state.stamp(BEGAN + 40 * DAY);
             state.stamp(BEGAN + 2 * HOUR);
         }
-        assert_eq!(state.rules.history.came_back.len(), MAX_CAME_BACK);
-        assert_eq!(state.made_by_ms(4), BEGAN + 2 * HOUR);
+        assert_eq!(state.rules.history.rollbacks.len(), MAX_CAME_BACK);
+        assert_eq!(state.latest_request_ms(4), BEGAN + 2 * HOUR);
         state.dedup_head = state.dedup_next;
         state.stamp(BEGAN + 40 * DAY);
         state.stamp(BEGAN + 3 * HOUR);
-        assert_eq!(state.rules.history.came_back.len(), 1, "what left the window needs no more");
+        assert_eq!(state.rules.history.rollbacks.len(), 1, "what left the window needs no more");
     }
 
     #[test]

@@ -30,13 +30,13 @@ use crate::messages::Change;
 use crate::model::{ConversationId, ShardId, UserId};
 use crate::planted::Bug;
 use crate::retention::Retention;
-use crate::retention::model::Lifetimes;
+use crate::retention::model::ExpiryPolicy;
 use crate::{Fault, planted, version};
 
 /// Why a handler ends without a reply.
 #[derive(Debug)]
 pub(crate) enum Refusal {
-    /// The command is refused, on every node alike.
+    /// The command is rejected, deterministically on every node.
     Rejected(Rejection),
     /// A local fault that stops this node.
     Fault(Fault),
@@ -57,10 +57,10 @@ impl From<Fault> for Refusal {
 /// The apply path's state during and between batches.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    /// The state as the running batch has it so far.
+    /// The state, including the current batch's changes so far.
     pub(crate) state: State,
     /// The times of the running batch.
-    pub(crate) stamped: Stamped,
+    pub(crate) stamped: BatchTimes,
     /// Slots of the users whose records the running batch changed.
     pub(super) touched: Vec<u32>,
     /// The running batch's effects on cursors.
@@ -74,7 +74,7 @@ pub(crate) struct Ledger {
     /// The last dedup segment read for each [`DedupRead`], so that a retry of an old request does not evict the segment that
     /// every command checks for expiry.
     dedup_segments: [Option<DedupSegment>; 2],
-    /// Which requests the dedup window may know.
+    /// The Bloom filter over the dedup window.
     pub(crate) seen: DedupFilter,
     pub(crate) direct_ids: DirectIds,
     /// Whether some user is being deleted, once that was looked up.
@@ -84,7 +84,7 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
-    /// One for a store whose newest checkpoint has this state, and nothing came after.
+    /// The initial value for a store opened at a checkpoint with this state.
     pub(crate) fn from_cold(state: State, seen_records: usize) -> Self {
         Self { seen: DedupFilter::from(state.dedup_next, seen_records), state, ..Self::default() }
     }
@@ -92,7 +92,7 @@ impl Ledger {
 
 /// The times of a batch, in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Stamped {
+pub(crate) struct BatchTimes {
     /// The state's time before the batch, up to its first command.
     pub(crate) before_ms: u64,
     /// The batch's timestamp, from the leader's clock.
@@ -105,9 +105,9 @@ type DedupSegment = (u64, Vec<DedupRecord>);
 /// Why a dedup record is read.
 #[derive(Debug, Clone, Copy)]
 enum DedupRead {
-    /// Whether it has left the window.
+    /// To check whether it has expired.
     Expiry,
-    /// Whether it is the record of a request.
+    /// To check whether a request is a duplicate.
     Admission,
 }
 
@@ -120,12 +120,12 @@ pub(crate) struct Head {
     pub(crate) deleted: bool,
     /// The oldest stored message.
     pub(crate) first: u64,
-    /// The newest one that is gone.
+    /// The highest deleted or purged sequence.
     pub(crate) gone_to: u64,
     /// The last sequence before the conversation was deleted and recreated.
-    pub(crate) renewed_after: u64,
+    pub(crate) recreated_after: u64,
     pub(crate) terms: Terms,
-    pub(crate) lifetimes: Lifetimes,
+    pub(crate) lifetimes: ExpiryPolicy,
 }
 
 impl From<&ConversationRecord> for Head {
@@ -139,7 +139,7 @@ impl From<&ConversationRecord> for Head {
             deleted: record.is_deleted(),
             first,
             gone_to,
-            renewed_after: match record.existence {
+            recreated_after: match record.existence {
                 Existence::Renewed { after } => after,
                 Existence::Lasting | Existence::Deleted => 0,
             },
@@ -169,7 +169,7 @@ pub(crate) struct SenderSlot {
 /// The result of a dedup lookup.
 pub(crate) enum Admission {
     /// It was accepted before: this is its reply.
-    Before(Reply),
+    Duplicate(Reply),
     /// It is new.
     New(Ticket),
 }
@@ -375,7 +375,7 @@ impl Tx<'_> {
             let is_retry = (record.fingerprint, record.attempt) == (fingerprint, attempt);
             if is_retry || self.reuse(key.sender)?.is_none_or(|reuse| number >= reuse.first_request)
             {
-                return Ok(Admission::Before(record.answer(&fingerprint, attempt)?));
+                return Ok(Admission::Duplicate(record.answer(&fingerprint, attempt)?));
             }
         }
         Ok(Admission::New(Ticket { key: key.to_key(), hash, fingerprint, attempt }))
@@ -384,8 +384,8 @@ impl Tx<'_> {
     /// Tells whether the dedup record with this number has left the window.
     fn has_left(&self, number: u64) -> impl Fn(&DedupRecord) -> bool + use<> {
         let state = &self.ledger.state;
-        let (made_by_ms, settled_ms) = (state.made_by_ms(number), state.settled_ms());
-        move |record| dedup::expired(record.at_ms.min(made_by_ms), settled_ms)
+        let (latest_request_ms, settled_ms) = (state.latest_request_ms(number), state.settled_ms());
+        move |record| dedup::expired(record.at_ms.min(latest_request_ms), settled_ms)
     }
 
     /// The newest record of a request with its number, also one that has left the window.
@@ -402,8 +402,9 @@ impl Tx<'_> {
         }
         match lookup::stored(self.cold, "a place in the dedup index", &keys::dedup(hash))? {
             Some(number) if number >= self.ledger.state.dedup_head => {
-                let named =
-                    |record: &DedupRecord| key.names(&record.key).then(|| (number, record.clone()));
+                let named = |record: &DedupRecord| {
+                    key.matches(&record.key).then(|| (number, record.clone()))
+                };
                 self.dedup_at(number, DedupRead::Admission, named)
             }
             _ => Ok(None),

@@ -37,12 +37,12 @@ pub struct StoreOptions {
 }
 
 impl StoreOptions {
-    /// Bytes of records that are kept in memory once they left the hot tier, at most.
+    /// Capacity of the cache of records that left the hot tier, in bytes.
     pub(super) fn recent_bytes(&self) -> usize {
         self.dirty_bytes / 2
     }
 
-    /// Bytes of the summaries that queries keep, at most. Tests with hardly any dirty state meet them too.
+    /// Capacity of the query summary caches, in bytes. The minimum keeps them in use in tests with a tiny dirty limit.
     pub(super) fn summary_bytes(&self) -> usize {
         (self.dirty_bytes / 4).max(64 * 1024)
     }

@@ -10,10 +10,10 @@ use crate::limits::DEDUP_SEGMENT_RECORDS;
 const RECORD_BYTES: usize = size_of::<DedupRecord>() + 40;
 /// Memory per expired record.
 const EXPIRED_BYTES: usize = size_of::<(DedupHash, u64)>() * 3 / 2;
-/// An id of up to this many bytes needs no memory of its own.
+/// IDs up to this length are stored inline, without a heap allocation.
 const INLINE_ID_BYTES: usize = 23;
 /// Hash bits that select the index shard.
-const PART_BITS: u32 = 10;
+const SHARD_BITS: u32 = 10;
 
 /// The dedup window's changes between two checkpoints.
 #[derive(Debug, Default)]
@@ -85,7 +85,7 @@ impl Window {
     ) -> Option<(u64, DedupRecord)> {
         let index = self.index.newest(hash)?;
         let record = self.record_at(index as usize)?;
-        key.names(&record.key).then(|| (self.first + u64::from(index), record.clone()))
+        key.matches(&record.key).then(|| (self.first + u64::from(index), record.clone()))
     }
 
     /// The newest number under each hash, in the order of the hashes.
@@ -106,24 +106,24 @@ impl Window {
 #[derive(Debug, Default)]
 struct Index {
     /// None until there is a record.
-    parts: Vec<HashMap<DedupHash, u32, ahash::RandomState>>,
+    shards: Vec<HashMap<DedupHash, u32, ahash::RandomState>>,
 }
 
 impl Index {
     fn push(&mut self, hash: DedupHash, index: u32) {
-        if self.parts.is_empty() {
-            self.parts = vec![HashMap::default(); 1 << PART_BITS];
+        if self.shards.is_empty() {
+            self.shards = vec![HashMap::default(); 1 << SHARD_BITS];
         }
-        self.parts[hash.first_bits(PART_BITS)].insert(hash, index);
+        self.shards[hash.first_bits(SHARD_BITS)].insert(hash, index);
     }
 
     fn newest(&self, hash: &DedupHash) -> Option<u32> {
-        self.parts.get(hash.first_bits(PART_BITS))?.get(hash).copied()
+        self.shards.get(hash.first_bits(SHARD_BITS))?.get(hash).copied()
     }
 
     /// All positions, sorted by hash.
     fn sorted(&self) -> impl Iterator<Item = (DedupHash, u32)> {
-        self.parts.iter().flat_map(|part| {
+        self.shards.iter().flat_map(|part| {
             let mut indexes: Vec<_> = part.iter().map(|(hash, index)| (*hash, *index)).collect();
             indexes.sort_unstable();
             indexes

@@ -89,7 +89,7 @@ impl<'a> Writer<'a> {
     /// Appends to the feed, if there is one.
     pub(crate) fn report(&mut self, content: HotContent) {
         if let Some(feed) = self.active.feed {
-            self.refer(feed, content);
+            self.enqueue(feed, content);
         }
     }
 
@@ -106,7 +106,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Restarts a deleted conversation, without members. Its old messages stay deleted.
-    pub(crate) fn renew_conversation(
+    pub(crate) fn recreate_conversation(
         &mut self,
         conversation: usize,
         name: Option<String>,
@@ -183,10 +183,10 @@ impl<'a> Writer<'a> {
         self.active.push_message(conversation, message);
         let left_out = planted::is(Bug::PartialFanOut) && seq.is_multiple_of(5);
         for recipient in fan_out.iter().skip(usize::from(left_out)) {
-            self.refer_to_message(recipient.user as usize, conversation, (hash, seq));
+            self.enqueue_message(recipient.user as usize, conversation, (hash, seq));
         }
         if let Some(feed) = self.active.feed {
-            self.refer_to_message(feed, conversation, (hash, seq));
+            self.enqueue_message(feed, conversation, (hash, seq));
         }
         self.active.conversations[conversation].fan_out = fan_out;
         let content =
@@ -197,7 +197,7 @@ impl<'a> Writer<'a> {
     /// Appends a reference to a new message to a user's queue: what apply does most. The message is named by its
     /// conversation's hash, and its sequence.
     #[inline]
-    fn refer_to_message(&mut self, user: usize, conversation: usize, (hash, seq): (u128, u64)) {
+    fn enqueue_message(&mut self, user: usize, conversation: usize, (hash, seq): (u128, u64)) {
         if !planted::is(Bug::MessageDoesNotSeal) {
             self.seal(user);
         }
@@ -217,7 +217,7 @@ impl<'a> Writer<'a> {
         change: MemberChange,
     ) {
         let (conversation, named) = (slot(conversation), slot(named));
-        self.refer(user, HotContent::Member { conversation, user: named, change });
+        self.enqueue(user, HotContent::Member { conversation, user: named, change });
     }
 
     /// Replaces a message with a new version, and notifies every member.
@@ -270,7 +270,7 @@ impl<'a> Writer<'a> {
         self.active.obsolete_bytes += messages.iter().map(memory_of).sum::<usize>();
     }
 
-    /// Removes `spans`, a queue's oldest references, so that it begins at `head`. A stretch counts in the digest until
+    /// Removes `spans`, a queue's oldest references, so that it begins at `head`. A stream span counts in the digest until
     /// its last item is removed.
     pub(crate) fn trim_queue(&mut self, user: usize, spans: &[Span], head: u64) {
         self.touch(user);
@@ -291,7 +291,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Appends a reference to a user's queue.
-    pub(crate) fn refer(&mut self, user: usize, content: HotContent) {
+    pub(crate) fn enqueue(&mut self, user: usize, content: HotContent) {
         self.seal(user);
         self.touch(user);
         self.active.push_reference(user, content.clone());

@@ -60,8 +60,8 @@ pub(crate) fn convert(
 }
 
 /// Drops the block references of a range of stream events that was trimmed from a queue.
-pub(crate) fn release(tx: &mut Tx<'_>, stretch: &[Run]) -> Result<(), Fault> {
-    for Run { stream, first, .. } in stretch {
+pub(crate) fn release(tx: &mut Tx<'_>, stream_span: &[Run]) -> Result<(), Fault> {
+    for Run { stream, first, .. } in stream_span {
         let unheld = || Fault::invariant(format!("the stream of {stream} does not count a queue"));
         let record = tx.hot.streams.record(stream).ok_or_else(unheld)?;
         let block = first / record.block_events;
@@ -78,8 +78,7 @@ pub(crate) fn release(tx: &mut Tx<'_>, stretch: &[Run]) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Removes a stream's oldest blocks, as far as no queue needs them now; and the stream of a deleted conversation after
-/// its last one.
+/// Removes a stream's oldest unreferenced blocks. A deleted conversation's stream is removed with its last block.
 pub(crate) fn trim(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     for _ in 0..TRIMMED_BLOCKS {
         let Some(record) = tx.hot.streams.record(id).cloned() else { break };

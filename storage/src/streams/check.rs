@@ -1,7 +1,7 @@
 //! Integrity check of large conversations' event streams, during a [full scan](crate::store::recount).
 //!
-//! Every subscription and *stretch* (a range of stream events in a queue) must refer to stored events. Every member must
-//! get each event exactly once: by subscription, or written to their queue.
+//! Every subscription, and every span of stream events in a queue, must refer to stored events. Every member must get
+//! each event exactly once: by subscription, or by ordinary fan-out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ pub(crate) struct StreamCheck {
     found: BTreeMap<ConversationId, Found>,
 }
 
-fn wrong(id: &ConversationId, what: &str) -> Fault {
+fn corruption(id: &ConversationId, what: &str) -> Fault {
     Fault::corrupt(format!("the stream of {id} {what}"))
 }
 
@@ -62,8 +62,8 @@ impl StreamCheck {
         Ok(self.streams.computed(subscriptions))
     }
 
-    /// Records a stretch that still has items in a queue.
-    pub(crate) fn stretch(&mut self, runs: &[Run]) -> Result<(), Fault> {
+    /// Records a stream span that still has items in a queue.
+    pub(crate) fn stream_span(&mut self, runs: &[Run]) -> Result<(), Fault> {
         runs.iter().try_for_each(|run| self.hold(&run.stream, run.first, run.count).map(drop))
     }
 
@@ -73,7 +73,8 @@ impl StreamCheck {
                 && first.saturating_add(count) <= record.tail
         };
         let known = self.streams.record(id).filter(has).zip(self.found.get_mut(id));
-        let (record, found) = known.ok_or_else(|| wrong(id, "lacks events that a queue has"))?;
+        let (record, found) =
+            known.ok_or_else(|| corruption(id, "lacks events that a queue has"))?;
         *found.holders.entry(first / record.block_events).or_default() += 1;
         Ok(found)
     }
@@ -82,33 +83,34 @@ impl StreamCheck {
     pub(crate) fn finish(
         self,
         cold: &dyn Pairs,
-        last_turn: u64,
+        last_global_seq: u64,
         tail_of: impl Fn(&ConversationId) -> Option<u64>,
     ) -> Result<(), Fault> {
         for ((id, stream), found) in self.streams.all.iter().zip(self.found.into_values()) {
             let record = &stream.record;
-            let tail = tail_of(id).ok_or_else(|| wrong(id, "has no conversation"))?;
-            let (mut turn, mut next) = (0, record.floor);
+            let tail = tail_of(id).ok_or_else(|| corruption(id, "has no conversation"))?;
+            let (mut global_seq, mut next) = (0, record.floor);
             let mut check = |events: &[Event]| {
                 events.iter().try_for_each(|event| {
                     let reference = event.reference(id, &UserId::feed());
                     let exists = reference.needs().is_some_and(|(_, seq)| seq <= tail);
-                    let follows = std::mem::replace(&mut turn, event.turn) < event.turn;
-                    let is_valid = exists && follows && event.turn <= last_turn;
-                    if is_valid { Ok(()) } else { Err(wrong(id, "has an impossible event")) }
+                    let follows =
+                        std::mem::replace(&mut global_seq, event.global_seq) < event.global_seq;
+                    let is_valid = exists && follows && event.global_seq <= last_global_seq;
+                    if is_valid { Ok(()) } else { Err(corruption(id, "has an impossible event")) }
                 })
             };
             each_record(cold, keys::stream_blocks(id), |number, bytes| {
                 let block = decode_block(&bytes)?;
                 if number != next.to_be_bytes() || block.len() as u64 != record.block_events {
-                    return Err(wrong(id, "has a gap"));
+                    return Err(corruption(id, "has a gap"));
                 }
                 next += 1;
                 check(&block)
             })?;
             check(&stream.open)?;
             if next != record.open_block() {
-                return Err(wrong(id, "ends elsewhere"));
+                return Err(corruption(id, "ends elsewhere"));
             }
             check_holders(cold, id, record, &found)?;
             check_members(cold, id, record, &found)?;
@@ -132,7 +134,11 @@ fn check_holders(
     recorded.extend(Some(open).filter(|(_, holders)| *holders > 0));
     let expected =
         found.holders.iter().map(|(block, count)| (block.to_be_bytes().to_vec(), *count));
-    if expected.eq(recorded) { Ok(()) } else { Err(wrong(id, "miscounts the queues that need it")) }
+    if expected.eq(recorded) {
+        Ok(())
+    } else {
+        Err(corruption(id, "miscounts the queues that need it"))
+    }
 }
 
 fn check_members(
@@ -144,7 +150,7 @@ fn check_members(
     if subscribers.len() as u64 != record.subscribers
         || !subscribers.iter().all(|user| members.contains_key(user))
     {
-        return Err(wrong(id, "has other subscribers than it counts"));
+        return Err(corruption(id, "has other subscribers than it counts"));
     }
     if matches!(record.stage, Stage::RemovingMembers(_) | Stage::RemovingMetadata(_)) {
         return Ok(());
@@ -156,7 +162,7 @@ fn check_members(
             .iter()
             .filter(|(user, role)| record.stage.indexes(user) && is_listed(user, **role));
         let is_right = expected.map(|(user, _)| user).eq(&listed);
-        if is_right { Ok(()) } else { Err(wrong(id, "has a wrong index of members")) }
+        if is_right { Ok(()) } else { Err(corruption(id, "has a wrong index of members")) }
     };
     check(keys::written_members(id), &|user, _| !subscribers.contains(user))?;
     [Role::Owner, Role::Admin]

@@ -1,14 +1,14 @@
 //! Streams: a large conversation stores each event once, and the end of a member's queue is computed from it.
 //!
-//! A member's queue is its written part, followed by the later events of the streams that it subscribes to, merged by
-//! their *turns*. One counter numbers the turns of all streams, so a new event always comes last and nothing is renumbered.
-//! Before anything else enters the queue, and before a subscription ends, the computed end is *sealed*: written as one
-//! [`Stretch`]. The queue is therefore, item for item, what a fan-out would have written.
+//! A member's queue is its materialized part, followed by the later events of the streams that it subscribes to, merged
+//! by global sequence number. All streams share that counter, so a new event always comes last and nothing is
+//! renumbered. Before anything else enters the queue, and before a subscription ends, the computed end is materialized
+//! (*sealed*) as one [`StreamSpan`]. The queue is therefore, item for item, what a fan-out would have written.
 //!
 //! A member without a subscription is *written*: it gets its own reference to each event. That holds until conversion
 //! reaches it, and for a user who already has [`MAX_SUBSCRIPTIONS`](crate::streams::MAX_SUBSCRIPTIONS).
 //!
-//! In reading order: `user` (subscriptions), `write`, `read`, `jobs` (what the leader proposes), `check`.
+//! In reading order: `subscriptions`, `write`, `read`, `jobs` (what the leader proposes), `check`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,13 +29,13 @@ use crate::{Fault, Gather as _, codec, planted, store};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Event {
     /// Its position among the events of all streams.
-    pub(crate) turn: u64,
+    pub(crate) global_seq: u64,
     /// One reference, without its conversation. `None` stands for the user who reads it.
     pub(crate) content: SpanContent<(), Option<UserId>>,
 }
 
 impl Event {
-    /// The reference that it is in a reader's queue.
+    /// Converts the event to a reference in a reader's queue.
     pub(crate) fn reference(&self, stream: &ConversationId, reader: &UserId) -> SpanContent {
         let user = |named: &Option<UserId>| named.as_ref().unwrap_or(reader).clone();
         self.content.as_ref().map(|()| stream.clone(), user)
@@ -49,7 +49,7 @@ pub(crate) type Block = Arc<Vec<Event>>;
 pub(super) fn decode_block(record: &[u8]) -> Result<Block, Fault> {
     let events: Vec<Event> = records::record("a block of a stream", record)?;
     let is_single = |event: &Event| {
-        !matches!(event.content, SpanContent::Stretch(_)) && event.content.count() == 1
+        !matches!(event.content, SpanContent::StreamSpan(_)) && event.content.count() == 1
     };
     if events.iter().all(is_single) {
         return Ok(Arc::new(events));
@@ -57,7 +57,7 @@ pub(super) fn decode_block(record: &[u8]) -> Result<Block, Fault> {
     Err(Fault::corrupt("a stream has an event that is not one reference"))
 }
 
-/// The events of one stream in a [`Stretch`]. Events are numbered from 0.
+/// The events of one stream in a [`StreamSpan`]. Events are numbered from 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Run {
     pub(crate) stream: ConversationId,
@@ -66,8 +66,8 @@ pub(crate) struct Run {
     pub(crate) count: u64,
 }
 
-/// Consecutive items of a queue: the events of these runs, in the order of their turns.
-pub(crate) type Stretch = Box<[Run]>;
+/// Consecutive items of a queue: the events of these runs, merged by global sequence number.
+pub(crate) type StreamSpan = Box<[Run]>;
 
 /// The pending work for a stream's members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,11 +105,11 @@ pub(crate) struct StreamRecord {
     pub(super) block_events: u64,
     /// The oldest block that is kept.
     pub(super) floor: u64,
-    /// How many events it ever had.
+    /// The total number of events ever appended.
     pub(crate) tail: u64,
     pub(crate) subscribers: u64,
-    /// The subscriptions and runs that begin in the open block. Those of a full block have a record of their own, and no
-    /// block goes while it or an older one has any.
+    /// The open block's reference count: the subscriptions and runs that begin in it. Full blocks have separate count
+    /// records. A block is kept while it or an older one is referenced.
     pub(crate) holders: u64,
     pub(crate) stage: Stage,
 }
@@ -213,7 +213,7 @@ impl Streams {
     }
 
     /// The stream events that follow a queue's written items; empty if there are none.
-    pub(super) fn computed_end(&self, subscriptions: &Subscriptions) -> Stretch {
+    pub(super) fn computed_end(&self, subscriptions: &Subscriptions) -> StreamSpan {
         let run =
             |(id, first, count): (&ConversationId, _, _)| Run { stream: id.clone(), first, count };
         self.moved(subscriptions).map(run).collect()
@@ -239,7 +239,10 @@ mod tests {
         let message = SpanContent::Messages { conversation: (), first_seq: 9, count: 1 };
         let removed =
             SpanContent::Member { conversation: (), user: None, change: MemberChange::Removed };
-        let open = vec![Event { turn: 7, content: message }, Event { turn: 8, content: removed }];
+        let open = vec![
+            Event { global_seq: 7, content: message },
+            Event { global_seq: 8, content: removed },
+        ];
         let stage = Stage::RemovingMembers(Some("al".parse().unwrap()));
         let record = StreamRecord {
             block_events: 64,
@@ -262,7 +265,7 @@ mod tests {
         assert_eq!(records::record::<StoredUser>("a user", &codec::encode(&user)).unwrap(), user);
 
         let runs = Box::new([Run { stream: id, first: 6, count: 124 }]);
-        let span: Span = Span { first: 41, content: SpanContent::Stretch(runs) };
+        let span: Span = Span { first: 41, content: SpanContent::StreamSpan(runs) };
         assert_eq!(
             hex(&codec::encode(&Segment::of(&[span.by_ref()]))),
             "010001080105632d302d31067c"

@@ -1,7 +1,7 @@
 //! Fan-out on read: merges the event streams of large conversations into a user's queue, and looks up their members.
 //!
-//! Events are merged by *turn*, a sequence number shared by all streams. A *run* is a range of one stream's events, and
-//! a *stretch* is a set of runs. A *written* member has no subscription, and gets ordinary fan-out.
+//! Events are merged by a global sequence number, which all streams share. A *run* is a range of one stream's events. A
+//! *written* member has no subscription, and gets ordinary fan-out.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -47,12 +47,16 @@ impl<'a> Reader<'a> {
         block.get((number - *first) as usize).ok_or_else(|| missing(self.stream, number))
     }
 
-    /// The turn of the last of its next `count` events; `None` at its end.
-    fn turn(&mut self, store: &(impl Lookup + ?Sized), count: u64) -> Result<Option<u64>, Fault> {
+    /// The global sequence number of the last of its next `count` events; `None` at its end.
+    fn global_seq(
+        &mut self,
+        store: &(impl Lookup + ?Sized),
+        count: u64,
+    ) -> Result<Option<u64>, Fault> {
         if self.next == self.end {
             return Ok(None);
         }
-        Ok(Some(self.event(store, self.end.min(self.next + count) - 1)?.turn))
+        Ok(Some(self.event(store, self.end.min(self.next + count) - 1)?.global_seq))
     }
 }
 
@@ -79,19 +83,19 @@ fn block(
     }
     let value = store.metadata_at(&keys::stream_block(id, index))?;
     let block = decode_block(&value.ok_or_else(|| missing(id, number))?)?;
-    store.recent().keep_block(id, index, &block);
+    store.recent().cache_block(id, index, &block);
     Ok((index * size, block))
 }
 
-/// The readers that have events left, the one with the lowest [`Reader::turn`] first.
-fn by_turn(
+/// The readers that have events left, the one with the lowest [`Reader::global_seq`] first.
+fn merge_heap(
     store: &(impl Lookup + ?Sized),
     readers: &mut [Reader<'_>],
     step: u64,
 ) -> Result<BinaryHeap<Reverse<(u64, usize)>>, Fault> {
     let mut heap = BinaryHeap::with_capacity(readers.len());
     for (index, reader) in readers.iter_mut().enumerate() {
-        heap.extend(reader.turn(store, step)?.map(|turn| Reverse((turn, index))));
+        heap.extend(reader.global_seq(store, step)?.map(|global_seq| Reverse((global_seq, index))));
     }
     Ok(heap)
 }
@@ -112,13 +116,15 @@ fn skip(
     let runs = readers.len() as u64;
     while count > 0 {
         let step = (count / (2 * runs)).max(1);
-        let mut heap = by_turn(store, readers, step)?;
+        let mut heap = merge_heap(store, readers, step)?;
         while count > runs * (step - 1) {
             let Some(Reverse((_, index))) = heap.pop() else { return Ok(()) };
             let reader = &mut readers[index];
             let passed = step.min(reader.end - reader.next);
             (reader.next, count) = (reader.next + passed, count - passed);
-            heap.extend(reader.turn(store, step)?.map(|turn| Reverse((turn, index))));
+            heap.extend(
+                reader.global_seq(store, step)?.map(|global_seq| Reverse((global_seq, index))),
+            );
         }
     }
     Ok(())
@@ -126,7 +132,7 @@ fn skip(
 
 /// Streams, for handlers and queries.
 pub(crate) trait StreamLookup: Lookup {
-    /// The items of a queue after its written ones, as the stretch that sealing would write; and the first one's sequence.
+    /// The items of a queue after its written ones, as the stream span that sealing would write; and the first one's sequence.
     fn computed_end(&self, user: &UserId) -> Result<Option<Span>, Fault> {
         if self.in_hot(|hot| hot.streams.is_empty()) {
             return Ok(None);
@@ -134,33 +140,33 @@ pub(crate) trait StreamLookup: Lookup {
         let end = self.with_user(user, |record, subscriptions, streams| {
             (record.tail + 1, streams.computed_end(subscriptions))
         })?;
-        let Some((first, mut stretch)) = end.filter(|(_, runs)| !runs.is_empty()) else {
+        let Some((first, mut stream_span)) = end.filter(|(_, runs)| !runs.is_empty()) else {
             return Ok(None);
         };
-        if planted::is(Bug::TailsOfTwoMoments) && stretch.len() > 1 {
+        if planted::is(Bug::TailsOfTwoMoments) && stream_span.len() > 1 {
             // As if the first stream had been looked at before its newest event, and the last one after another.
-            let last = stretch.len() - 1;
-            if stretch[0].count > 1 && stretch[last].first > 0 {
-                stretch[0].count -= 1;
-                stretch[last].first -= 1;
-                stretch[last].count += 1;
+            let last = stream_span.len() - 1;
+            if stream_span[0].count > 1 && stream_span[last].first > 0 {
+                stream_span[0].count -= 1;
+                stream_span[last].first -= 1;
+                stream_span[last].count += 1;
             }
         }
-        Ok(Some(Span { first, content: SpanContent::Stretch(stretch) }))
+        Ok(Some(Span { first, content: SpanContent::StreamSpan(stream_span) }))
     }
 
-    /// Appends those references of a stretch that begins at `first` which are in `from..=to`.
+    /// Appends those references of a stream span that begins at `first` which are in `from..=to`.
     fn expand(
         &self,
         user: &UserId,
-        (first, stretch): (u64, &[Run]),
+        (first, stream_span): (u64, &[Run]),
         (from, to): (u64, u64),
         out: &mut Vec<Span>,
     ) -> Result<(), Fault> {
-        let mut readers: Vec<Reader<'_>> = stretch.iter().map(Reader::of).collect();
+        let mut readers: Vec<Reader<'_>> = stream_span.iter().map(Reader::of).collect();
         let from = from.max(first);
         skip(self, &mut readers, from - first)?;
-        let mut heap = by_turn(self, &mut readers, 1)?;
+        let mut heap = merge_heap(self, &mut readers, 1)?;
         for seq in from..=to {
             let Some(Reverse((_, index))) = heap.pop() else { break };
             let reader = &mut readers[index];
@@ -168,7 +174,7 @@ pub(crate) trait StreamLookup: Lookup {
             let content = reader.event(self, reader.next)?.reference(stream, user);
             runs::extend(out, [Span { first: seq, content }]);
             reader.next += 1;
-            heap.extend(reader.turn(self, 1)?.map(|turn| Reverse((turn, index))));
+            heap.extend(reader.global_seq(self, 1)?.map(|global_seq| Reverse((global_seq, index))));
         }
         Ok(())
     }
@@ -184,7 +190,7 @@ pub(crate) trait StreamLookup: Lookup {
     }
 
     /// How many of a conversation's members get a reference of their own to each event.
-    fn written_count(&self, id: &ConversationId) -> Result<usize, Fault> {
+    fn fan_out_count(&self, id: &ConversationId) -> Result<usize, Fault> {
         Ok(self
             .member_set(id)?
             .len()

@@ -65,7 +65,7 @@ impl Writer<'_> {
         self.change_stream(id).stage = stage;
     }
 
-    /// Gives an event to all subscribers of a conversation; does nothing if it has none.
+    /// Publishes an event to a conversation's subscribers, if it has any.
     pub(crate) fn append_event(
         &mut self,
         id: &ConversationId,
@@ -76,11 +76,11 @@ impl Writer<'_> {
             return;
         };
         let state = &mut self.ledger.state;
-        state.turn += 1;
+        state.global_seq += 1;
         state.counts.references += stream.record.subscribers;
         self.ledger.changed_streams.insert(id.clone(), true);
         let block = stream.record.open_block();
-        Arc::make_mut(&mut stream.open).push(Event { turn: state.turn, content });
+        Arc::make_mut(&mut stream.open).push(Event { global_seq: state.global_seq, content });
         stream.record.tail += 1;
         if stream.record.open_block() > block {
             let events = codec::encode(&*std::mem::take(&mut stream.open)).into();
@@ -108,20 +108,20 @@ impl Writer<'_> {
     }
 
     fn seal_subscriber(&mut self, user: usize) {
-        let stretch = self.streams.computed_end(&self.active.users[user].subscriptions);
-        if stretch.is_empty() {
+        let stream_span = self.streams.computed_end(&self.active.users[user].subscriptions);
+        if stream_span.is_empty() {
             return;
         }
         self.touch(user);
-        for run in &stretch {
+        for run in &stream_span {
             // The run now holds the block where the subscription was.
             self.change_stream(&run.stream).holders += 1;
             self.active.users[user].subscriptions.set(&run.stream, Some(run.first + run.count));
         }
         let entry = &self.active.users[user];
-        let hashes = SpanContent::Stretch(stretch.clone());
+        let hashes = SpanContent::StreamSpan(stream_span.clone());
         hashes.add_to(&mut self.ledger.state.digest, entry.hash, entry.record.tail + 1);
-        self.active.push_stretch(user, stretch);
+        self.active.push_stream_span(user, stream_span);
     }
 
     /// Subscribes a member to its conversation's stream, if there is one and the user may have another; says whether the

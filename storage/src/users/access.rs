@@ -62,11 +62,11 @@ fn sign_out_device(
     device: &DeviceId,
     at_ms: u64,
 ) -> Result<(), Refusal> {
-    let (key, known) = (keys::signed_out(user, device), tx.access(user)?);
+    let (key, current) = (keys::signed_out(user, device), tx.access(user)?);
     let before: Option<u64> = tx.decoded_or_default("a device's sign-out", &key)?;
     metadata::put(tx, key, Some(codec::encode(&before.max(Some(at_ms))).into()))?;
-    let device_signed_out_ms = known.device_signed_out_ms.max(Some(at_ms));
-    put(tx, user, Access { device_signed_out_ms, ..known })?;
+    let device_signed_out_ms = current.device_signed_out_ms.max(Some(at_ms));
+    put(tx, user, Access { device_signed_out_ms, ..current })?;
     if tx.device(user, device)?.is_some() {
         devices::remove(tx, user, device)?;
     } else {
@@ -77,15 +77,15 @@ fn sign_out_device(
     Ok(())
 }
 
-/// Replaces the sign-outs of single devices by one of all devices that covers them, and this time too.
+/// Replaces per-device sign-outs with one for all devices, at the latest of their times and `at_ms`.
 pub(super) fn revoke_everywhere(
     tx: &mut Tx<'_>,
     user: &UserId,
     at_ms: Option<u64>,
 ) -> Result<(), Fault> {
-    let known = tx.access(user)?;
-    let signed_out_ms = known.signed_out_ms.max(known.device_signed_out_ms).max(at_ms);
-    put(tx, user, Access { signed_out_ms, device_signed_out_ms: None, ..known })?;
+    let current = tx.access(user)?;
+    let signed_out_ms = current.signed_out_ms.max(current.device_signed_out_ms).max(at_ms);
+    put(tx, user, Access { signed_out_ms, device_signed_out_ms: None, ..current })?;
     let covered = Garbage::SignOuts(user.clone());
     match tx.metadata_after(keys::signed_out_of(user), &[], MAX_DEVICES_PER_USER)?.len() {
         ..MAX_DEVICES_PER_USER => garbage::remove_at_once(tx, &covered),
@@ -94,8 +94,8 @@ pub(super) fn revoke_everywhere(
 }
 
 pub(crate) fn suspend(tx: &mut Tx<'_>, user: &UserId, on: bool) -> Result<Reply, Refusal> {
-    let known = tx.access(user)?;
-    if known.suspended_at_ms.is_some() == on {
+    let current = tx.access(user)?;
+    if current.suspended_at_ms.is_some() == on {
         return Ok(Reply::Done);
     }
     if on {
@@ -104,7 +104,7 @@ pub(crate) fn suspend(tx: &mut Tx<'_>, user: &UserId, on: bool) -> Result<Reply,
         tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
     }
     let suspended_at_ms = on.then(|| tx.now_ms());
-    put(tx, user, Access { suspended_at_ms, ..known })?;
+    put(tx, user, Access { suspended_at_ms, ..current })?;
     Ok(Reply::Done)
 }
 

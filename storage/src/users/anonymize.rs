@@ -29,22 +29,22 @@ pub(super) fn next_messages(
             return Ok((old.seq, work));
         }
         work += 1;
-        let new = disowned(tx, user, deletion, conversation, &old)?;
+        let new = anonymized(tx, user, deletion, conversation, &old)?;
         if new == old {
             continue;
         }
         if tx.ledger.state.since(version::METERED_DELETION) {
             work += size(&old) / ERASE_WORK_BYTES;
         }
-        let is_gone = new.is_recalled() && !old.is_recalled();
-        if is_gone {
+        let is_newly_recalled = new.is_recalled() && !old.is_recalled();
+        if is_newly_recalled {
             reactions::forget(tx, conversation, &old)?;
             expiry::forget(tx, conversation, &old)?;
             holders::release_all(tx, conversation, &old)?;
             tx.load_endings(conversation, old.seq)?;
         }
-        // Devices that hold the message learn of it as of any recall.
-        let is_notified = is_gone
+        // Devices are notified as for any other recall.
+        let is_notified = is_newly_recalled
             && tx.ledger.state.since(version::FULL_DELETION)
             && old.seq > head.gone_to
             && head.lifetimes.end_of(&old).is_none_or(|(ends_ms, _)| shown_ms < ends_ms);
@@ -52,12 +52,12 @@ pub(super) fn next_messages(
             work += tx.load_members(slot)?;
         }
         tx.write(|to| {
-            if is_gone {
+            if is_newly_recalled {
                 to.set_ending(slot, old.seq, 0);
             }
             if is_notified { to.revise(slot, &old, new) } else { to.replace(slot, &old, new) }
         });
-        if is_gone {
+        if is_newly_recalled {
             threads::forget(tx, conversation, &old)?;
         }
     }
@@ -71,7 +71,7 @@ fn size(message: &Message) -> usize {
 }
 
 /// A message with a user removed from its sender, mentions and reactions.
-fn disowned(
+fn anonymized(
     tx: &mut Tx<'_>,
     user: &UserId,
     deletion: &Deletion,

@@ -23,7 +23,7 @@ use crate::retention::{TRIM_STEP, trim};
 use crate::store::apply::restored::next_number;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata as _;
-use crate::store::query::lists::Listed as _;
+use crate::store::query::lists::MembershipLookup as _;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, metadata};
 use crate::webhooks::feed;
@@ -65,7 +65,7 @@ pub(crate) fn check_sender(
     tx.ledger.is_deleting = Some(is_deleting);
     let is_suspect = |user: &&UserId| is_deleting || user.may_be_successor();
     if conversation.is_direct() {
-        if let MemberSet::Few(members) = tx.member_set(conversation)?
+        if let MemberSet::Inline(members) = tx.member_set(conversation)?
             && members.contains_key(sender)
         {
             check_not_deleted(tx, members.keys().filter(is_suspect))?;

@@ -15,9 +15,9 @@ use crate::retention::retained::Retained as _;
 use crate::store::View;
 use crate::store::hot::memory_of;
 use crate::store::lookup::Lookup;
-use crate::store::query::lists::Listed as _;
+use crate::store::query::lists::MembershipLookup as _;
 
-/// Messages that are read at a time, and the bytes of a user's own at which a part ends.
+/// Messages read per batch, and the target size of an export page in bytes.
 const READ_MESSAGES: u64 = 16;
 const PART_BYTES: usize = 512 * 1024;
 
@@ -100,9 +100,9 @@ impl View<'_> {
                 return Ok(Some(id));
             }
         }
-        while let Some(id) = self.been_in_after(user, reading.own.as_ref())? {
+        while let Some(id) = self.next_joined_conversation(user, reading.own.as_ref())? {
             reading.own = Some(id.clone());
-            // Groups from after a restore have higher numbers than those that were gone through.
+            // Groups created after a restore have numbers above the scanned range.
             let numbered = id.number().zip(reading.groups.as_ref());
             if numbered.is_none_or(|(number, groups)| number >= groups.end) {
                 return Ok(Some(id));
@@ -112,7 +112,7 @@ impl View<'_> {
     }
 
     /// The next conversation in which a user is or was, in the order of their ids.
-    fn been_in_after(
+    fn next_joined_conversation(
         &self,
         user: &UserId,
         after: Option<&ConversationId>,

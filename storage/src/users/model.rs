@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::{ConversationId, UserId};
 
-/// One user's own record; queue, devices and memberships are stored beside it.
+/// A user's main record. The queue, devices and memberships are stored separately.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserRecord {
     /// The oldest sequence that the queue still holds; 1 while nothing was trimmed.
@@ -31,7 +31,7 @@ pub enum UserChange {
 pub struct Deletion {
     /// When, in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// Whether its messages stay, without its name.
+    /// Whether its messages are anonymized instead of recalled.
     pub keeps_messages: bool,
     /// The placeholder that replaces its ID.
     pub successor: UserId,

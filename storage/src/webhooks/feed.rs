@@ -30,7 +30,7 @@ pub(crate) struct Feed {
     /// The feed's retention; `None` without a feed.
     pub(crate) kept: Option<FeedKept>,
     /// Samples of the next event's number over time, ascending.
-    marks: Vec<Mark>,
+    samples: Vec<TailSample>,
     webhooks: BTreeMap<WebhookId, Webhook>,
     /// The first event of each epoch that wrote some, with the epoch's ID: after a restore the same
     /// numbers are given again, to other events.
@@ -38,7 +38,7 @@ pub(crate) struct Feed {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-struct Mark {
+struct TailSample {
     next: u64,
     at_ms: u64,
 }
@@ -47,29 +47,30 @@ impl Feed {
     /// The oldest event that retention keeps, given the queue's bounds.
     fn first_kept(&self, record: UserRecord, now_ms: u64) -> u64 {
         let Some(kept) = self.kept else { return record.tail + 1 };
-        let is_old = |mark: &&Mark| mark.at_ms.saturating_add(kept.ms) <= now_ms;
-        let by_time = self.marks.iter().take_while(is_old).last().map_or(1, |mark| mark.next);
+        let is_old = |mark: &&TailSample| mark.at_ms.saturating_add(kept.ms) <= now_ms;
+        let by_time = self.samples.iter().take_while(is_old).last().map_or(1, |mark| mark.next);
         by_time.max((record.tail + 1).saturating_sub(kept.events)).max(record.head)
     }
 
     /// Whether the next sample of the queue's tail is due.
-    fn wants_mark(&self, now_ms: u64) -> bool {
+    fn is_sample_due(&self, now_ms: u64) -> bool {
         let Some(kept) = self.kept else { return false };
-        let due = |mark: &Mark| mark.at_ms.saturating_add(kept.ms / FEED_MARKS as u64) <= now_ms;
-        self.marks.last().is_none_or(due)
+        let due =
+            |mark: &TailSample| mark.at_ms.saturating_add(kept.ms / FEED_MARKS as u64) <= now_ms;
+        self.samples.last().is_none_or(due)
     }
 
     pub(crate) fn mark(&mut self, next: u64, at_ms: u64) {
-        // One more than there are steps in the time that is kept: the oldest is past it then.
-        if self.marks.len() > FEED_MARKS {
-            self.marks.remove(0);
+        // Keep one more sample than the retention period has steps, so that the oldest lies outside the period.
+        if self.samples.len() > FEED_MARKS {
+            self.samples.remove(0);
         }
-        self.marks.push(Mark { next, at_ms });
+        self.samples.push(TailSample { next, at_ms });
     }
 
-    /// Whether its queue has an owner, who counts as no user.
+    /// Whether the feed's pseudo-user exists. It is excluded from user counts.
     pub(crate) fn has_queue(&self) -> bool {
-        self.kept.is_some() || !self.marks.is_empty()
+        self.kept.is_some() || !self.samples.is_empty()
     }
 
     /// The settings of a webhook, if it exists.
@@ -103,7 +104,7 @@ impl State {
     }
 }
 
-/// Begins or ends the feed, or changes how much of it is kept.
+/// Enables or disables the feed, or changes its retention.
 pub(crate) fn keep(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Refusal> {
     if kept.is_some_and(|kept| kept.ms == 0 || kept.events == 0) {
         return Err(Rejection::BadRequest("a feed keeps something".to_owned()).into());
@@ -118,8 +119,10 @@ pub(crate) fn keep(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Ref
 
 fn begin(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
     let begins = kept.is_some() && tx.ledger.state.feed.kept.is_none();
-    // Marks are what tells that an ended feed had a queue, also if it ends in the entry that began it.
-    if begins && tx.ledger.state.since(version::CONDITIONS) && tx.ledger.state.feed.marks.is_empty()
+    // A sample shows that a disabled feed once had a queue, even if it was enabled and disabled in one entry.
+    if begins
+        && tx.ledger.state.since(version::CONDITIONS)
+        && tx.ledger.state.feed.samples.is_empty()
     {
         let (next, now_ms) = (queue(tx, &UserId::feed())?.tail + 1, tx.ledger.state.settled_ms());
         tx.ledger.state.feed_mut().mark(next, now_ms);
@@ -263,7 +266,7 @@ pub(crate) fn load_feed_queue(tx: &mut Tx<'_>) -> Result<(), Fault> {
 
 /// Removes a piece of what is past the feed's bounds, once there is enough of it.
 pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    if tx.ledger.state.feed.kept.is_none() && tx.ledger.state.feed.marks.is_empty() {
+    if tx.ledger.state.feed.kept.is_none() && tx.ledger.state.feed.samples.is_empty() {
         return Ok(());
     }
     let (owner, now_ms) = (UserId::feed(), tx.ledger.state.settled_ms());
@@ -273,9 +276,9 @@ pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
     if first == record.head + TRIM_STEP || feed.kept.is_none() && first > record.head {
         trim::remove_before(tx, &owner, record.head, first)?;
     } else if feed.kept.is_none() && !tx.ledger.state.since(version::CONDITIONS) {
-        tx.ledger.state.feed_mut().marks.clear();
+        tx.ledger.state.feed_mut().samples.clear();
     }
-    if tx.ledger.state.feed.wants_mark(now_ms) {
+    if tx.ledger.state.feed.is_sample_due(now_ms) {
         tx.ledger.state.feed_mut().mark(record.tail + 1, now_ms);
     }
     Ok(())

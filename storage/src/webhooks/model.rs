@@ -79,7 +79,7 @@ impl FeedStatus {
     }
 }
 
-/// Names an event by its number and the epoch that gave it.
+/// Builds an event ID from its epoch and sequence.
 pub fn event_id(epoch: u64, seq: u64) -> String {
     format!("evt_{epoch:016x}{seq:x}")
 }

@@ -19,7 +19,7 @@ const SCRIPT: [Step; 7] = [
     |_, cold, snapshot| cold.install_spool(spooled(cold, snapshot)?),
 ];
 
-/// Continues the tier's spool to the snapshot's end, in several pieces.
+/// Spools the rest of the snapshot, across several files.
 fn spooled(cold: &Cold, snapshot: &[u8]) -> Result<Spool, Fault> {
     let mut spool = cold.open_spool(Some(100_000))?;
     let (_, received) = spool.position().unwrap_or_default();
@@ -34,7 +34,7 @@ fn a_spool_resumes_after_any_crash_and_keeps_its_finished_pieces() {
         let node = Node::new();
         let cold = node.open().unwrap();
         node.disk.stop_at(node.disk.operations() + n);
-        let is_whole = spooled(&cold, &snapshot).is_ok();
+        let is_complete = spooled(&cold, &snapshot).is_ok();
         let pieces =
             node.crash(CrashPolicy::KeepAll, n).disk.list(Path::new(DIR)).unwrap().len() as u64;
         for policy in policies(n) {
@@ -47,7 +47,7 @@ fn a_spool_resumes_after_any_crash_and_keeps_its_finished_pieces() {
             cold.install_spool(spooled(&cold, &snapshot).unwrap()).unwrap();
             assert!(state(&cold) == expected, "{policy:?}");
         }
-        if is_whole {
+        if is_complete {
             return assert!(pieces > 2);
         }
     }
@@ -95,8 +95,8 @@ fn a_spool_and_its_marker_keep_their_bytes() {
     );
 }
 
-/// Plays the script until it ends or fails; returns how many steps were acknowledged.
-fn play(node: &Node, snapshot: &[u8]) -> usize {
+/// Runs the script until it ends or fails. Returns the number of acknowledged steps.
+fn run_script(node: &Node, snapshot: &[u8]) -> usize {
     let Ok(cold) = node.open() else { return 0 };
     SCRIPT.iter().take_while(|step| step(&node.disk, &cold, snapshot).is_ok()).count()
 }
@@ -110,7 +110,7 @@ fn policies(seed: u64) -> [CrashPolicy; 4] {
     ]
 }
 
-/// Recovers, with a second crash on the way, and holds the outcome against the script's states.
+/// Recovers, with a second crash during recovery, and checks the result against the script's states.
 fn check_recovery(
     node: &Node,
     acknowledged: usize,
@@ -139,15 +139,15 @@ fn check_recovery(
 
 #[test]
 fn every_crash_point_recovers_to_a_whole_state_that_is_not_older_than_acknowledged() {
-    stop_everywhere(MemoryEngine::new);
+    crash_at_every_point(MemoryEngine::new);
 }
 
 #[test]
 fn so_it_does_on_an_engine_that_takes_checkpoints_whole() {
-    stop_everywhere(MemoryEngine::whole);
+    crash_at_every_point(MemoryEngine::whole);
 }
 
-fn stop_everywhere(engine: fn() -> MemoryEngine) {
+fn crash_at_every_point(engine: fn() -> MemoryEngine) {
     let (snapshot, _) = foreign_snapshot();
     let reference = Node::on(engine());
     let cold = reference.open().unwrap();
@@ -164,14 +164,14 @@ fn stop_everywhere(engine: fn() -> MemoryEngine) {
         for fault in [SimDisk::stop_at, SimDisk::fail_at] {
             let node = Node::on(engine());
             fault(&node.disk, n);
-            let acknowledged = play(&node, &snapshot);
+            let acknowledged = run_script(&node, &snapshot);
             check_recovery(&node, acknowledged, &states, n);
         }
     }
     for n in 0..engine_operations {
         let node = Node::on(engine());
         node.engine.fail_after(n);
-        let acknowledged = play(&node, &snapshot);
+        let acknowledged = run_script(&node, &snapshot);
         check_recovery(&node, acknowledged, &states, n);
     }
 }

@@ -28,7 +28,7 @@ impl Window {
     pub(super) fn of(version: &Version, bytes: u64) -> Result<Self> {
         let links = links(&version.tables)?;
         let Some(oldest) = links.keys().next() else { return Ok(Self::default()) };
-        // A file counts whole until it is removed, also if most of its values have been moved.
+        // A file's full size counts until it is removed, even if most of its values have been moved.
         let files = version.keyspace.tree.current_version().blob_files.clone();
         let (mut window, mut total) = (Self { end: oldest + 1, table: None }, 0);
         for file in links.keys().filter_map(|id| files.get(*id)) {

@@ -1,4 +1,4 @@
-//! Runs the merges that the [layout] asks for, one bounded step at a time, beside checkpoints and reads.
+//! Runs the merges that the [layout] selects, one bounded step at a time, concurrently with checkpoints and reads.
 //!
 //! A step that finds no disk space or file descriptor removes its output and is tried again later. Any other failure
 //! ends all writing.
@@ -26,7 +26,7 @@ use crate::fs::real::is_file_shortage;
 
 /// At this many sorted runs, a checkpoint first compacts. Each slows reads, and fjall cannot reopen more than 255.
 pub(super) const MAX_DEPTH: usize = 48;
-/// From this many on, compaction does not pause.
+/// At this many sorted runs, compaction is no longer throttled.
 const URGENT_DEPTH: usize = 16;
 /// How often the thread checks whether readers have released replaced files.
 const RELEASE_POLL: Duration = Duration::from_millis(200);
@@ -38,8 +38,8 @@ pub(super) struct Compactor {
     pub(super) tree: Tree,
     min_table_bytes: u64,
     /// Held during a step.
-    turn: Mutex<()>,
-    /// Callers that wait for their turn. The running step does not pause for them.
+    step_lock: Mutex<()>,
+    /// The number of callers waiting for that lock. While there are any, the running step is not throttled.
     waiting: AtomicUsize,
     closing: AtomicBool,
     /// The background thread's failure.
@@ -47,7 +47,7 @@ pub(super) struct Compactor {
     pub(super) activity: Activity,
 }
 
-/// The tables as a step found them.
+/// A snapshot of the tables at the start of a step.
 struct Plan {
     version: Arc<Version>,
     layout: Layout,
@@ -56,15 +56,15 @@ struct Plan {
 
 impl Compactor {
     pub(super) fn new(tree: Tree, min_table_bytes: u64) -> Self {
-        let (turn, waiting, closing, failure, activity) = Default::default();
-        Self { tree, min_table_bytes, turn, waiting, closing, failure, activity }
+        let (step_lock, waiting, closing, failure, activity) = Default::default();
+        Self { tree, min_table_bytes, step_lock, waiting, closing, failure, activity }
     }
 
     pub(super) fn table_bytes(&self, store_bytes: u64) -> u64 {
         layout::table_bytes(self.min_table_bytes, store_bytes)
     }
 
-    /// Fails if the background thread has.
+    /// Returns the background thread's error, if any.
     pub(super) fn check(&self) -> std::result::Result<(), Fault> {
         self.failure
             .get()
@@ -99,13 +99,13 @@ impl Compactor {
         }
     }
 
-    /// Returns how long to wait before the next one.
+    /// Runs one step, and returns the delay before the next.
     fn background_step(&self) -> Result<Duration> {
-        let turn = self.turn.lock();
+        let step_lock = self.step_lock.lock();
         let _step = self.activity.begin();
         let may_run = !self.is_blocked()? || self.tree.current().depth >= URGENT_DEPTH;
         let has_worked = may_run && self.routine_step()?;
-        MutexGuard::unlock_fair(turn);
+        MutexGuard::unlock_fair(step_lock);
         Ok(match self.tree.remove_replaced()? {
             _ if has_worked => Duration::ZERO,
             0 if may_run => Duration::MAX,
@@ -116,7 +116,7 @@ impl Compactor {
     /// Compacts until there are fewer than `depth` sorted runs, or nothing is due.
     pub(super) fn compact_below(&self, depth: usize) -> Result<()> {
         while self.tree.current().depth >= depth {
-            let _turn = self.await_turn();
+            let _turn = self.lock_step();
             if !self.routine_step()? {
                 break;
             }
@@ -126,7 +126,7 @@ impl Compactor {
 
     /// Drops all tables.
     pub(super) fn clear(&self) -> Result<()> {
-        let _turn = self.await_turn();
+        let _turn = self.lock_step();
         let version = self.tree.current();
         self.tree.replace(&version.tables, Vec::new(), Output::new(&version.keyspace.tree))?;
         drop(version);
@@ -135,9 +135,9 @@ impl Compactor {
 
     /// See [`Engine::compact`](crate::engine::Engine::compact).
     pub(super) fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted> {
-        let turn = self.await_turn();
+        let step_lock = self.lock_step();
         let compacted = self.compact_range(from, goal);
-        MutexGuard::unlock_fair(turn);
+        MutexGuard::unlock_fair(step_lock);
         match compacted {
             Err(error) if is_shortage(&error) => Ok(Compacted::NeedsSpace),
             Ok(Compacted::Done) if self.tree.remove_replaced()? > 0 && goal == Goal::Erasure => {
@@ -194,11 +194,11 @@ impl Compactor {
         Ok(garbage > tolerated)
     }
 
-    fn await_turn(&self) -> MutexGuard<'_, ()> {
+    fn lock_step(&self) -> MutexGuard<'_, ()> {
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let turn = self.turn.lock();
+        let step_lock = self.step_lock.lock();
         self.waiting.fetch_sub(1, Ordering::Relaxed);
-        turn
+        step_lock
     }
 
     /// Whether a long reader, such as a backup, holds so many replaced files that another step would exceed the reserve.

@@ -21,10 +21,10 @@ pub(super) const STEP_TABLES: u64 = 3;
 const MAX_INPUTS: usize = 16;
 /// Tables of similar size are merged once there are this many.
 const MERGE_AT: usize = 4;
-/// With more tables above each other, some are merged whatever their sizes: a read may look into each.
+/// Beyond this many overlapping tables, some are merged regardless of size, to bound read amplification.
 const MAX_STACK: usize = 6;
 /// A range's changes get their own table once they reach a full table's size divided by this.
-pub(super) const PIECES_PER_TABLE: u64 = 16;
+pub(super) const SPLIT_DIVISOR: u64 = 16;
 
 /// The size of a full table in a store of `store_bytes`.
 pub(super) fn table_bytes(min_table_bytes: u64, store_bytes: u64) -> u64 {
@@ -86,7 +86,7 @@ impl Layout {
         (self.range_of(first_key(table)), self.range_of(table.metadata.key_range.max()))
     }
 
-    /// The merges of the next routine step; none if the tables are in shape.
+    /// The merges of the next routine step; empty if none is due.
     pub(super) fn next_step(&self) -> Vec<Merge> {
         let of_range = |tables: &Vec<Table>| Some((tables.len(), self.due_in_range(tables)?));
         let mut due: Vec<_> = self.ranges.iter().filter_map(of_range).collect();
@@ -143,8 +143,7 @@ impl Layout {
 
     fn due_in_group(&self, group: &Group) -> Option<Merge> {
         let ranges = (group.last - group.first + 1) as u64;
-        let worth_splitting =
-            (ranges * self.table_bytes / PIECES_PER_TABLE).min(2 * self.table_bytes);
+        let worth_splitting = (ranges * self.table_bytes / SPLIT_DIVISOR).min(2 * self.table_bytes);
         if bytes(&group.tables) >= worth_splitting {
             return Some(self.split(group));
         }

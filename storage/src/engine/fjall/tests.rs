@@ -11,7 +11,7 @@ use super::*;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A checkpoint of two keys, one of its own and one that all have, so that they must be merged.
+/// Writes a checkpoint with one unique key and one shared key, so that the tables overlap and need compaction.
 fn checkpoint(engine: &FjallEngine, number: u32) -> Result<(), Fault> {
     let key = number.to_be_bytes();
     engine.write_sorted(&mut |sink| {
@@ -57,8 +57,8 @@ fn a_snapshot_shows_its_moment_whatever_is_written_and_cleared_since() {
     assert_eq!(seen(), before);
 }
 
-/// The fault of the first checkpoint that is refused. Each asks for a merge, and one of the first few is made.
-fn refusal(engine: &FjallEngine) -> String {
+/// Writes checkpoints until one fails, and returns its error. Each wakes the compactor, so a merge soon runs.
+fn first_checkpoint_error(engine: &FjallEngine) -> String {
     let fault = (1..1_000).find_map(|number| {
         sleep(POLL_INTERVAL);
         checkpoint(engine, number).err()
@@ -78,11 +78,11 @@ fn a_merge_that_failed_is_the_next_checkpoints_fault() {
     for table in fs::read_dir(tables).unwrap() {
         fs::File::create(table.unwrap().path()).unwrap();
     }
-    refusal(&engine);
+    first_checkpoint_error(&engine);
 }
 
 /// Copies a directory as it would be if the process were killed now.
-fn killed(folder: &Path) -> tempfile::TempDir {
+fn crash_copy(folder: &Path) -> tempfile::TempDir {
     /// Copies a folder. Returns its files with their lengths and times.
     fn copy(from: &Path, to: &Path) -> io::Result<Vec<(PathBuf, u64, SystemTime)>> {
         let mut copied = Vec::new();
@@ -101,7 +101,7 @@ fn killed(folder: &Path) -> tempfile::TempDir {
         copied.sort();
         Ok(copied)
     }
-    // A merge may change the folder meanwhile: two copies that agree are of one moment.
+    // Compaction may change the directory concurrently. Two identical copies prove a consistent snapshot.
     loop {
         let (first, left) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let before = copy(folder, left.path());
@@ -132,13 +132,13 @@ fn what_comes_after_a_clearing_stays_however_often_it_was_interrupted() {
         let engine = open(&folder);
         (100..120).for_each(|number| checkpoint(&engine, number).unwrap());
         engine.clear().unwrap();
-        folder = killed(folder.path());
+        folder = crash_copy(folder.path());
         let engine = open(&folder);
         // An open reader keeps the removed files.
         let _reader = engine.snapshot();
         engine.clear().unwrap();
         checkpoint(&engine, round).unwrap();
-        folder = killed(folder.path());
+        folder = crash_copy(folder.path());
         for _ in 0..2 {
             assert_eq!(numbers(&open(&folder)), [round]);
         }
@@ -181,7 +181,7 @@ fn a_keyspace_that_came_back_under_the_first_versions_name_hides_no_newer_one() 
         let mut ingestion = keyspace.start_ingestion().unwrap();
         ingestion.write(7_u32.to_be_bytes(), "newer").unwrap();
         ingestion.finish().unwrap();
-        let left = killed(folder.path());
+        let left = crash_copy(folder.path());
         for _ in 0..2 {
             assert_eq!(numbers(&open(&left)), [7], "after {clearings} clearings");
         }
@@ -213,6 +213,6 @@ fn a_database_whose_creation_was_interrupted_is_recreated() {
         let file = folder.path().join(name);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
         fs::write(file, "").unwrap();
-        checkpoint(&open(&killed(folder.path())), 1).unwrap();
+        checkpoint(&open(&crash_copy(folder.path())), 1).unwrap();
     }
 }

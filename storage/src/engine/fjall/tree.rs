@@ -26,7 +26,7 @@ pub(super) const STAGING: &str = "staging";
 /// The level of base tables. All others are in level 0, so fjall's own compaction can continue after a rollback.
 const LAST_LEVEL: u8 = 6;
 
-/// One version of the keyspace. Its files stay while somebody holds it.
+/// One version of the keyspace. Its files are kept while it is referenced.
 pub(super) struct Version {
     pub(super) keyspace: Keyspace,
     /// The sequence number at which it is read.
@@ -53,7 +53,7 @@ impl Version {
     }
 }
 
-/// A replaced version, with what its successor no longer has.
+/// A superseded version, with the files that its successor dropped.
 struct Retired {
     version: Arc<Version>,
     bytes: u64,

@@ -41,8 +41,8 @@ pub(super) fn check(database: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// `current` has the manifest's number, then its checksum. A keyspace that lacks either file may be one that was being
-/// removed; if it is needed, it is missed later.
+/// `current` holds the manifest's number and checksum. A keyspace that lacks either file may have been partly removed;
+/// if it is needed, a later check fails.
 fn check_manifest(keyspace: &Path) -> io::Result<()> {
     let current = unless_missing(fs::read(keyspace.join("current")))?.unwrap_or_default();
     let mut current = current.as_slice();

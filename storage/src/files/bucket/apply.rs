@@ -71,7 +71,7 @@ impl BucketCommand {
                     rest.map(|it| Relocation { copied: it.copied.max(upto), ..it }).as_ref(),
                 )?;
             }
-            Self::Index => index_older(tx)?,
+            Self::Index => backfill_index(tx)?,
             Self::Restore(to) => restore(tx, to.map(|to| *to))?,
         }
         Ok(Reply::Done)
@@ -244,7 +244,7 @@ pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault
     Ok(())
 }
 
-fn index_older(tx: &mut Tx<'_>) -> Result<(), Fault> {
+fn backfill_index(tx: &mut Tx<'_>) -> Result<(), Fault> {
     let Some((pass, after)) = state(tx)?.indexing else { return Ok(()) };
     let (prefix, next) = match pass {
         IndexPass::AddHeld => (all_files(), Some(IndexPass::RemoveThumbnails)),

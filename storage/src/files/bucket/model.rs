@@ -99,7 +99,7 @@ impl Placement {
     }
 }
 
-/// Names the object of one part. The names sort as their texts do.
+/// The object key of one file part. Keys sort in the same order as their string forms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ObjectName {
@@ -114,7 +114,7 @@ impl ObjectName {
         Self { of, part }
     }
 
-    /// Reads what [`Display`](fmt::Display) wrote.
+    /// Parses the [`Display`](fmt::Display) form.
     pub fn parse(text: &str) -> Option<Self> {
         let [file, moves, part] = text.split('-').collect::<Vec<_>>().try_into().ok()?;
         let number = |digits| u32::from_str_radix(digits, 16).ok();

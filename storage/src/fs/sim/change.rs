@@ -13,7 +13,7 @@ pub(super) struct FileState {
 #[derive(Debug, Clone)]
 pub(super) struct Change {
     pub(super) what: ContentChange,
-    /// A sync that should have written it failed, so that no later one will.
+    /// Whether a failed sync dropped it. No later sync will persist it.
     pub(super) abandoned: bool,
 }
 
@@ -115,7 +115,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// A fate for a change of `len` bytes; 0 for one that can't be cut.
+    /// Picks a crash outcome for a change of `len` bytes. Pass 0 for a change that cannot be torn.
     pub(super) fn fate(&mut self, len: usize) -> CrashOutcome {
         let choice = self.next() % 4;
         let cut = |random: &mut Self| to_usize(random.next() % len as u64);

@@ -1,4 +1,4 @@
-//! The simulated disk keeps its contract, and breaks only what a crash may break.
+//! Tests of the simulated disk's durability and crash semantics.
 
 use super::change::to_usize;
 use super::*;

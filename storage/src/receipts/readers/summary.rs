@@ -4,7 +4,8 @@
 //! the last one. Instead a query subscribes the index to its conversation's changes. The subscription ends when the summary
 //! is evicted, or when nobody has asked for so long that a rebuild is cheaper.
 //!
-//! `apply` locks a subscription while it holds the hot tier, so whoever holds a subscription must not read the store.
+//! `apply` locks a subscription while it holds the hot tier's lock, so code that holds a subscription must not read the
+//! store.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -26,7 +27,7 @@ const IDLE_CHANGES_PER_MEMBER: usize = 16;
 const IDLE_GROWTH: usize = 2;
 /// Changes that may wait for a build, besides one for each member.
 const BUILD_CHANGES: usize = 8_192;
-/// Changes from during a build that are applied while `apply` waits, at most.
+/// Maximum buffered changes that are replayed while `apply` is blocked, at the end of a build.
 const LAST_CHANGES: usize = 64;
 
 /// What happens to a member's read position. Replaying changes in order over a newer state has the same result.

@@ -4,8 +4,8 @@
 //! commands in between. A second `AddMembers` would then undo a removal. The state therefore keeps each process's newest
 //! batch with its replies, and returns those for a duplicate.
 //!
-//! A pipelined batch is applied only after all of its predecessor. Earlier replies are kept until a batch header
-//! (`heading`) marks them as *settled*: the sender will not resend them.
+//! A pipelined batch is applied only after all of its predecessor. Earlier replies are kept until a batch header marks
+//! them as *settled*: the sender will not resend them.
 //!
 //! Terminology: `rules` holds the state machine version and the state added in version 2.
 
@@ -26,7 +26,7 @@ struct Session {
     batch: u64,
     /// The log index when it was applied.
     index: u64,
-    /// [`Replies`], which only a repetition decodes.
+    /// The encoded [`Replies`], decoded only for a duplicate.
     replies: Bytes,
 }
 
@@ -34,7 +34,7 @@ struct Session {
 type Replies = Vec<Option<Reply>>;
 const REPLIES: &str = "the replies to a batch";
 
-/// Applies those commands of a run that were not applied before. Appends an outcome for the heading, and one for each command.
+/// Applies the commands that are not duplicates. Appends an outcome for the header, and one for each command.
 pub(super) fn apply(
     tx: &mut Tx<'_>,
     run: Forwarded,
@@ -44,8 +44,8 @@ pub(super) fn apply(
 ) -> Result<(), Fault> {
     let key = keys::origin(run.origin);
     let newest = tx.metadata_at(&key)?.as_deref().map(session).transpose()?;
-    if let Some(heading) = pipelined
-        && is_early(heading, newest.as_ref())?
+    if let Some(header) = pipelined
+        && is_early(header, newest.as_ref())?
         && !planted::is(Bug::BatchOvertakes)
     {
         outcomes.extend(std::iter::repeat_n(Err(Rejection::Changed), 1 + commands.count()));
@@ -57,7 +57,7 @@ pub(super) fn apply(
         Some(_) if is_late => unsettled(tx, run.origin, run.batch)?,
         Some(same) if same.batch == run.batch => Some(same),
         Some(older) => {
-            let settled = pipelined.map_or(older.batch, |heading| heading.settled);
+            let settled = pipelined.map_or(older.batch, |header| header.settled);
             supersede(tx, run.origin, &older, settled)?;
             None
         }
@@ -95,16 +95,16 @@ pub(super) fn apply(
     metadata::put_value(tx, key, Some(&Session { batch: run.batch, index, replies }))
 }
 
-/// Whether a batch came before the end of a predecessor that is not settled.
-fn is_early(heading: Pipelined, newest: Option<&Session>) -> Result<bool, Fault> {
-    let previous = heading.run.batch.saturating_sub(1);
-    Ok(heading.settled < previous
+/// Whether a batch arrived before its unsettled predecessor was fully applied.
+fn is_early(header: Pipelined, newest: Option<&Session>) -> Result<bool, Fault> {
+    let previous = header.run.batch.saturating_sub(1);
+    Ok(header.settled < previous
         && match newest {
             Some(newest) if newest.batch == previous => {
                 // The length precedes the replies.
                 let applied: u64 =
                     codec::Reader::new(REPLIES, &newest.replies, MAX_VALUE_BYTES)?.take()?;
-                applied < u64::from(heading.previous_len)
+                applied < u64::from(header.previous_len)
             }
             newest => newest.is_none_or(|newest| newest.batch < previous),
         })

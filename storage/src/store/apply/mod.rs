@@ -9,7 +9,7 @@
 mod forwarded;
 pub(crate) mod restored;
 
-use super::tx::{Refusal, Stamped, Tx};
+use super::tx::{BatchTimes, Refusal, Tx};
 use super::{Applied, Payload};
 use crate::command::{Batch, Command, Forwarded, Outcome, Rejection, Reply};
 use crate::imports::corrections;
@@ -60,7 +60,7 @@ pub(super) fn check_position(
 }
 
 fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
-    tx.ledger.stamped = Stamped { before_ms: tx.ledger.state.now_ms, at_ms: batch.at_ms };
+    tx.ledger.stamped = BatchTimes { before_ms: tx.ledger.state.now_ms, at_ms: batch.at_ms };
     tx.ledger.state.stamp(batch.at_ms);
     let mut outcomes = Vec::with_capacity(batch.commands.len());
     feed::load_feed_queue(tx)?;
@@ -72,9 +72,9 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
                 let covered = commands.by_ref().take(run.count as usize);
                 forwarded::apply(tx, run, None, covered, &mut outcomes)?;
             }
-            Command::Pipelined(heading) if tx.ledger.state.since(version::PIPELINING) => {
-                let covered = commands.by_ref().take(heading.run.count as usize);
-                forwarded::apply(tx, heading.run, Some(heading), covered, &mut outcomes)?;
+            Command::Pipelined(header) if tx.ledger.state.since(version::PIPELINING) => {
+                let covered = commands.by_ref().take(header.run.count as usize);
+                forwarded::apply(tx, header.run, Some(header), covered, &mut outcomes)?;
             }
             command => outcomes.push(self::command(tx, command)?),
         }
@@ -88,7 +88,7 @@ fn command(tx: &mut Tx<'_>, command: Command) -> Result<Outcome, Fault> {
     let changed = corrections::changed_by(&command).cloned();
     match command.apply(tx) {
         Ok(reply) => {
-            changed.map_or(Ok(()), |id| corrections::note_use(tx, &id))?;
+            changed.map_or(Ok(()), |id| corrections::record_use(tx, &id))?;
             tx.expire_dedup()?;
             Ok(Ok(reply))
         }

@@ -1,8 +1,7 @@
 //! Starts a new history after a restore from a backup.
 //!
-//! The lost history has gone on assigning IDs, and backends and clients still have them. Another restore of the same
-//! backup may have too. So each restore moves the counters ahead by a large random distance, and a lost ID leads
-//! nowhere.
+//! IDs assigned after the backup was taken, or by another restore of it, may still be known to backends and clients. So
+//! each restore advances the counters by a large random amount, and such IDs resolve to nothing.
 //!
 //! Terminology: `rules` holds the state machine version and the state added in version 2.
 

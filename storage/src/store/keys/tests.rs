@@ -1,4 +1,4 @@
-//! The bytes of keys, and their order.
+//! Tests of key encoding and sort order.
 
 use super::{
     Parts, after_prefix, conversation, dedup, dedup_records, departure, device, devices_of,

@@ -14,7 +14,7 @@ use crate::store::{keys, records};
 type Overlay = BTreeMap<ConversationId, Option<MembershipRecord>>;
 
 /// Conversations of users, for handlers and queries.
-pub(crate) trait Listed: Lookup {
+pub(crate) trait MembershipLookup: Lookup {
     /// The first `limit` memberships above `after`.
     fn memberships(
         &self,
@@ -30,7 +30,7 @@ pub(crate) trait Listed: Lookup {
             let missing = limit - live.len();
             let step = missing.max(min_step);
             let mut known_to: Option<ConversationId> = None;
-            let mut broken_off = |id: &ConversationId| {
+            let mut truncate_at = |id: &ConversationId| {
                 known_to = Some(known_to.take().map_or(id.clone(), |known| known.min(id.clone())));
             };
             let mut merged = Overlay::new();
@@ -43,7 +43,7 @@ pub(crate) trait Listed: Lookup {
                     for (count, (id, slot)) in (1..).zip(slots) {
                         merged.insert(id.clone(), tier.membership(*slot).cloned());
                         if count == step {
-                            broken_off(id);
+                            truncate_at(id);
                         }
                     }
                 }
@@ -58,11 +58,11 @@ pub(crate) trait Listed: Lookup {
                 parts.id::<UserId>()?;
                 let id: ConversationId = parts.last_id()?;
                 if count == step {
-                    broken_off(&id);
+                    truncate_at(&id);
                 }
                 merged.entry(id).or_insert(Some(records::record("a membership", &bytes)?));
             }
-            // Not those that the next step reads again: their number depends on when checkpoints happened.
+            // Exclude records that the next step rereads: their number depends on checkpoint timing.
             let to = known_to.as_ref().map_or(Bound::Unbounded, Bound::Included);
             self.count_read(
                 merged.range::<ConversationId, _>((Bound::Unbounded, to)).count().max(1),
@@ -105,4 +105,4 @@ pub(crate) trait Listed: Lookup {
     }
 }
 
-impl<L: Lookup> Listed for L {}
+impl<L: Lookup> MembershipLookup for L {}

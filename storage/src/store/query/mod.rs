@@ -60,7 +60,7 @@ impl Drop for ReadCount<'_> {
 }
 
 impl View<'_> {
-    /// Whether a step of a background search, which has this view to itself, has done enough.
+    /// Whether a background scan step, the view's only user, has exhausted its budget.
     pub(crate) fn is_step_over(&self, found: &[Command]) -> bool {
         found.len() >= STEP_COMMANDS || self.read.own.get() >= STEP_RECORDS
     }
@@ -89,6 +89,6 @@ impl Lookup for View<'_> {
     }
 
     fn segment(&self, id: &ConversationId, seq: u64) -> Result<Arc<Vec<Message>>, Fault> {
-        self.kept_segment(id, seq)
+        self.cached_segment(id, seq)
     }
 }

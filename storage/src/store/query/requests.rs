@@ -36,7 +36,7 @@ impl View<'_> {
         });
         let known = match known {
             Some(known) => Some(known),
-            None => self.remembered_at_ms(key, head)?,
+            None => self.stored_request(key, head)?,
         };
         let Some((number, at_ms)) = known else { return Ok(false) };
         let is_own = self.reuse(sender)?.is_none_or(|reuse| number >= reuse.first_request);
@@ -44,11 +44,7 @@ impl View<'_> {
     }
 
     /// The number of a request that left the hot tier, and when it was accepted.
-    fn remembered_at_ms(
-        &self,
-        key: DedupKeyRef<'_>,
-        head: u64,
-    ) -> Result<Option<(u64, u64)>, Fault> {
+    fn stored_request(&self, key: DedupKeyRef<'_>, head: u64) -> Result<Option<(u64, u64)>, Fault> {
         let target = keys::dedup(&key.hash());
         let number: Option<u64> = stored(self.cold(), "a place in the dedup index", &target)?;
         let Some(number) = number.filter(|number| *number >= head) else { return Ok(None) };
@@ -60,6 +56,6 @@ impl View<'_> {
         let first = keys::Parts::of(&first)?.last_number()?;
         let segment = records::dedup(&bytes)?;
         let record = usize::try_from(number - first).ok().and_then(|target| segment.get(target));
-        Ok(record.filter(|record| key.names(&record.key)).map(|record| (number, record.at_ms)))
+        Ok(record.filter(|record| key.matches(&record.key)).map(|record| (number, record.at_ms)))
     }
 }

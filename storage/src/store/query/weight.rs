@@ -32,7 +32,7 @@ impl View<'_> {
     pub fn fan_out(&self, command: &Command) -> Result<usize, Fault> {
         Ok(match command.reach() {
             Reach::Users(count) => count,
-            Reach::Members(conversation) => self.written_count(conversation)?,
+            Reach::Members(conversation) => self.fan_out_count(conversation)?,
             Reach::Changes(conversation, changes) => {
                 let members = self.member_count(conversation)?;
                 let all = (members + 1).saturating_mul(changes);
@@ -106,7 +106,7 @@ impl View<'_> {
         let counts = answers.map(|answer| match &answer.target {
             Target::User(_) => Ok(2),
             Target::Conversation(conversation) | Target::Announcement(conversation) => {
-                self.written_count(conversation)
+                self.fan_out_count(conversation)
             }
         });
         counts.sum()

@@ -31,7 +31,7 @@ use crate::threads::summary::ThreadSummary;
 
 /// References that are read at a time.
 pub(crate) const READ_REFERENCES: u64 = 1_000;
-/// New references from which on a summary is built again instead of being brought up to date.
+/// At this many new references, a summary is rebuilt instead of updated.
 const MAX_NEW_REFERENCES: u64 = 100_000;
 /// Approximate memory overhead of a summary, excluding its conversations.
 pub(crate) const SUMMARY_BYTES: usize = 384;
@@ -69,7 +69,7 @@ impl<T> Journal<T> {
 /// Journals of changes that affect summaries but add no queue item.
 #[derive(Debug, Default)]
 pub(crate) struct Journals {
-    /// Conversations that released messages, or in which a message ended otherwise than was noted.
+    /// Conversations that purged messages, or in which a message's indexed end time changed.
     pub(crate) fewer_unread: Journal<ConversationId>,
     /// The members of imported conversations, and of direct ones that were created without a message.
     pub(crate) silent_joins: Journal<(UserId, ConversationId)>,

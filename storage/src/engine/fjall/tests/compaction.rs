@@ -116,7 +116,8 @@ fn on_disk(engine: &FjallEngine) -> u64 {
     files(engine).values().sum()
 }
 
-/// Repeats a step while it returns true. Returns the most that was on disk, with a step's input and output, and all output.
+/// Repeats a step while it returns true. Returns the peak disk usage, including a step's input and output, and the
+/// total bytes written.
 fn measure(engine: &FjallEngine, mut step: impl FnMut() -> bool) -> (u64, u64) {
     let (mut peak, mut written) = (0, 0);
     loop {
