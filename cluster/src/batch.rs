@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep_until};
 /// Batches sent per commit time. Half of the limit, so that jitter does not close the window.
 const BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
 /// Yields before a batch is sent. Its first item wakes the batcher ahead of other tasks that are ready to add theirs.
-const TURNS: usize = 4;
+const YIELDS: usize = 4;
 /// The limit on bytes and references in flight, in full batches.
 const FULL_BATCHES: usize = 4;
 
@@ -117,7 +117,7 @@ pub(crate) struct Batches<T> {
     queue: mpsc::Receiver<T>,
     /// Taken from the queue: the first item of the next batch.
     held: Option<T>,
-    /// The oldest first, with the time at which each left.
+    /// Batches in flight, oldest first, with their send times.
     in_flight: VecDeque<(Instant, Size)>,
     /// Whether the newest batch was full, so that waiting would not enlarge the next.
     was_full: bool,
@@ -158,7 +158,7 @@ impl<T> Batches<T> {
         if let Some(due) = due.filter(|due| !self.was_full && *due > Instant::now()) {
             sleep_until(due).await;
         }
-        for _ in 0..if self.was_full { 0 } else { TURNS } {
+        for _ in 0..if self.was_full { 0 } else { YIELDS } {
             tokio::task::yield_now().await;
         }
         // The store does not know the members yet that the batches in flight add.

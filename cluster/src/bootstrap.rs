@@ -18,12 +18,12 @@ use crate::transport::{LocalIdentity, Transport};
 
 /// How often the founding node polls its peers.
 const FORM_INTERVAL: Duration = Duration::from_millis(200);
-/// How often another node greets them while it waits.
-const GREET_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval between the other nodes' handshakes while they wait.
+const HANDSHAKE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of one poll.
 const FORM_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a node listens for former peers, who call several times a second, before it founds a cluster.
-const LISTEN_FIRST: Duration = Duration::from_secs(3);
+const BOOTSTRAP_DELAY: Duration = Duration::from_secs(3);
 
 /// Forms the cluster if this node is the founder, and otherwise waits for Raft state. Logs once what it is waiting for.
 pub(crate) async fn run(
@@ -31,22 +31,22 @@ pub(crate) async fn run(
     replica: Replica,
     transport: Transport,
     own: LocalIdentity,
-    is_called: Arc<AtomicBool>,
+    was_contacted: Arc<AtomicBool>,
 ) {
     let first = options.peers.keys().next().copied().unwrap_or(options.node_id);
-    let mut said = BTreeSet::new();
+    let mut logged = BTreeSet::new();
     let mut wait = |reason: String| {
-        if !said.contains(&reason) {
+        if !logged.contains(&reason) {
             tracing::info!("waiting to join the cluster: {reason}");
-            said.insert(reason);
+            logged.insert(reason);
         }
     };
     if options.founding == Founding::IfNobodyCalls && !replica.is_initialized().await {
-        jobs::tick_after(transport.scale(LISTEN_FIRST)).await;
+        jobs::tick_after(transport.scale(BOOTSTRAP_DELAY)).await;
     }
     while !replica.is_initialized().await {
-        let is_called = is_called.load(Ordering::Relaxed);
-        if first == options.node_id && options.founding != Founding::Never && !is_called {
+        let was_contacted = was_contacted.load(Ordering::Relaxed);
+        if first == options.node_id && options.founding != Founding::Never && !was_contacted {
             match members(&options, &transport, &own).await {
                 Ok(members) => match replica.initialize(members).await {
                     Ok(()) => {
@@ -61,7 +61,7 @@ pub(crate) async fn run(
             }
             jobs::tick_after(FORM_INTERVAL).await;
         } else {
-            wait(if first == options.node_id && is_called {
+            wait(if first == options.node_id && was_contacted {
                 "a cluster member contacted this node, which has no data, so it does not bootstrap a \
                  cluster. If its data was lost, start it with --rejoin true, or replace it".to_owned()
             } else if first == options.node_id {
@@ -72,15 +72,15 @@ pub(crate) async fn run(
                     "node {first} bootstraps a new cluster; an existing cluster must add this node"
                 )
             });
-            greet_all(&options, &transport).await;
-            jobs::tick_after(GREET_INTERVAL).await;
+            handshake_all(&options, &transport).await;
+            jobs::tick_after(HANDSHAKE_INTERVAL).await;
         }
     }
 }
 
 /// Handshakes with all peers, so that they can report that this node has lost its data. An empty node makes no other
 /// calls.
-async fn greet_all(options: &NodeOptions, transport: &Transport) {
+async fn handshake_all(options: &NodeOptions, transport: &Transport) {
     for id in options.peers.keys().filter(|id| **id != options.node_id) {
         // Unreachable peers are retried.
         let _ = transport.hello(*id, Instant::now() + transport.scale(FORM_TIMEOUT)).await;

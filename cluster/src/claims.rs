@@ -27,7 +27,7 @@ const MAX_WAITING: usize = 32 * MAX_PER_CALL;
 struct Queues(Mutex<BTreeMap<NodeId, VecDeque<Claim>>>);
 
 impl Queues {
-    /// Queues a claim; whether a task must be started for that peer.
+    /// Queues a claim. Returns whether a sender task must be started for that peer.
     fn add(&self, peer: NodeId, claim: Claim) -> bool {
         let mut peers = self.0.lock();
         let is_first = !peers.contains_key(&peer);

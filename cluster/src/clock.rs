@@ -16,12 +16,12 @@ use roost_storage::version;
 use tokio::time::Instant;
 
 use crate::group::Group;
-use crate::health::agreement::{ClockTrust, Clocks};
+use crate::health::agreement::{ClockComparison, ClockTrust};
 use crate::wire::{Answer, Call, millis};
 
 /// A wall clock within this many milliseconds of the cluster's time is used directly, so that synchronized machines
 /// agree exactly.
-const SAME_MS: u64 = 20;
+const TOLERANCE_MS: u64 = 20;
 /// How long the task that follows leaders may outlast its node.
 const LINGER: Duration = Duration::from_secs(1);
 /// Retry delay for reading the cluster's time after a start.
@@ -39,10 +39,10 @@ pub(crate) struct Reading {
 impl Reading {
     /// Builds a reading from a response that has just arrived. The peer read its clock at some point in the round trip.
     /// If the local time is outside the resulting range, the earliest time is used, so that nothing expires early.
-    pub(crate) fn of(said_ms: u64, round_trip: Duration) -> Self {
-        let possible = said_ms..=said_ms.saturating_add(millis(round_trip));
+    pub(crate) fn of(reported_ms: u64, round_trip: Duration) -> Self {
+        let possible = reported_ms..=reported_ms.saturating_add(millis(round_trip));
         let own_ms = Some(host::unix_ms()).filter(|own_ms| possible.contains(own_ms));
-        Self { at: Instant::now(), unix_ms: own_ms.unwrap_or(said_ms) }
+        Self { at: Instant::now(), unix_ms: own_ms.unwrap_or(reported_ms) }
     }
 
     fn now_ms(self) -> u64 {
@@ -54,7 +54,7 @@ impl Reading {
 #[derive(Default)]
 pub(crate) struct ClusterClock {
     /// The last comparison, and the peers that answered.
-    compared: Mutex<(Clocks, BTreeMap<NodeId, Reading>)>,
+    compared: Mutex<(ClockComparison, BTreeMap<NodeId, Reading>)>,
     /// The reference clock; `None` for the local one.
     followed: RwLock<Option<Reading>>,
     /// Whether a reference clock has been selected since startup.
@@ -66,7 +66,7 @@ impl ClusterClock {
     pub(crate) fn unix_ms(&self) -> u64 {
         let own_ms = host::unix_ms();
         let followed_ms = self.followed.read().map(Reading::now_ms);
-        followed_ms.filter(|it| it.abs_diff(own_ms) > SAME_MS).unwrap_or(own_ms)
+        followed_ms.filter(|it| it.abs_diff(own_ms) > TOLERANCE_MS).unwrap_or(own_ms)
     }
 
     fn is_set(&self) -> bool {
@@ -74,7 +74,7 @@ impl ClusterClock {
     }
 
     /// Records a comparison for the next [`Self::follow`].
-    pub(crate) fn compared(&self, clocks: Clocks, readings: BTreeMap<NodeId, Reading>) {
+    pub(crate) fn compared(&self, clocks: ClockComparison, readings: BTreeMap<NodeId, Reading>) {
         *self.compared.lock() = (clocks, readings);
     }
 

@@ -32,8 +32,10 @@ use crate::repair;
 use crate::runs::{Refusal, Runs};
 use crate::senders::Senders;
 use crate::traces::Traces;
-use crate::transport::{Answers, LocalIdentity, check_store, removal_reason};
-use crate::wire::{Answer, Call, Declined, Greeting, Hello, NodeChange, NodeHistory, StatePart};
+use crate::transport::{LocalIdentity, PeerHandler, check_store, removal_reason};
+use crate::wire::{
+    Answer, Call, Greeting, Hello, LeaderError, NodeChange, NodeHistory, SnapshotChunk,
+};
 
 /// Longest deadline that a peer may ask for.
 const MAX_TTL: Duration = Duration::from_secs(60);
@@ -52,29 +54,29 @@ pub(crate) struct Dispatcher {
     pub(crate) clock_check: Arc<ClockCheck>,
     pub(crate) own: LocalIdentity,
     pub(crate) runs: Arc<Runs>,
-    /// Whether a node that has Raft state has greeted this one.
-    pub(crate) is_called: Arc<AtomicBool>,
+    /// Whether an initialized node has contacted this one.
+    pub(crate) was_contacted: Arc<AtomicBool>,
     pub(crate) observer: Arc<dyn Observer>,
     pub(crate) senders: Senders,
     pub(crate) authority: Option<Arc<dyn Authority>>,
 }
 
 #[async_trait]
-impl Answers for Dispatcher {
+impl PeerHandler for Dispatcher {
     fn thresholds(&self) -> Thresholds {
         self.own.thresholds
     }
 
-    fn greeted(&self, hello: &Hello) -> Result<Hello, Answer> {
+    fn accept_hello(&self, hello: &Hello) -> Result<Hello, Answer> {
         self.admit(hello)?;
         self.group.transport.peer_restarted(hello);
         Ok((self.own.hello)())
     }
 
-    fn greeted_with_runs(&self, greeting: &Greeting) -> Result<Greeting, Answer> {
+    fn accept_greeting(&self, greeting: &Greeting) -> Result<Greeting, Answer> {
         let hello = &greeting.hello;
         self.admit(hello)?;
-        self.runs.judge(greeting).map_err(|refusal| match refusal {
+        self.runs.check_runs(greeting).map_err(|refusal| match refusal {
             Refusal::Late => Answer::Refused(refusal.reason(hello.node_id)),
             Refusal::Outdated => Answer::Outdated(refusal.reason(hello.node_id)),
         })?;
@@ -89,11 +91,11 @@ impl Answers for Dispatcher {
         match call {
             Call::Hello(_) => Answer::Hello((self.own.hello)()),
             Call::Greeting(greeting) => {
-                self.greeted_with_runs(&greeting).map_or_else(|refusal| refusal, Answer::Greeting)
+                self.accept_greeting(&greeting).map_or_else(|refusal| refusal, Answer::Greeting)
             }
             Call::Outdated { reason } => {
                 self.runs.on_notice(from, &reason);
-                Answer::Heard
+                Answer::Ack
             }
             Call::WithThresholds { .. } => Answer::Refused("the handshake is over".to_owned()),
             Call::Latency => {
@@ -139,8 +141,8 @@ impl Answers for Dispatcher {
             ),
             Call::ReadIndex { ttl_ms, .. } => Answer::ReadIndex(
                 self.read_index.confirm(deadline(ttl_ms)).await.map_err(|error| match error {
-                    ProposeError::NotLeader(other) => Declined::NotLeader(other),
-                    _ => Declined::Unknown,
+                    ProposeError::NotLeader(other) => LeaderError::NotLeader(other),
+                    _ => LeaderError::Unknown,
                 }),
             ),
             Call::Health { .. } => {
@@ -151,10 +153,10 @@ impl Answers for Dispatcher {
                     .filter(|_| self.group.replica.incoming().is_none());
                 Answer::Health(self.digests.health(&self.group.replica, space))
             }
-            Call::State { least, offset, .. } => {
+            Call::State { min_index, offset, .. } => {
                 let replica = &self.group.replica;
-                let part = repair::part(replica.outgoing(), from, (least, offset)).await;
-                Answer::State(part.map(|bytes| StatePart { bytes, elected: replica.elected() }))
+                let part = repair::part(replica.outgoing(), from, (min_index, offset)).await;
+                Answer::State(part.map(|bytes| SnapshotChunk { bytes, elected: replica.elected() }))
             }
             Call::Rejoin { request, .. } => {
                 let granted = rejoin::grant(&self.group, self.authority.clone(), from, request);
@@ -167,9 +169,9 @@ impl Answers for Dispatcher {
                 self.transfer.take(name, part, Some(shorter), rest).await
             }
             Call::FetchPart { name, part, .. } => self.transfer.serve_part(name, part).await,
-            Call::Filled { index, ttl_ms, .. } => {
-                Answer::Filled(members::fills(&self.files, index, deadline(ttl_ms)).await)
-            }
+            Call::Filled { index, ttl_ms, .. } => Answer::Filled(
+                members::await_replicated(&self.files, index, deadline(ttl_ms)).await,
+            ),
             Call::Bucket { call, .. } => {
                 Answer::Bucket(Box::pin(peers::answer(&self.group, &self.files, *call)).await)
             }
@@ -177,13 +179,19 @@ impl Answers for Dispatcher {
                 live::on_peer_events(&self.group, Arc::clone(&self.observer), applied, events).await
             }
             Call::Text { applied, message, request, .. } => {
-                live::asked(&self.group, Arc::clone(&self.observer), applied, message, request)
-                    .await
+                live::on_text_request(
+                    &self.group,
+                    Arc::clone(&self.observer),
+                    applied,
+                    message,
+                    request,
+                )
+                .await
             }
             Call::NodeHistory { .. } => Answer::NodeHistory(NodeHistory::of(&self.group)),
             Call::Traced { requests, .. } => {
                 self.traces.on_peer_traces(&requests);
-                Answer::Heard
+                Answer::Ack
             }
             Call::Claim { user, device, time } => {
                 self.observer.device_claimed(&user, &device, time);
@@ -201,7 +209,7 @@ impl Answers for Dispatcher {
             Call::AskOnline { users } => Answer::Online(self.observer.asked_online(from, &users)),
             Call::Online { users } => {
                 self.observer.peer_online(from, users);
-                Answer::Heard
+                Answer::Ack
             }
             Call::ChangeNodes { ttl_ms, change, .. } => {
                 if let NodeChange::Move { node, peer_addr } = &change
@@ -213,7 +221,7 @@ impl Answers for Dispatcher {
             }
             Call::Removed { reason } => {
                 self.group.transport.removal().on_notice(from, &reason);
-                Answer::Heard
+                Answer::Ack
             }
             Call::Typing { applied, conversation, user, .. } => {
                 // The conversation may be newer than what this node has applied.
@@ -225,7 +233,7 @@ impl Answers for Dispatcher {
                 {
                     self.typing(conversation, &user).await;
                 }
-                Answer::Heard
+                Answer::Ack
             }
         }
     }
@@ -234,7 +242,7 @@ impl Answers for Dispatcher {
 impl Dispatcher {
     /// Refuses a node that has left, or runs on another data folder than the one that joined.
     fn admit(&self, hello: &Hello) -> Result<(), Answer> {
-        self.is_called.fetch_or(hello.initialized, Ordering::Relaxed);
+        self.was_contacted.fetch_or(hello.initialized, Ordering::Relaxed);
         if self.group.replica.has_left(hello.node_id) {
             self.group.transport.removal().refused(hello);
             return Err(Answer::Removed(removal_reason(hello.node_id)));

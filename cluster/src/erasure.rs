@@ -47,7 +47,7 @@ pub struct ErasureStatus {
     pub obstacle: Option<Obstacle>,
     /// When the next scheduled pass begins.
     pub next_pass_ms: u64,
-    /// Whether text may have outlasted the deadline.
+    /// Whether deleted text may still be on disk after the deadline.
     pub is_overdue: bool,
 }
 

@@ -21,7 +21,7 @@ use roost_storage::{Fault, version};
 use tokio::time::Instant;
 
 use crate::disk::Disks;
-use crate::disk::shortage::{DiskAction, EvictionBlocked, Gauge};
+use crate::disk::shortage::{DiskAction, DiskGauge, EvictionBlocked};
 use crate::files::local::Files;
 use crate::group::Group;
 use crate::health::clock_check::ClockCheck;
@@ -34,7 +34,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// The delay is also at least this multiple of the attempt's duration.
 const PAUSE_FACTOR: u32 = 9;
 /// How long the parts of evicted files may take to leave the disk.
-const REMOVAL: Duration = Duration::from_secs(5);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a step may take to be committed.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -89,7 +89,7 @@ impl Progress {
         let unfinished = u64::from(eviction.is_running() || is_awaited);
         let reclaimed = *self.reclaimed_rounds.get_or_insert(eviction.rounds - unfinished);
         if eviction.is_running() {
-            let early = self.returned_during(eviction);
+            let early = self.reclaimed_during(eviction);
             // Only space that came from elsewhere ends a round early.
             if is_awaited && gauge.with_more_stored(early.unwrap_or(0)).is_relieved() {
                 evictor.submit(eviction, EvictStep::Recovered).await;
@@ -117,7 +117,7 @@ impl Progress {
             && gauge.spare_log() > 0
             && self.relieves_at.is_none_or(|at| at <= Instant::now())
         {
-            // Sends must not be refused for the sake of a log that nobody needs.
+            // An unneeded log must not cause sends to be rejected.
             evictor.group.replica.shorten_log().await;
             self.relieves_at = Some(Instant::now() + RETRY_AFTER);
             return Ok(None);
@@ -162,7 +162,7 @@ impl Progress {
                 Some(Instant::now() + pause.max(PAUSE_FACTOR * started.elapsed()).min(RETRY_AFTER));
             return Ok(None);
         }
-        let peak = peak + self.returned_during(eviction).unwrap_or(0);
+        let peak = peak + self.reclaimed_during(eviction).unwrap_or(0);
         let blocked = evictor.decide(eviction, enabled, peak).await?;
         let until = Instant::now() + RETRY_AFTER.max(PAUSE_FACTOR * started.elapsed());
         self.blocked = blocked.map(|why| (eviction.version, why, until));
@@ -170,13 +170,13 @@ impl Progress {
     }
 
     /// The bytes reclaimed during the latest round; `None` if no poll saw it running.
-    fn returned_during(&self, eviction: Eviction) -> Option<u64> {
+    fn reclaimed_during(&self, eviction: Eviction) -> Option<u64> {
         self.running.filter(|(round, _)| *round == eviction.rounds).map(|(_, bytes)| bytes)
     }
 
     /// Returns the space of what was deleted, if the rest would fit on a full replica. A replica waits for the voters to take
     /// less, and then gets a small snapshot instead of the log that filled it. On the replica itself, this ends the shortage.
-    async fn relieve_replicas(&mut self, evictor: &Evictor, gauge: Gauge) -> io::Result<()> {
+    async fn relieve_replicas(&mut self, evictor: &Evictor, gauge: DiskGauge) -> io::Result<()> {
         let (store, began) = (evictor.group.store(), Instant::now());
         let Some(replica) = evictor.disks.largest_full_replica() else { return Ok(()) };
         let live = gauge.usage.store.saturating_sub(store.letting_go_bytes());
@@ -191,7 +191,12 @@ impl Progress {
     }
 
     /// Reclaims the space that needs no deletion. Returns the store's peak size meanwhile.
-    async fn reclaim(&mut self, evictor: &Evictor, gauge: Gauge, is_owed: bool) -> io::Result<u64> {
+    async fn reclaim(
+        &mut self,
+        evictor: &Evictor,
+        gauge: DiskGauge,
+        is_owed: bool,
+    ) -> io::Result<u64> {
         let store = evictor.group.store();
         let stored = async || evictor.disks.measure(store).await.map_or(0, |it| it.usage.store);
         let before = stored().await;
@@ -269,7 +274,10 @@ impl Evictor {
 
     /// The disk usage without unreferenced files (unsent, or about to be deleted), and the unsent files that may be
     /// evicted.
-    async fn without_unheld(&self, gauge: Gauge) -> io::Result<(Gauge, Vec<(FileId, u64)>)> {
+    async fn without_unreferenced(
+        &self,
+        gauge: DiskGauge,
+    ) -> io::Result<(DiskGauge, Vec<(FileId, u64)>)> {
         let (store, stored) = (self.group.store().clone(), self.files.measured_bytes());
         if stored == 0 || !gauge.is_short() {
             return Ok((gauge, Vec::new()));
@@ -281,14 +289,15 @@ impl Evictor {
 
     /// Evicts unsent files. Returns a pause if it did, or if messages are not what fills the disk.
     async fn files_first(&self) -> io::Result<Option<Duration>> {
-        let Some(gauge) = self.disks.measure(self.group.store()).await.map(Gauge::with_held_log)
+        let Some(gauge) =
+            self.disks.measure(self.group.store()).await.map(DiskGauge::with_held_log)
         else {
             return Ok(None);
         };
         let DiskAction::Evict { target_bytes, .. } = gauge.need() else { return Ok(None) };
-        let (held, idle) = self.without_unheld(gauge).await?;
+        let (held, idle) = self.without_unreferenced(gauge).await?;
         if self.evict_unsent(idle, target_bytes).await {
-            return Ok(Some(REMOVAL));
+            return Ok(Some(REMOVAL_TIMEOUT));
         }
         Ok((gauge.is_short() && !held.is_short()).then_some(POLL_INTERVAL))
     }
@@ -302,7 +311,7 @@ impl Evictor {
         }
         for some in files.chunks(FILES_PER_STEP) {
             // Reading all files takes time, in which space may have returned.
-            let gauge = self.disks.measure(self.group.store()).await.map(Gauge::with_held_log);
+            let gauge = self.disks.measure(self.group.store()).await.map(DiskGauge::with_held_log);
             if !gauge.is_some_and(|it| matches!(it.need(), DiskAction::Evict { .. })) {
                 break;
             }
@@ -318,8 +327,8 @@ impl Evictor {
         !files.is_empty()
     }
 
-    async fn plan(&self, gauge: Gauge, eviction: Eviction) -> io::Result<Forecast> {
-        let (gauge, _) = self.without_unheld(gauge).await?;
+    async fn plan(&self, gauge: DiskGauge, eviction: Eviction) -> io::Result<Forecast> {
+        let (gauge, _) = self.without_unreferenced(gauge).await?;
         let (target_bytes, min_bytes) = match gauge.need() {
             DiskAction::Nothing => return Ok(Ok(None)),
             DiskAction::OtherFiles => return Ok(Err(EvictionBlocked::OtherFiles)),

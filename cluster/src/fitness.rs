@@ -30,7 +30,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How far a node may be behind, or for how long without a leader, before it stops serving. An election takes far less.
 const MAX_LAG: Duration = Duration::from_secs(5);
-/// How close it must be to serve again. Less, so that clients are not moved back and forth.
+/// The lag below which it serves again. The hysteresis keeps clients from moving back and forth.
 const CAUGHT_UP: Duration = Duration::from_secs(2);
 
 /// Why a node does not serve clients.
@@ -117,7 +117,7 @@ pub(crate) async fn watch(fitness: &Fitness, observer: &Arc<dyn Observer>) {
 }
 
 impl Fitness {
-    /// Why this node turns clients away, if it does.
+    /// Why this node rejects clients, if it does.
     pub(crate) fn unfit(&self) -> Option<Unfit> {
         let verdict =
             self.group.replica.is_disk_hung().then_some(Unfit::DiskHung).or(*self.verdict.lock());

@@ -32,7 +32,7 @@ use crate::batch::{Batches, Size};
 use crate::group::Group;
 use crate::outcome::{Committed, SubmitError};
 use crate::propose::{BatchId, Proposer};
-use crate::wire::{Answer, Call, Declined, Origin, Predecessor, millis};
+use crate::wire::{Answer, Call, LeaderError, Origin, Predecessor, millis};
 
 /// Commands that may wait on this node.
 pub(crate) const MAX_WAITING_COMMANDS: usize = 65_536;
@@ -40,7 +40,7 @@ pub(crate) const MAX_WAITING_COMMANDS: usize = 65_536;
 pub(crate) const MAX_WAITING_BYTES: usize = 64 * 1024 * 1024;
 /// Timeout of one attempt, after which the leader is resolved again.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Pause before the next attempt when there is no better sign to wait for.
+/// Retry delay when there is no event to wait for.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 /// A command and its reply channel.
@@ -152,7 +152,7 @@ enum State {
 
 enum Event {
     /// An attempt of the batch with this number has ended.
-    Attempted(u64, Target, Attempted),
+    AttemptResult(u64, Target, AttemptResult),
     PauseEnded,
 }
 
@@ -170,10 +170,10 @@ struct Window<'a> {
 }
 
 /// One attempt's result.
-enum Attempted {
+enum AttemptResult {
     Done(u64, Vec<Outcome>),
     /// Nothing was done; this node may lead instead.
-    Elsewhere(Option<NodeId>),
+    Redirect(Option<NodeId>),
     Unknown,
     TooLarge,
     Stopped,
@@ -222,7 +222,7 @@ impl<'a> Window<'a> {
     }
 
     fn on_event(&mut self, event: Event) {
-        let Event::Attempted(number, target, result) = event else {
+        let Event::AttemptResult(number, target, result) = event else {
             self.is_paused = false;
             return;
         };
@@ -231,20 +231,20 @@ impl<'a> Window<'a> {
         };
         let (batch, mut hint) = (&mut self.batches[position], None);
         batch.state = match result {
-            Attempted::Done(index, outcomes) if outcomes.len() == batch.commands.len() => {
+            AttemptResult::Done(index, outcomes) if outcomes.len() == batch.commands.len() => {
                 State::Ended(Ok((index, outcomes)))
             }
-            Attempted::Done(..) | Attempted::Unknown => {
+            AttemptResult::Done(..) | AttemptResult::Unknown => {
                 batch.is_unknown = true;
                 State::Unsent
             }
-            Attempted::Elsewhere(other) => {
+            AttemptResult::Redirect(other) => {
                 hint = other.filter(|other| *other != target.leader);
                 State::Unsent
             }
-            Attempted::TooLarge => State::Ended(Err(SubmitError::Overloaded)),
+            AttemptResult::TooLarge => State::Ended(Err(SubmitError::Overloaded)),
             // The entry may be in the log, and with the others: it is the replica that stopped.
-            Attempted::Stopped => State::Ended(Err(stopped(true))),
+            AttemptResult::Stopped => State::Ended(Err(stopped(true))),
         };
         if position == 0 && matches!(batch.state, State::Unsent) {
             let until = batch.deadline.min(Instant::now() + RETRY_PAUSE);
@@ -333,8 +333,9 @@ impl<'a> Window<'a> {
                     commands,
                     batch.deadline.min(timeout),
                 );
-                self.events
-                    .push(result.map(move |it| Event::Attempted(origin.batch, target, it)).boxed());
+                self.events.push(
+                    result.map(move |it| Event::AttemptResult(origin.batch, target, it)).boxed(),
+                );
             }
             after = Some(Predecessor {
                 settled: batch.origin.batch - index as u64 - 1,
@@ -406,18 +407,18 @@ async fn attempt(
     after: Option<Predecessor>,
     commands: Vec<Command>,
     deadline: Instant,
-) -> Attempted {
+) -> AttemptResult {
     if leader == route.group.node_id {
         return match route
             .proposer
             .propose(Some(BatchId::of(leader, origin, after)), commands, deadline)
             .await
         {
-            Ok(proposed) => Attempted::Done(proposed.index, proposed.outcomes),
-            Err(ProposeError::NotLeader(other)) => Attempted::Elsewhere(other),
-            Err(ProposeError::Unknown) => Attempted::Unknown,
-            Err(ProposeError::TooLarge) => Attempted::TooLarge,
-            Err(ProposeError::Stopped) => Attempted::Stopped,
+            Ok(proposed) => AttemptResult::Done(proposed.index, proposed.outcomes),
+            Err(ProposeError::NotLeader(other)) => AttemptResult::Redirect(other),
+            Err(ProposeError::Unknown) => AttemptResult::Unknown,
+            Err(ProposeError::TooLarge) => AttemptResult::TooLarge,
+            Err(ProposeError::Stopped) => AttemptResult::Stopped,
         };
     }
     let node = route.group.replica.members().get(&leader).cloned();
@@ -432,16 +433,18 @@ async fn attempt(
     let answer = tokio::select! {
         answer = route.group.transport.call(leader, node.as_ref(), &call, deadline) => answer,
         // The leader has changed, so stop waiting for the old one.
-        Some(_) = route.group.replica.wait_leader(another, deadline) => return Attempted::Unknown,
+        Some(_) = route.group.replica.wait_leader(another, deadline) => return AttemptResult::Unknown,
     };
     match answer {
-        Ok(Answer::Forward(Ok((index, outcomes)))) => Attempted::Done(index, outcomes),
-        Ok(Answer::Forward(Err(Declined::NotLeader(other)))) => Attempted::Elsewhere(other),
-        Ok(Answer::Forward(Err(Declined::TooLarge))) => Attempted::TooLarge,
-        Ok(Answer::Forward(Err(Declined::Unknown | Declined::Stale))) => Attempted::Unknown,
-        Ok(Answer::Refused(_)) | Err(roost_raft::TransportError::Unreachable(_)) => {
-            Attempted::Elsewhere(None)
+        Ok(Answer::Forward(Ok((index, outcomes)))) => AttemptResult::Done(index, outcomes),
+        Ok(Answer::Forward(Err(LeaderError::NotLeader(other)))) => AttemptResult::Redirect(other),
+        Ok(Answer::Forward(Err(LeaderError::TooLarge))) => AttemptResult::TooLarge,
+        Ok(Answer::Forward(Err(LeaderError::Unknown | LeaderError::Stale))) => {
+            AttemptResult::Unknown
         }
-        Ok(_) | Err(_) => Attempted::Unknown,
+        Ok(Answer::Refused(_)) | Err(roost_raft::TransportError::Unreachable(_)) => {
+            AttemptResult::Redirect(None)
+        }
+        Ok(_) | Err(_) => AttemptResult::Unknown,
     }
 }

@@ -9,12 +9,12 @@ use roost_storage::parts::PartName;
 use roost_storage::{Fault, codec};
 
 use crate::wire::{
-    self, Answer, Call, ClaimTime, Declined, Granted, Greeting, Hello, LiveContent, LiveEvent,
-    NodeChange, OnlineDevice, OnlineUser, Origin, ReadPoint, RejoinRequest, Report, Run, StatePart,
-    Traced,
+    self, Answer, Call, ClaimTime, Granted, Greeting, Hello, LeaderError, LiveContent, LiveEvent,
+    NodeChange, OnlineDevice, OnlineUser, Origin, ReadPoint, RejoinRequest, Report, Run,
+    SnapshotChunk, Traced,
 };
 
-/// Decodes a call as a node does; gives its encoding.
+/// Decodes a request as a node does, and re-encodes it.
 ///
 /// # Errors
 /// The decoder's.
@@ -22,7 +22,7 @@ pub fn call(bytes: &[u8]) -> Result<Vec<u8>, Fault> {
     Ok(codec::encode(&wire::decode_call(&Bytes::copy_from_slice(bytes))?))
 }
 
-/// Decodes an answer as a node does; gives its encoding.
+/// Decodes a response as a node does, and re-encodes it.
 ///
 /// # Errors
 /// The decoder's.
@@ -30,14 +30,14 @@ pub fn answer(bytes: &[u8]) -> Result<Vec<u8>, Fault> {
     Ok(codec::encode(&wire::decode::<Answer>("peer answer", bytes)?))
 }
 
-/// Some of every call and answer, encoded.
+/// Encoded sample requests and responses, as a seed corpus.
 pub fn samples() -> Vec<Vec<u8>> {
     let shard = ShardId(0);
     let client_addr = "10.0.0.1:7070".to_owned();
     let hello = Hello { node_id: 1, store_id: 2, incarnation: 3, client_addr, initialized: true };
     let time = ClaimTime { term: 9, count: 10 };
     let runs = vec![Run { number: 4, id: 300, steps: 6 }; 2];
-    let greeting = Greeting { hello: hello.clone(), runs, reach: 300 };
+    let greeting = Greeting { hello: hello.clone(), runs, last_index: 300 };
     let mut calls = vec![
         Call::Greeting(greeting.clone()),
         Call::AuthorityKey { fingerprint: "0f".to_owned() },
@@ -45,7 +45,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         Call::Raft { shard, message: Bytes::from_static(b"raft") },
         Call::ReadIndex { shard, ttl_ms: 1_500 },
         Call::ChangeNodes { shard, ttl_ms: 1_500, change: NodeChange::Remove { node: 3 } },
-        Call::State { shard, least: 300, offset: 5 },
+        Call::State { shard, min_index: 300, offset: 5 },
         Call::Traced { shard, requests: vec![Traced { trace: [1; 16], span: [2; 8], index: 7 }] },
         Call::Rejoin {
             shard,
@@ -89,7 +89,7 @@ pub fn samples() -> Vec<Vec<u8>> {
         Answer::Hello(hello),
         Answer::Raft(Bytes::from_static(b"raft")),
         Answer::Forward(Ok((300, outcomes))),
-        Answer::Forward(Err(Declined::NotLeader(Some(2)))),
+        Answer::Forward(Err(LeaderError::NotLeader(Some(2)))),
         Answer::ReadIndex(Ok(ReadPoint { index: 300, time })),
         Answer::Claimed,
         Answer::Latency(Report {
@@ -102,11 +102,14 @@ pub fn samples() -> Vec<Vec<u8>> {
         Answer::Greeting(greeting),
         Answer::Refused("no".to_owned()),
         Answer::Online(online),
-        Answer::Heard,
+        Answer::Ack,
         Answer::Part(Some(bytes)),
         Answer::Filled(true),
         Answer::Granted(Granted::Number(4)),
-        Answer::State(Ok(StatePart { bytes: Bytes::from_static(b"part"), elected: Some((4, 3)) })),
+        Answer::State(Ok(SnapshotChunk {
+            bytes: Bytes::from_static(b"part"),
+            elected: Some((4, 3)),
+        })),
     ];
     calls.iter().map(codec::encode).chain(answers.iter().map(codec::encode)).collect()
 }

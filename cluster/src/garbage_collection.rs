@@ -57,14 +57,14 @@ pub(crate) struct Collector {
 /// A recurring, incremental scan of the store.
 struct Scan<S> {
     every: Duration,
-    /// After a step that found nothing.
+    /// The pause after a step that found nothing.
     pause: Duration,
     /// Describes its findings in log messages.
     found: &'static str,
     begin: fn() -> S,
     /// Runs the next scan step, and returns the commands to propose at the given time.
     step: fn(&View<'_>, &mut S, u64) -> Result<Vec<Command>, Fault>,
-    /// Whether it has seen everything.
+    /// Whether the scan is complete.
     has_ended: fn(&S) -> bool,
 }
 

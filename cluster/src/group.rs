@@ -68,13 +68,13 @@ impl Group {
         }
     }
 
-    /// Reads the state on a thread that may wait.
+    /// Runs a query on a blocking thread.
     pub(crate) async fn view<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&View<'_>) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, SubmitError> {
         let store = self.store().clone();
-        // A fault has stopped the store, which says so itself.
+        // A fault has stopped the store, which reports it separately.
         host::blocking(move || store.view(ask)).await.map_err(|_| SubmitError::Stopped)
     }
 

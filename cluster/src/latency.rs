@@ -155,7 +155,7 @@ async fn probe_once(
 /// Asks a member for its report now.
 pub(crate) async fn ask(group: &Group, peer: NodeId, deadline: Instant) -> Option<Report> {
     let member = group.replica.members().remove(&peer)?;
-    match group.transport.call_new(peer, &member, &Call::Latency, deadline).await? {
+    match group.transport.call_if_supported(peer, &member, &Call::Latency, deadline).await? {
         Answer::Latency(report) => Some(report),
         _ => None,
     }

@@ -13,7 +13,7 @@ use crate::wire::{Answer, Call, Claim};
 
 /// The peers that answer a handshake, while the initial version is active. A member may then run the first release,
 /// which ignores the health check. The handshake cannot wait for that check's timeout, which closes the connection.
-pub(crate) async fn greet_peers(group: &Group, timeout: Duration) -> BTreeSet<NodeId> {
+pub(crate) async fn handshake_peers(group: &Group, timeout: Duration) -> BTreeSet<NodeId> {
     if group.store().active_version() > version::INITIAL {
         return BTreeSet::new();
     }

@@ -33,7 +33,7 @@ pub(crate) async fn on_peer_events(
 }
 
 /// Answers a peer's request for a streaming text, if this node leads or its local copy is requested.
-pub(crate) async fn asked(
+pub(crate) async fn on_text_request(
     group: &Group,
     observer: Arc<dyn Observer>,
     applied: u64,

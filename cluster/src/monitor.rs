@@ -33,7 +33,7 @@ use crate::clock::{ClusterClock, Reading};
 use crate::disk::Disks;
 use crate::disk::space::DiskSpace;
 use crate::group::Group;
-use crate::health::agreement::{self, ClockTrust, Clocks};
+use crate::health::agreement::{self, ClockComparison, ClockTrust};
 use crate::health::clock_check::ClockCheck;
 use crate::health::digests::Digests;
 use crate::health::reachability::Reachability;
@@ -57,9 +57,9 @@ const FORMATION_TIMEOUT: Duration = Duration::from_secs(10);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How far the log may fill the disk, in percent: for any node that may return, and for those that are catching up.
-const LOG_FILLS_TO: [u64; 2] = [70, 95];
+const MAX_LOG_PERCENT: [u64; 2] = [70, 95];
 
-/// Polls the peers, and passes their answers to the components that judge them.
+/// Polls the peers, and passes their reports to the components that evaluate them.
 pub(crate) struct Monitor {
     pub(crate) group: Group,
     pub(crate) clock: Arc<ClusterClock>,
@@ -122,7 +122,8 @@ impl Monitor {
         // Before the first answer: the clock may jump while a later one is waited for.
         let began = (Instant::now(), host::unix_ms());
         let (greeted, (answers, ahead_ms, readings)) =
-            join(legacy::greet_peers(&self.group, RESPONSE_TIMEOUT), ask_all(&self.group)).await;
+            join(legacy::handshake_peers(&self.group, RESPONSE_TIMEOUT), ask_all(&self.group))
+                .await;
         let clocks = agreement::clocks(self.group.node_id, &voters, &ahead_ms);
         self.clock.compared(clocks.clone(), readings);
         self.clock.follow(self.group.node_id, self.group.replica.leader());
@@ -161,7 +162,7 @@ impl Monitor {
         let is_any_scarce = self.disks.record_space(disks) || is_scarce;
         if let Some(gauge) = own {
             let DiskSpace { used, most } = gauge.with_more_stored(unwritten).usage.space();
-            let [spare, max] = LOG_FILLS_TO
+            let [spare, max] = MAX_LOG_PERCENT
                 .map(|percent| (most / 100 * percent + gauge.usage.log).saturating_sub(used));
             self.group.replica.note_log_space(spare, max);
             let voters = reports.keys().copied().filter(|id| self.group.replica.has_vote(*id));
@@ -176,7 +177,7 @@ impl Monitor {
         status: &ReplicaStatus,
         voters: &BTreeSet<NodeId>,
         reports: &BTreeMap<NodeId, Health>,
-        (clocks, began): (Clocks, (Instant, u64)),
+        (clocks, began): (ClockComparison, (Instant, u64)),
     ) -> Duration {
         self.digests.compare(&self.group.replica, voters, reports);
 
@@ -197,12 +198,12 @@ impl Monitor {
         self.clock_check.record_leading();
         if self.group.store().active_version() < version::NEWEST {
             let members = self.group.peers().map(|(id, _)| (id, self.group.replica.is_replica(id)));
-            let all_know =
-                roles::all_know(members, |id| Some(reports.get(&id)?.version), version::NEWEST);
+            let all_support =
+                roles::all_support(members, |id| Some(reports.get(&id)?.version), version::NEWEST);
             // With its epoch, what the cluster gives out from the first moment on is known again later.
             let taken_up =
                 vec![Command::Rules { version: version::NEWEST }, Command::Life { id: self.epoch }];
-            if all_know && self.group.propose_as_leader(taken_up).await {
+            if all_support && self.group.propose_as_leader(taken_up).await {
                 tracing::info!(version = version::NEWEST, "raised the state machine version");
             }
             return FAST_POLL_INTERVAL;

@@ -38,14 +38,15 @@ pub trait Observer: Send + Sync + 'static {
     }
     /// A member of this conversation is typing, at another node.
     fn typing(&self, conversation: &ConversationId, user: &UserId, members: &Members);
-    /// Signals and pieces have come from a peer; returns what is missing before some of the pieces.
+    /// Handles signals and streamed text chunks from a peer. Returns the gaps that precede any of the chunks.
     ///
     /// # Errors
     /// A [`Fault`] of the store.
     fn live(&self, _view: &View<'_>, _events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {
         Ok(Vec::new())
     }
-    /// A peer asks the leader about a message's text; `None` if it is not streaming, or the piece does not fit.
+    /// Handles a peer's request for a streaming message's text; `None` if it is not streaming, or the chunk does not
+    /// continue it.
     ///
     /// # Errors
     /// A [`Fault`] of the store.
@@ -57,10 +58,10 @@ pub trait Observer: Send + Sync + 'static {
     ) -> Result<Option<String>, Fault> {
         Ok(None)
     }
-    /// This node is [unfit](crate::Cluster::unfit) to serve: its clients are to go to other nodes.
+    /// This node is [unfit](crate::Cluster::unfit) to serve, and must redirect its clients.
     fn turn_away(&self) {}
-    /// Removes deleted text from the files that are kept beside the store, and returns whether that is done. It is called until
-    /// it is, and covers what left the store before the first of these calls. It may block.
+    /// Erases deleted text from files outside the store, and returns whether it has finished. It is called until then,
+    /// and covers data deleted before the first call. It may block.
     fn erase(&self, _is_first: bool) -> bool {
         true
     }

@@ -12,14 +12,14 @@ use crate::authority::Authority;
 use crate::disk::MeasureDisk;
 use crate::transport::PeerTls;
 
-/// Whether a node without Raft state may found a cluster. None does once a member of a cluster has called it.
+/// Whether a node without Raft state may bootstrap a cluster. It never does once a cluster member has contacted it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Founding {
-    /// It may.
+    /// Bootstraps at once.
     Allowed,
-    /// It may, after it has listened for some seconds.
+    /// Bootstraps if no member contacts it within a few seconds.
     IfNobodyCalls,
-    /// It waits to be added to one.
+    /// Waits to be added to an existing cluster.
     Never,
 }
 
@@ -33,10 +33,10 @@ pub struct ClusterOptions {
     pub peer_addr: String,
     /// The advertised client address, `host:port`.
     pub client_addr: String,
-    /// The voters of a new cluster, number → peer address; empty for this node alone. Later, the
-    /// addresses win over those that the membership remembers.
+    /// The initial voters' peer addresses by node ID; empty for a single node. After bootstrap, they override the
+    /// addresses in the membership.
     pub peers: BTreeMap<NodeId, String>,
-    /// Whether this node may found a new cluster.
+    /// Whether this node may bootstrap a new cluster.
     pub founding: Founding,
     /// The random id of the data folder.
     pub store_id: u64,
@@ -44,8 +44,7 @@ pub struct ClusterOptions {
     pub incarnation: u64,
     /// Log entries kept behind the newest checkpoint.
     pub log_keep_entries: u64,
-    /// The longest interval of the searches for data to delete; [`EXPIRE_EVERY`](crate::EXPIRE_EVERY)
-    /// but in tests.
+    /// The maximum interval between garbage collection scans; [`EXPIRE_EVERY`](crate::EXPIRE_EVERY) except in tests.
     pub expire_every: Duration,
     /// Measures disk usage. Without it, this node's disk never counts as full.
     pub measure_room: Option<MeasureDisk>,

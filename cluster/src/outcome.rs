@@ -29,7 +29,7 @@ pub enum SubmitError {
     /// Too many commands are waiting on this node; nothing was proposed.
     #[error("too many requests are waiting")]
     Overloaded,
-    /// This user's commands that write to many queues are waiting; nothing was proposed.
+    /// The user has too many high fan-out commands pending; nothing was proposed.
     #[error("your other writes with a large fan-out are still in progress")]
     RateLimited,
     /// This member's disk is full; nothing was proposed.

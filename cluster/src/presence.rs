@@ -57,7 +57,7 @@ impl Relay {
     ) -> Result<(), Silent> {
         let deadline = self.group.deadline(NOTIFY_TIMEOUT);
         match self.call_peer(peer, &Call::Online { users }, deadline).await? {
-            Answer::Heard => Ok(()),
+            Answer::Ack => Ok(()),
             _ => Err(Silent),
         }
     }

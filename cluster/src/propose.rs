@@ -49,7 +49,7 @@ impl BatchId {
     }
 
     /// The header command for this range of the batch.
-    fn heading(self, positions: Range<usize>) -> Command {
+    fn header(self, positions: Range<usize>) -> Command {
         let run = Forwarded::new(self.process, self.number, positions);
         match self.after {
             Some(after) => Command::Pipelined(Pipelined::new(run, after.settled, after.len)),
@@ -64,8 +64,8 @@ pub(crate) fn process_id(node: NodeId, incarnation: u64) -> u64 {
     incarnation.wrapping_add(node.wrapping_mul(ODD))
 }
 
-/// One batch, and who waits for its outcomes.
-struct Part {
+/// A queued batch and its reply channel.
+struct QueuedBatch {
     /// `None` for the leader's own proposals, which are not retried.
     id: Option<BatchId>,
     commands: Vec<Command>,
@@ -76,7 +76,7 @@ struct Part {
 /// Handle for proposing batches. Clones share the queue.
 #[derive(Clone)]
 pub(crate) struct Proposer {
-    queue: mpsc::Sender<Part>,
+    queue: mpsc::Sender<QueuedBatch>,
 }
 
 impl Proposer {
@@ -88,7 +88,7 @@ impl Proposer {
         Self { queue }
     }
 
-    /// Queues a batch at the call. The index is that of its last entry, the outcomes are its own.
+    /// Queues a batch immediately. The result has the index of its last entry, and only this batch's outcomes.
     pub(crate) fn propose(
         &self,
         id: Option<BatchId>,
@@ -97,12 +97,12 @@ impl Proposer {
     ) -> impl Future<Output = Result<Proposed, ProposeError>> + use<> {
         let (reply, outcome) = oneshot::channel();
         let queued =
-            self.queue.try_send(Part { id, commands, deadline, reply }).map_err(
-                |error| match error {
+            self.queue.try_send(QueuedBatch { id, commands, deadline, reply }).map_err(|error| {
+                match error {
                     mpsc::error::TrySendError::Full(_) => RESEND,
                     mpsc::error::TrySendError::Closed(_) => ProposeError::Stopped,
-                },
-            );
+                }
+            });
         async move {
             queued?;
             match tokio::time::timeout_at(deadline, outcome).await {
@@ -114,10 +114,11 @@ impl Proposer {
     }
 }
 
-async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Part>) {
+async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<QueuedBatch>) {
     let (mut batches, mut in_flight) =
         (Batches::of(queue, replica.timing()), FuturesOrdered::new());
-    let size_of = |part: &Part| Size { batches: 1, ..Size::of_all(&replica, &part.commands) };
+    let size_of =
+        |part: &QueuedBatch| Size { batches: 1, ..Size::of_all(&replica, &part.commands) };
     loop {
         let next = jobs::idle(async {
             loop {
@@ -151,18 +152,22 @@ async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<Part>) {
 }
 
 /// The outcomes of a run's commands, unless the store found its heading out of order.
-fn without_heading(
+fn without_header(
     mut outcomes: impl Iterator<Item = Outcome>,
     headings: usize,
 ) -> Result<Vec<Outcome>, ProposeError> {
-    let is_early = outcomes.by_ref().take(headings).any(|heading| heading.is_err());
+    let is_early = outcomes.by_ref().take(headings).any(|header| header.is_err());
     let own = outcomes.collect();
     if is_early { Err(RESEND) } else { Ok(own) }
 }
 
 /// Logs this process's epoch before its first write as leader. A restore always starts a new process, so this
 /// distinguishes what clients saw after the backup from what is written now.
-async fn begin_epoch(replica: &Replica, id: u64, parts: &[Part]) -> Result<(), ProposeError> {
+async fn begin_epoch(
+    replica: &Replica,
+    id: u64,
+    parts: &[QueuedBatch],
+) -> Result<(), ProposeError> {
     let store = replica.store();
     let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return Ok(()) };
     if store.active_version() < version::EPOCHS
@@ -179,29 +184,29 @@ async fn begin_epoch(replica: &Replica, id: u64, parts: &[Part]) -> Result<(), P
     })
 }
 
-fn refuse(parts: Vec<Part>, error: &ProposeError) {
+fn refuse(parts: Vec<QueuedBatch>, error: &ProposeError) {
     for part in parts {
         let _ = part.reply.send(Err(error.clone()));
     }
 }
 
 /// Proposes parts as one entry, and gives each its own outcomes.
-async fn entry(replica: &Replica, mut parts: Vec<Part>) {
+async fn entry(replica: &Replica, mut parts: Vec<QueuedBatch>) {
     let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return };
     let mut commands = Vec::with_capacity(parts.iter().map(|part| 1 + part.commands.len()).sum());
     let mut counts = Vec::with_capacity(parts.len());
     for part in &mut parts {
         let id = part.id.and_then(|id| id.if_supported(replica));
-        let heading = id.map(|id| id.heading(0..part.commands.len()));
-        counts.push((usize::from(heading.is_some()), part.commands.len()));
-        commands.extend(heading);
+        let header = id.map(|id| id.header(0..part.commands.len()));
+        counts.push((usize::from(header.is_some()), part.commands.len()));
+        commands.extend(header);
         commands.append(&mut part.commands);
     }
     match replica.propose(commands, deadline).await {
         Ok(Proposed { index, outcomes }) => {
             let mut outcomes = outcomes.into_iter();
             for (part, (headings, count)) in parts.into_iter().zip(counts) {
-                let own = without_heading(outcomes.by_ref().take(headings + count), headings);
+                let own = without_header(outcomes.by_ref().take(headings + count), headings);
                 // Nobody waits any more if the deadline came.
                 let _ = part.reply.send(own.map(|outcomes| Proposed { index, outcomes }));
             }
@@ -211,18 +216,21 @@ async fn entry(replica: &Replica, mut parts: Vec<Part>) {
 }
 
 /// Proposes a part as entries that each keep to the bounds, one after the other.
-async fn entries(replica: &Replica, Part { id, mut commands, deadline, reply }: Part) {
+async fn entries(
+    replica: &Replica,
+    QueuedBatch { id, mut commands, deadline, reply }: QueuedBatch,
+) {
     let mut done = Proposed { index: 0, outcomes: Vec::with_capacity(commands.len()) };
     // Decided once: the version may rise meanwhile, and the store rejects the rest of a batch whose start had no name.
     let id = id.and_then(|id| id.if_supported(replica));
     while !commands.is_empty() && !reply.is_closed() {
         let (first, count) = (done.outcomes.len(), fitting(replica, &commands));
-        let heading = id.map(|id| id.heading(first..first + count));
-        let headings = usize::from(heading.is_some());
-        let next = heading.into_iter().chain(commands.drain(..count)).collect();
+        let header = id.map(|id| id.header(first..first + count));
+        let headings = usize::from(header.is_some());
+        let next = header.into_iter().chain(commands.drain(..count)).collect();
         let proposed = replica.propose(next, deadline).await;
         match proposed
-            .and_then(|it| Ok((it.index, without_heading(it.outcomes.into_iter(), headings)?)))
+            .and_then(|it| Ok((it.index, without_header(it.outcomes.into_iter(), headings)?)))
         {
             Ok((index, outcomes)) => {
                 done.index = index;

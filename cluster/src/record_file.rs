@@ -83,11 +83,11 @@ impl RecordFile {
         if !self.disk.exists(&path)? {
             self.disk.create_dir_all(&self.folder)?;
         }
-        let draft = path.with_extension("tmp");
-        let file = self.disk.open(&draft, OpenMode::Truncate)?;
+        let temp = path.with_extension("tmp");
+        let file = self.disk.open(&temp, OpenMode::Truncate)?;
         file.write_at(0, bytes)?;
         file.sync()?;
-        self.disk.rename(&draft, &path)?;
+        self.disk.rename(&temp, &path)?;
         self.disk.sync_dir(&self.folder)
     }
 

@@ -33,7 +33,7 @@ const OFFER_TIMEOUT: Duration = Duration::from_secs(3);
 const RESUME_FOR: Duration = Duration::from_secs(60);
 const RESUME_PAUSE: Duration = Duration::from_millis(200);
 
-/// The part of this node's state that begins at `offset`, for `to`. A new state goes up to `min` at least.
+/// Reads the snapshot chunk at `offset` for peer `to`. The snapshot must include log index `min`.
 pub(crate) async fn part(
     outgoing: &Outgoing,
     to: NodeId,
@@ -60,13 +60,13 @@ pub fn state_part(
     store: &Store,
     begun: Option<OutgoingSnapshot>,
 ) -> Result<(Vec<u8>, OutgoingSnapshot), Fault> {
-    let mut snapshot = begun.map_or_else(|| present_state(store), Ok)?;
+    let mut snapshot = begun.map_or_else(|| current_snapshot(store), Ok)?;
     let part = store.read_snapshot(&mut snapshot, SNAPSHOT_CHUNK_BYTES)?;
     Ok((part, snapshot))
 }
 
 /// A snapshot of everything applied so far.
-fn present_state(store: &Store) -> Result<OutgoingSnapshot, Fault> {
+fn current_snapshot(store: &Store) -> Result<OutgoingSnapshot, Fault> {
     store.checkpoint()?;
     store.open_snapshot()
 }
@@ -92,7 +92,7 @@ pub fn fetch_state<'a>(
     })
 }
 
-/// [`fetch_state`] into a spool, whose transfer is the sender's ID. It resumes where that ends.
+/// Like [`fetch_state`], but resumes into a spool, whose transfer ID is the sender's node ID.
 ///
 /// # Errors
 /// What each peer said.
@@ -142,7 +142,7 @@ type Write = Arc<dyn Fn(NodeId, u64, &[u8]) -> std::io::Result<()> + Send + Sync
 async fn download(
     options: &ClusterOptions,
     peers: &BTreeMap<NodeId, String>,
-    least: u64,
+    min_index: u64,
     begun: Option<(NodeId, u64)>,
     write: Write,
 ) -> Result<Option<Elected>, String> {
@@ -153,7 +153,7 @@ async fn download(
     let starts: Vec<_> = begun.into_iter().chain(fresh.map(|peer| (peer, 0))).collect();
     let (transport, mut fetched, mut refusals) = (caller(options, peers)?, None, Vec::new());
     for (peer, offset) in starts {
-        let call = |offset| Call::State { shard: options.shard, least, offset };
+        let call = |offset| Call::State { shard: options.shard, min_index, offset };
         match fetch_from(&transport, (peer, offset), call, &write).await {
             Ok(elected) => {
                 fetched = Some(elected);
@@ -172,7 +172,7 @@ pub(crate) fn caller(
     peers: &BTreeMap<NodeId, String>,
 ) -> Result<Transport, String> {
     let link = Arc::new(
-        transport::calling(&options.tls, options.timing).map_err(|error| error.to_string())?,
+        transport::client_only(&options.tls, options.timing).map_err(|error| error.to_string())?,
     );
     let hello = Hello {
         node_id: options.node_id,

@@ -60,8 +60,8 @@ async fn announce(group: Group, runs: Arc<Runs>) {
     let deadline = group.deadline(NOTIFY_TIMEOUT);
     let (transport, call) = (&group.transport, &call);
     // An unreachable peer gets it in the next handshake.
-    let calls = group
-        .peers()
-        .map(|(id, member)| async move { transport.call_new(id, &member, call, deadline).await });
+    let calls = group.peers().map(|(id, member)| async move {
+        transport.call_if_supported(id, &member, call, deadline).await
+    });
     join_all(calls).await;
 }

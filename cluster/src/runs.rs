@@ -25,7 +25,7 @@ const FILE: &str = "runs";
 /// A peer that missed more starts than this cannot tell, and accepts the node.
 const MAX_RUNS: usize = 256;
 
-/// Why a greeting is not accepted.
+/// Why a handshake is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refusal {
     /// It was delayed, and comes from a process that has ended since.
@@ -142,12 +142,12 @@ impl Runs {
     }
 
     pub(crate) fn greeting(&self, hello: Hello) -> Greeting {
-        let reach = self.log.upgrade().zip(self.store.upgrade()).map(|(log, store)| {
+        let last_index = self.log.upgrade().zip(self.store.upgrade()).map(|(log, store)| {
             let ends = [log.state().last, store.applied_state().applied];
             ends.into_iter().flatten().map(|end| end.index).max().unwrap_or(0)
         });
         let runs = self.state.lock().durable.own.clone();
-        Greeting { hello, runs, reach: reach.unwrap_or(u64::MAX) }
+        Greeting { hello, runs, last_index: last_index.unwrap_or(u64::MAX) }
     }
 
     /// Records what peers have acknowledged to this node, if it leads. Only committed entries count: no log drops those.
@@ -163,8 +163,8 @@ impl Runs {
     }
 
     /// Accepts a peer's greeting and records its runs, or refuses it.
-    pub(crate) fn judge(&self, greeting: &Greeting) -> Result<(), Refusal> {
-        let Greeting { hello, runs, reach } = greeting;
+    pub(crate) fn check_runs(&self, greeting: &Greeting) -> Result<(), Refusal> {
+        let Greeting { hello, runs, last_index } = greeting;
         let node = hello.node_id;
         if let Some(replica) = self.replica.get().and_then(Weak::upgrade) {
             self.record_acknowledged(&replica.status());
@@ -179,7 +179,7 @@ impl Runs {
         let is_first = is_new_run && accepted.get(&node) != Some(&hello.incarnation);
         if let (Ok(()), Some(last)) = (verdict, known.last_mut())
             && is_first
-            && acknowledged > Some(*reach)
+            && acknowledged > Some(*last_index)
         {
             // No copy can have this many steps, so the rejection survives a restart of this node.
             last.steps = u64::MAX;
@@ -240,7 +240,7 @@ impl Runs {
         of_peer.flat_map(|(_, runs)| runs).any(|run| run.id == incarnation)
     }
 
-    /// Lets [`Self::judge`] see what peers have acknowledged to this Raft instance.
+    /// Lets [`Self::check_runs`] see what peers have acknowledged to this Raft instance.
     pub(crate) fn attach(&self, replica: &Arc<Replica>) {
         self.replica.get_or_init(|| Arc::downgrade(replica));
     }

@@ -9,7 +9,7 @@ use roost_storage::Fault;
 use roost_storage::store::Scrub;
 use tokio::time::Instant;
 
-use crate::files::fill::{self, Filler};
+use crate::files::fill::{self, Reconciler};
 use crate::group::Group;
 use crate::progress::{Progress, ScrubPosition};
 
@@ -26,7 +26,7 @@ pub(crate) fn job() -> Job {
     Job::every("scrub", INTERVAL).limit_minutes(10)
 }
 
-pub(crate) async fn run(filler: &Filler, progress: &Progress) {
+pub(crate) async fn run(reconciler: &Reconciler, progress: &Progress) {
     jobs::tick_after(FIRST_AFTER).await;
     let reached = |position| progress.positions.lock().scrub = position;
     if progress.positions.lock().scrub.is_some() {
@@ -48,17 +48,17 @@ pub(crate) async fn run(filler: &Filler, progress: &Progress) {
             }
             Some(ScrubPosition::Store(key)) => {
                 let started = Instant::now();
-                if let Some(next) = jobs::report(read_part(&filler.group, key).await) {
+                if let Some(next) = jobs::report(read_part(&reconciler.group, key).await) {
                     reached(Some(next));
                 }
                 jobs::tick_after((PAUSE_FACTOR * started.elapsed()).max(MIN_PAUSE)).await;
             }
             Some(ScrubPosition::Files(after)) => {
-                fill::scrub(filler, true, after, |id| {
+                fill::scrub(reconciler, true, after, |id| {
                     reached(Some(ScrubPosition::Files(Some(id))));
                 })
                 .await;
-                if filler.group.store().fault().is_some() {
+                if reconciler.group.store().fault().is_some() {
                     return;
                 }
                 tracing::debug!("finished a scrub of all stored data");

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use crate::propose::{BatchId, Proposer};
-use crate::wire::{Declined, Origin, Predecessor};
+use crate::wire::{LeaderError, Origin, Predecessor};
 
 /// How long an out-of-order batch waits for its predecessor.
 const REORDER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -33,7 +33,7 @@ struct Seen {
 }
 
 impl Seen {
-    /// Whether this attempt has come, or is obsolete.
+    /// Whether this attempt is a duplicate or obsolete.
     fn has(&self, origin: Origin) -> bool {
         self.incarnation == origin.incarnation
             && (origin.batch <= self.settled
@@ -63,7 +63,7 @@ impl Senders {
         after: Option<Predecessor>,
         commands: Vec<Command>,
         deadline: Instant,
-    ) -> Result<(u64, Vec<Outcome>), Declined> {
+    ) -> Result<(u64, Vec<Outcome>), LeaderError> {
         let seen = self.seen.lock().entry(from).or_default().clone();
         let previous = origin.batch.saturating_sub(1);
         if let Some(attempt) = after.and_then(|it| it.attempt) {
@@ -84,11 +84,11 @@ impl Senders {
                 ));
             }
         });
-        match proposed.ok_or(Declined::Stale)?.await {
+        match proposed.ok_or(LeaderError::Stale)?.await {
             Ok(proposed) => Ok((proposed.index, proposed.outcomes)),
-            Err(ProposeError::NotLeader(other)) => Err(Declined::NotLeader(other)),
-            Err(ProposeError::TooLarge) => Err(Declined::TooLarge),
-            Err(ProposeError::Unknown | ProposeError::Stopped) => Err(Declined::Unknown),
+            Err(ProposeError::NotLeader(other)) => Err(LeaderError::NotLeader(other)),
+            Err(ProposeError::TooLarge) => Err(LeaderError::TooLarge),
+            Err(ProposeError::Unknown | ProposeError::Stopped) => Err(LeaderError::Unknown),
         }
     }
 }

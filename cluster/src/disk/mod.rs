@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 use roost_storage::store::Store;
 
-use self::shortage::{DiskUsage, EvictionBlocked, Gauge};
+use self::shortage::{DiskGauge, DiskUsage, EvictionBlocked};
 use self::space::DiskSpace;
 
 /// Measures this node's disk. It may read a folder for that.
@@ -34,7 +34,7 @@ pub(crate) struct Disks {
     /// A node that is full; 0 if none is.
     full: AtomicU64,
     /// This node's own disk in detail.
-    gauge: Mutex<Option<Gauge>>,
+    gauge: Mutex<Option<DiskGauge>>,
     /// Why this node evicts nothing although it is short of space.
     blocked: Mutex<Option<EvictionBlocked>>,
     /// Set while this node is full but a voter's data would fit: the size of its other files at that time.
@@ -48,7 +48,7 @@ impl Disks {
     }
 
     /// Measures this node's disk, if it has a way to.
-    pub(crate) async fn measure(&self, store: &Arc<Store>) -> Option<Gauge> {
+    pub(crate) async fn measure(&self, store: &Arc<Store>) -> Option<DiskGauge> {
         let (measure, store) = (self.measure.clone()?, store.clone());
         let usage = host::blocking(move || Ok::<_, io::Error>(measure(&store))).await;
         Some(self.measured(usage.ok()?))
@@ -88,14 +88,14 @@ impl Disks {
     }
 
     /// Records a measurement of this node's disk.
-    fn measured(&self, usage: DiskUsage) -> Gauge {
+    fn measured(&self, usage: DiskUsage) -> DiskGauge {
         let mut gauge = self.gauge.lock();
         let before = *gauge;
-        *gauge.insert(Gauge::after(before, usage))
+        *gauge.insert(DiskGauge::after(before, usage))
     }
 
     /// The newest measurement of this node's disk.
-    pub(crate) fn gauge(&self) -> Option<Gauge> {
+    pub(crate) fn gauge(&self) -> Option<DiskGauge> {
         *self.gauge.lock()
     }
 
@@ -122,7 +122,7 @@ impl Disks {
         *self.replicas.lock() = disks;
     }
 
-    /// The full replica that may hold the most.
+    /// The full replica with the highest disk limit.
     pub(crate) fn largest_full_replica(&self) -> Option<DiskSpace> {
         self.replicas
             .lock()

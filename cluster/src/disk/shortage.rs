@@ -114,25 +114,25 @@ pub(crate) enum DiskAction {
 
 /// A node's newest measurement, with what it remembers of earlier ones.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Gauge {
+pub(crate) struct DiskGauge {
     pub(crate) usage: DiskUsage,
     /// The foreign bytes when the node last had ample space. Eviction does not compensate for later growth.
-    usual_foreign: u64,
+    baseline_foreign: u64,
 }
 
-impl Gauge {
+impl DiskGauge {
     /// Records a measurement. A node that starts on a nearly full disk cannot tell what filled it, so all foreign files
     /// then count as new.
     pub(crate) fn after(before: Option<Self>, usage: DiskUsage) -> Self {
         let calm_below = if before.is_some() { BASELINE_BELOW } else { EVICT_FROM };
         let is_calm = usage.own() < percent(usage.allowance(usage.foreign), calm_below);
-        let known = before.map_or(0, |before| before.usual_foreign);
-        Self { usage, usual_foreign: if is_calm { usage.foreign } else { known } }
+        let known = before.map_or(0, |before| before.baseline_foreign);
+        Self { usage, baseline_foreign: if is_calm { usage.foreign } else { known } }
     }
 
     /// What store and log may take, had no other files been added.
     pub(crate) fn allowance(self) -> u64 {
-        self.usage.allowance(self.usage.foreign.min(self.usual_foreign))
+        self.usage.allowance(self.usage.foreign.min(self.baseline_foreign))
     }
 
     /// Returns a copy with the store larger by `bytes`.
@@ -188,7 +188,7 @@ impl Gauge {
         }
         if !self.is_short() {
             // A few small files are not the cause: eviction begins a moment later, well before writes are refused.
-            let foreign = self.usage.foreign.saturating_sub(self.usual_foreign);
+            let foreign = self.usage.foreign.saturating_sub(self.baseline_foreign);
             let others_count = self.is_progress(self.usage.other.saturating_add(foreign));
             return if is_nearly_full && others_count {
                 DiskAction::OtherFiles
@@ -227,7 +227,7 @@ mod tests {
                 limit: u64::MAX,
                 ..DiskUsage::default()
             };
-            Some(Gauge::after(before, usage))
+            Some(DiskGauge::after(before, usage))
         });
         gauge.unwrap().need()
     }
@@ -280,7 +280,7 @@ mod tests {
     fn a_log_that_is_held_for_others_never_causes_eviction() {
         let (store, log, limit) = (500 << 20, 450 << 20, 1_000 << 20);
         let usage = DiskUsage { store, log, limit, capacity: u64::MAX, ..DiskUsage::default() };
-        assert_eq!(Gauge::after(None, usage).with_held_log().need(), DiskAction::OtherFiles);
+        assert_eq!(DiskGauge::after(None, usage).with_held_log().need(), DiskAction::OtherFiles);
     }
 
     #[test]

@@ -56,7 +56,7 @@ impl Cluster {
     ) -> BoxFuture<'a, Result<Vec<(PartName, bool)>, String>> {
         Box::pin(async move {
             self.await_parts(self.inner.group.deadline(Duration::from_secs(5))).await;
-            self.inner.filler.restore(from).await
+            self.inner.reconciler.restore(from).await
         })
     }
 
@@ -69,7 +69,7 @@ impl Cluster {
     /// Waits until this node has tried to fetch every part that its disk lacks; `false` if the deadline comes first.
     #[doc(hidden)]
     pub async fn await_parts(&self, deadline: tokio::time::Instant) -> bool {
-        crate::files::members::fills(&self.inner.files, self.applied(), deadline).await
+        crate::files::members::await_replicated(&self.inner.files, self.applied(), deadline).await
     }
 
     /// Why some of the lost objects cannot be read although they exist.

@@ -37,9 +37,9 @@ pub(super) fn start(node: &Arc<Components>, observer: &Arc<dyn Observer>, expire
     start(hung_disk::job(), |it| hung_disk::watch(&it.handover, &it.fitness.stall).boxed());
     start(Job::on_demand("clock"), |it| clock::follow_leaders(&it.group, &it.clock).boxed());
     start(run_recorder::job(), |it| run_recorder::run(&it.group, &it.runs).boxed());
-    start(scrub::job(), |it| scrub::run(&it.filler, &it.progress).boxed());
+    start(scrub::job(), |it| scrub::run(&it.reconciler, &it.progress).boxed());
     start(progress::job(), |it| progress::run(it.group.store(), &it.progress).boxed());
-    start(fill::job(), |it| fill::run(&it.filler).boxed());
+    start(fill::job(), |it| fill::run(&it.reconciler).boxed());
     start(Job::on_demand("removal"), |it| removal::watch(&it.group).boxed());
     start(latency::job(), |it| latency::run(&it.group, &it.latencies).boxed());
     if node.group.replica.avoids_leading() {

@@ -30,7 +30,7 @@ impl Cluster {
         self.inner.submitter.acknowledged.index.load(Ordering::Acquire)
     }
 
-    /// How long this node's disk took to make entries of the log durable.
+    /// This node's log sync latency.
     pub fn syncs(&self) -> &Timings {
         self.inner.group.replica.syncs()
     }

@@ -75,8 +75,8 @@ impl Cluster {
         roles::check_size(&self.inner.group.replica.members(), replaces)
     }
 
-    /// The members that a step of the whole cluster waits for. The leader leaves out replicas that do not take its log:
-    /// those that it cannot reach, and those whose disk is full.
+    /// The members that cluster-wide operations wait for. The leader excludes replicas that are unreachable or have a
+    /// full disk, since they receive no entries.
     pub fn awaited_members(&self) -> BTreeSet<NodeId> {
         roles::awaited_members(&self.inner.group, &self.inner.reachability, &self.inner.disks)
     }

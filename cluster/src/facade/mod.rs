@@ -18,7 +18,7 @@ use crate::disk::Disks;
 use crate::erasure::Eraser;
 use crate::eviction::Evictor;
 use crate::files::bucket::mover::Mover;
-use crate::files::fill::Filler;
+use crate::files::fill::Reconciler;
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
 use crate::fitness::Fitness;
@@ -50,7 +50,7 @@ struct Components {
     monitor: Monitor,
     fitness: Fitness,
     handover: Handover,
-    filler: Filler,
+    reconciler: Reconciler,
     mover: Arc<Mover>,
     collector: Arc<Collector>,
     evictor: Evictor,

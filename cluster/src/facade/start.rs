@@ -30,7 +30,7 @@ use crate::dispatch::Dispatcher;
 use crate::erasure::Eraser;
 use crate::eviction::Evictor;
 use crate::files::bucket::mover::Mover;
-use crate::files::fill::Filler;
+use crate::files::fill::Reconciler;
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
 use crate::fitness::Fitness;
@@ -92,7 +92,7 @@ impl PeerTransport for RaftTransport {
     }
 }
 
-/// Passes on what the replica reports.
+/// Forwards apply notifications to the node's components.
 struct Applied {
     observer: Arc<dyn Observer>,
     digests: Arc<Digests>,
@@ -207,7 +207,7 @@ impl Cluster {
                 transport: transport.clone(),
             };
             let inner = Arc::new(assemble(&options, group, local));
-            let is_called = Arc::new(AtomicBool::new(false));
+            let was_contacted = Arc::new(AtomicBool::new(false));
             let dispatcher = Dispatcher {
                 group: Group::clone(&inner.group),
                 read_index: inner.read_index.clone(),
@@ -221,7 +221,7 @@ impl Cluster {
                 clock_check: inner.clock_check.clone(),
                 runs: inner.runs.clone(),
                 own: own.clone(),
-                is_called: is_called.clone(),
+                was_contacted: was_contacted.clone(),
                 observer: observer.clone(),
                 senders: Senders::new(inner.proposer.clone(), inner.group.timing()),
                 authority: options.authority.clone(),
@@ -230,7 +230,7 @@ impl Cluster {
             let serve = async move { jobs::idle(link.serve(server)).await };
             jobs.new_group().spawn_critical(Job::on_demand("peer_listener"), serve.boxed());
             super::jobs::start(&inner, &observer, options.expire_every);
-            let bootstrap = bootstrap::run(options, replica, transport, own, is_called);
+            let bootstrap = bootstrap::run(options, replica, transport, own, was_contacted);
             jobs.spawn_critical(Job::on_demand("bootstrap"), bootstrap.boxed());
             Ok(Self { inner })
         })
@@ -314,13 +314,17 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             stall: Stall::default(),
             verdict: Mutex::default(),
         },
-        filler: Filler { group: group.clone(), files: files.clone(), transfer: transfer.clone() },
+        reconciler: Reconciler {
+            group: group.clone(),
+            files: files.clone(),
+            transfer: transfer.clone(),
+        },
         mover: Arc::new(Mover {
             group: group.clone(),
             files: files.clone(),
             transfer: transfer.clone(),
             submitter: submitter.clone(),
-            deletes_again: options.expire_every / 4,
+            second_delete_delay: options.expire_every / 4,
         }),
         collector: Arc::new(Collector {
             progress: progress.clone(),

@@ -23,7 +23,7 @@ impl Cluster {
         let (status, transport) = (self.inner.group.replica.status(), &self.inner.group.transport);
         let nodes = status.members.iter().map(|(id, member)| {
             let info = NodeInfo {
-                peer_addr: transport.found_at(*id, member).unwrap_or_default(),
+                peer_addr: transport.current_address(*id, member).unwrap_or_default(),
                 client_addr: transport
                     .client_address(*id)
                     .unwrap_or_else(|| member.client_addr.clone()),
@@ -122,7 +122,7 @@ impl Cluster {
         self.inner.fitness.stall.time()
     }
 
-    /// Why this node turns clients away, if it does.
+    /// Why this node rejects clients, if it does.
     pub fn unfit(&self) -> Option<Unfit> {
         self.inner.fitness.unfit()
     }

@@ -162,9 +162,13 @@ impl Cluster {
     /// Rereads all of this node's parts at once, and waits a while for those that it has to fetch again.
     pub async fn check_parts(&self) {
         const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-        fill::scrub(&self.inner.filler, false, None, drop).await;
-        members::fills(&self.inner.files, self.applied(), self.inner.group.deadline(FETCH_TIMEOUT))
-            .await;
+        fill::scrub(&self.inner.reconciler, false, None, drop).await;
+        members::await_replicated(
+            &self.inner.files,
+            self.applied(),
+            self.inner.group.deadline(FETCH_TIMEOUT),
+        )
+        .await;
     }
 
     /// Refuses a file of this length if a voter's disk would have too little space for it.

@@ -20,7 +20,7 @@ pub enum FileError {
     /// A backup needs a part of a file that was deleted.
     #[error("file {} was deleted before it was saved", .0.file)]
     Erased(PartName),
-    /// More bytes came than the file has.
+    /// The upload exceeds the file's declared size.
     #[error("there are more bytes than the declared length")]
     TooLong,
     /// Why the bucket cannot be used now. The text is for operators.

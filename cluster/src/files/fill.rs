@@ -45,25 +45,25 @@ const PAGE: usize = 256;
 const PAUSE_FACTOR: u32 = 9;
 const MIN_PAUSE: Duration = Duration::from_millis(10);
 
-/// Compares this node's parts with the state.
-pub(crate) struct Filler {
+/// Reconciles this node's parts with the replicated state.
+pub(crate) struct Reconciler {
     pub(crate) group: Group,
     pub(crate) files: Arc<Files>,
     pub(crate) transfer: Arc<Transfer>,
 }
 
 pub(crate) fn job() -> Job {
-    // The ledger would wait for ever for the comparisons that a panic interrupts.
+    // Critical, because the queue would wait forever for comparisons that a panic interrupted.
     Job::every("file_replication", IDLE).critical().limit_minutes(30)
 }
 
 /// Compares the files that are due.
-pub(crate) async fn run(filler: &Filler) {
-    let ledger = &filler.files.ledger;
+pub(crate) async fn run(reconciler: &Reconciler) {
+    let ledger = &reconciler.files.ledger;
     loop {
         if let Some(number) = ledger.pass() {
-            let index = filler.group.applied();
-            if filler.pass().await.is_some() {
+            let index = reconciler.group.applied();
+            if reconciler.pass().await.is_some() {
                 ledger.passed(number, index);
             } else {
                 jobs::tick_after(RETRY).await;
@@ -77,7 +77,7 @@ pub(crate) async fn run(filler: &Filler) {
                     ledger.begin(id);
                     let failed =
                         || Remaining { retry_in: Some(RETRY), is_missing: true, unavailable: 0 };
-                    ledger.end(id, &filler.compare(id, fetching).await.unwrap_or_else(failed));
+                    ledger.end(id, &reconciler.compare(id, fetching).await.unwrap_or_else(failed));
                 };
                 stream::iter(due).for_each_concurrent(CONCURRENT_FILES, compare).await;
             }
@@ -124,7 +124,7 @@ fn is_superseded(name: &PartName, parts: &[Part]) -> bool {
     })
 }
 
-impl Filler {
+impl Reconciler {
     /// The parts on this node's disk of all files whose IDs begin with this byte.
     async fn list(&self, first_byte: u8) -> Option<BTreeSet<PartName>> {
         let files = self.files.clone();
@@ -187,7 +187,7 @@ impl Filler {
             .iter()
             .any(|name| expected.excludes(name) && !is_superseded(name, &expected.parts))
         {
-            self.transfer.refresh().await.ok()?;
+            self.transfer.read_barrier().await.ok()?;
             expected = self.expected_parts(id).await?;
         }
         let is_arriving = |name: &PartName| {
@@ -219,7 +219,7 @@ impl Filler {
         }
         if left.unavailable > 0 {
             // The peers may have applied its deletion, its move, or a longer version of its last part, before this node did.
-            self.transfer.refresh().await.ok()?;
+            self.transfer.read_barrier().await.ok()?;
             self.expected_parts(id)
                 .await
                 .filter(|now| now.is_needed && now.parts == expected.parts)?;
@@ -268,7 +268,7 @@ impl Filler {
                         && self.group.replica.is_majority(&lacking);
                     let is_restoring = self.files.bucket.is_restoring();
                     (is_certain || is_restoring).then_some(())?;
-                    match self.files.bucket.read_saved(name, part).await {
+                    match self.files.bucket.read_from_backup(name, part).await {
                         Ok(Some(bytes)) => bytes,
                         Err(_) if is_restoring => return None,
                         _ => return is_certain.then_some(false),
@@ -291,7 +291,7 @@ impl Filler {
         for id in self.files.ledger.unavailable() {
             let expected = self.expected_parts(id).await.ok_or("the store cannot be read")?;
             for (name, part) in Vec::from_iter(named(id, &expected.parts)) {
-                if expected.is_needed && self.transfer.read_here(name, part).await.is_none() {
+                if expected.is_needed && self.transfer.read_local(name, part).await.is_none() {
                     let bytes = from.read(name, part).await?;
                     outcomes.push((name, bytes.is_some()));
                     if let Some(bytes) = bytes {
@@ -321,18 +321,18 @@ impl Filler {
 
 /// Rereads all parts, slowly if it `rests`. Those that are corrupt or missing are fetched again.
 pub(crate) async fn scrub(
-    filler: &Filler,
+    reconciler: &Reconciler,
     rests: bool,
     mut after: Option<FileId>,
     reached: impl Fn(FileId),
 ) {
-    while let Some(page) = filler.next_files(after).await
+    while let Some(page) = reconciler.next_files(after).await
         && !page.is_empty()
     {
         for (id, parts) in page {
             for (name, part) in named(id, &parts) {
                 let started = Instant::now();
-                filler.transfer.read_here(name, part).await;
+                reconciler.transfer.read_local(name, part).await;
                 if rests {
                     jobs::tick_after((PAUSE_FACTOR * started.elapsed()).max(MIN_PAUSE)).await;
                 }
@@ -342,5 +342,5 @@ pub(crate) async fn scrub(
         }
     }
     // Finds parts that were added by hand.
-    filler.files.ledger.recheck_all();
+    reconciler.files.ledger.recheck_all();
 }

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// A changed file is compared after this time: its parts are usually still on their way here.
-const SETTLE: Duration = Duration::from_secs(1);
+const RECONCILE_DELAY: Duration = Duration::from_secs(1);
 
 /// This node's file replication status.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -82,14 +82,14 @@ impl State {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Ledger {
+pub(crate) struct ReconcileQueue {
     state: Mutex<State>,
     /// Notified when there is something new to do, and when something is done.
     pub(super) work: Notify,
     pub(super) progress: Notify,
 }
 
-impl Ledger {
+impl ReconcileQueue {
     fn change(&self, change: impl FnOnce(&mut State)) {
         change(&mut self.state.lock());
         self.work.notify_one();
@@ -101,7 +101,7 @@ impl Ledger {
         state.recorded_index = index;
         for effect in effects {
             if let Effect::FileChanged { id } = effect {
-                state.schedule(*id, DueFile { at: Instant::now() + SETTLE, from: index });
+                state.schedule(*id, DueFile { at: Instant::now() + RECONCILE_DELAY, from: index });
                 self.work.notify_one();
             }
         }
@@ -114,7 +114,9 @@ impl Ledger {
 
     /// Schedules a comparison of a file with a missing or extra part.
     pub(super) fn recheck(&self, id: FileId) {
-        self.change(|state| state.schedule(id, DueFile { at: Instant::now() + SETTLE, from: 0 }));
+        self.change(|state| {
+            state.schedule(id, DueFile { at: Instant::now() + RECONCILE_DELAY, from: 0 })
+        });
     }
 
     /// The files of which no node has all parts.
@@ -126,7 +128,10 @@ impl Ledger {
     pub(super) fn written(&self, name: PartName) {
         self.change(|state| {
             state.corrupt.remove(&name);
-            state.schedule(name.file, DueFile { at: Instant::now() + SETTLE, from: u64::MAX });
+            state.schedule(
+                name.file,
+                DueFile { at: Instant::now() + RECONCILE_DELAY, from: u64::MAX },
+            );
         });
     }
 
@@ -200,7 +205,7 @@ impl Ledger {
         self.progress.notify_waiters();
     }
 
-    /// Has the files that were unavailable tried again before this node [counts as filled](Self::is_filled).
+    /// Has the files that were unavailable tried again before this node [counts as filled](Self::is_replicated).
     pub(super) fn recheck_unavailable(&self) {
         self.change(|state| {
             for id in state.unavailable.keys().copied().collect::<Vec<_>>() {
@@ -210,7 +215,7 @@ impl Ledger {
     }
 
     /// Whether this node has every part that was committed up to an entry, as far as any node has it.
-    pub(super) fn is_filled(&self, index: u64) -> bool {
+    pub(super) fn is_replicated(&self, index: u64) -> bool {
         let state = self.state.lock();
         let mut missing =
             state.due.values().map(|due| due.from).chain(state.comparing.values().copied());

@@ -13,7 +13,7 @@ use roost_storage::parts::Parts;
 use tokio::sync::{RwLock, Semaphore};
 
 use super::bucket::store::Bucket;
-use super::ledger::{FileStatus, Ledger};
+use super::ledger::{FileStatus, ReconcileQueue};
 use super::pace::Throttle;
 use crate::disk::shortage::DiskUsage;
 use crate::disk::{Disks, MeasureDisk};
@@ -27,7 +27,7 @@ const MAX_UPLOAD_PERCENT: u64 = 95;
 /// This node's file parts and their replication state.
 pub(crate) struct Files {
     pub(crate) parts: Parts,
-    pub(crate) ledger: Ledger,
+    pub(crate) ledger: ReconcileQueue,
     pub(crate) bucket: Bucket,
     /// Read-locked by membership changes. Write-locked to drop a file's bucket copy, which relies on a stable set of
     /// voters.
@@ -134,7 +134,7 @@ fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::shortage::{DiskAction, Gauge};
+    use crate::disk::shortage::{DiskAction, DiskGauge};
 
     #[test]
     fn few_inodes_warn_and_stop_uploads_but_neither_stop_text_nor_evict() {
@@ -144,6 +144,6 @@ mod tests {
         assert!(with_inodes(usage, (10, 100)).space().is_scarce());
         let none = with_inodes(usage, (0, 100));
         assert!(none.space().used > 10 * MAX_UPLOAD_PERCENT && !none.space().is_full());
-        assert_eq!(Gauge::after(None, none).need(), DiskAction::OtherFiles);
+        assert_eq!(DiskGauge::after(None, none).need(), DiskAction::OtherFiles);
     }
 }

@@ -20,13 +20,13 @@ use crate::wire::{Answer, Call, NodeChangeError, millis};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Waits until this node has every part that was committed up to an entry; `false` if the deadline comes first.
-pub(crate) async fn fills(files: &Files, index: u64, deadline: Instant) -> bool {
+pub(crate) async fn await_replicated(files: &Files, index: u64, deadline: Instant) -> bool {
     let ledger = &files.ledger;
     ledger.recheck_unavailable();
     loop {
         let progress = pin!(ledger.progress.notified());
-        if ledger.is_filled(index) || Instant::now() >= deadline {
-            return ledger.is_filled(index);
+        if ledger.is_replicated(index) || Instant::now() >= deadline {
+            return ledger.is_replicated(index);
         }
         // Poll after a notification or a timeout.
         let _ = timeout_at(deadline.min(Instant::now() + POLL_INTERVAL), progress).await;
@@ -35,7 +35,7 @@ pub(crate) async fn fills(files: &Files, index: u64, deadline: Instant) -> bool 
 
 /// Waits until `are_enough` of these members have every part that is committed now, if this node leads; `false` if that takes
 /// more than half of the time until the deadline.
-async fn are_filled(
+async fn are_replicated(
     group: &Group,
     files: &Files,
     nodes: &[NodeId],
@@ -61,8 +61,8 @@ async fn are_filled(
     let (time, members) =
         (deadline.saturating_duration_since(Instant::now()) / 2, group.replica.members());
     let call = Call::Filled { shard: group.shard, index, ttl_ms: millis(time / 2) };
-    let is_filled = async |node: &NodeId| match *node == group.node_id {
-        true => fills(files, index, Instant::now() + time / 2).await,
+    let is_replicated = async |node: &NodeId| match *node == group.node_id {
+        true => await_replicated(files, index, Instant::now() + time / 2).await,
         false => {
             let answer =
                 group.transport.call(*node, members.get(node), &call, Instant::now() + time);
@@ -70,9 +70,9 @@ async fn are_filled(
         }
     };
     let (mut answers, mut filled) = (FuturesUnordered::new(), 0);
-    nodes.iter().for_each(|node| answers.push(is_filled(node)));
-    while let Some(is_filled) = answers.next().await {
-        filled += usize::from(is_filled);
+    nodes.iter().for_each(|node| answers.push(is_replicated(node)));
+    while let Some(is_replicated) = answers.next().await {
+        filled += usize::from(is_replicated);
         if are_enough(filled) {
             return Ok(true);
         }
@@ -80,7 +80,7 @@ async fn are_filled(
     Ok(false)
 }
 
-/// Whether a member may get a vote, as far as files go.
+/// Whether a member has replicated enough file data to become a voter.
 pub(crate) async fn may_vote(
     group: &Group,
     files: &Files,
@@ -88,7 +88,7 @@ pub(crate) async fn may_vote(
     deadline: Instant,
 ) -> Result<bool, NodeChangeError> {
     Ok(group.replica.has_vote(node)
-        || are_filled(group, files, &[node], |filled| filled > 0, deadline).await?)
+        || are_replicated(group, files, &[node], |filled| filled > 0, deadline).await?)
 }
 
 /// Refuses to take a node's vote away until a majority of the other voters has every part.
@@ -101,7 +101,9 @@ pub(crate) async fn check_leaving(
     let voters: BTreeSet<NodeId> = group.replica.status().voters.into_iter().collect();
     let others: Vec<NodeId> = voters.iter().copied().filter(|voter| *voter != node).collect();
     let is_majority = |filled| 2 * filled > others.len();
-    if !voters.contains(&node) || are_filled(group, files, &others, is_majority, deadline).await? {
+    if !voters.contains(&node)
+        || are_replicated(group, files, &others, is_majority, deadline).await?
+    {
         return Ok(());
     }
     Err(NodeChangeError::Refused(format!(

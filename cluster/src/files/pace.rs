@@ -18,7 +18,7 @@ const MOVED_PER_SECOND: u32 = 8 * 1024 * 1024;
 /// How long throttling lasts after a message.
 const THROTTLE_PERIOD: Duration = Duration::from_millis(250);
 
-/// The least that a part counts for when it is copied to a bucket.
+/// The minimum size charged for a part that is copied to the bucket.
 const MIN_MOVED_BYTES: u64 = 64 * 1024;
 
 pub(crate) struct Throttle {
@@ -56,19 +56,19 @@ impl Throttle {
     }
 
     /// Waits for a permit to store a part of this length.
-    pub(super) async fn turn(&self, len: u32) -> Option<OwnedSemaphorePermit> {
+    pub(super) async fn acquire(&self, len: u32) -> Option<OwnedSemaphorePermit> {
         let permit = self.permits.clone().acquire_owned().await.ok();
-        self.space_out(&self.next, Duration::from_secs(len.into()) / BYTES_PER_SECOND).await;
+        self.await_slot(&self.next, Duration::from_secs(len.into()) / BYTES_PER_SECOND).await;
         permit
     }
 
     /// Waits until a part of this length may be copied to the bucket.
-    pub(super) async fn move_turn(&self, len: u32) {
+    pub(super) async fn throttle_move(&self, len: u32) {
         let len = u64::from(len).max(MIN_MOVED_BYTES);
-        self.space_out(&self.next_move, Duration::from_secs(len) / MOVED_PER_SECOND).await;
+        self.await_slot(&self.next_move, Duration::from_secs(len) / MOVED_PER_SECOND).await;
     }
 
-    async fn space_out(&self, next: &Mutex<Option<Instant>>, takes: Duration) {
+    async fn await_slot(&self, next: &Mutex<Option<Instant>>, takes: Duration) {
         let now = Instant::now();
         let begins = {
             let mut next = next.lock();
@@ -93,7 +93,7 @@ mod tests {
             let (pace, began) = (Throttle::default(), Instant::now());
             for _ in 0..=64 {
                 pace.applied(effects);
-                drop(pace.turn(BYTES_PER_SECOND / 32).await);
+                drop(pace.acquire(BYTES_PER_SECOND / 32).await);
             }
             assert_eq!(began.elapsed().as_secs(), seconds);
         }

@@ -40,8 +40,8 @@ pub(crate) struct Transfer {
 }
 
 impl Transfer {
-    /// Sends a part to all members; returns those that have synced it, once they are a majority of the voters. Whoever has
-    /// a `shorter` version gets only the rest.
+    /// Sends a part to all members, and returns those that have synced it once they form a majority of the voters. A
+    /// member that has the `shorter` prefix receives only the remainder.
     pub(super) async fn store(
         self: &Arc<Self>,
         (name, part): (PartName, Part),
@@ -93,12 +93,12 @@ impl Transfer {
             let rest = bytes.slice(shorter.len as usize..);
             match self.ask(peer, &Call::ExtendPart { shard, name, part, shorter, rest }).await {
                 Some(Answer::Refused(_)) => {}
-                answer => return matches!(answer, Some(Answer::Heard)),
+                answer => return matches!(answer, Some(Answer::Ack)),
             }
         }
         matches!(
             self.ask(peer, &Call::StorePart { shard, name, part, bytes }).await,
-            Some(Answer::Heard)
+            Some(Answer::Ack)
         )
     }
 
@@ -161,7 +161,7 @@ impl Transfer {
         if name != PartName::new(name.file, name.number, &part) || !part.matches(&bytes) {
             return Answer::Refused("the part does not match its checksum".to_owned());
         }
-        self.keep(name, shorter, bytes).await.map_or_else(Answer::Refused, |()| Answer::Heard)
+        self.keep(name, shorter, bytes).await.map_or_else(Answer::Refused, |()| Answer::Ack)
     }
 
     /// Reads a part that may still be on its way here, since the majority did not wait for this node.
@@ -199,7 +199,7 @@ impl Transfer {
             || self.group.view(move |view| view.is_moved(name.file)).await == Ok(true)
         {
             return bucket
-                .read_saved(name, part)
+                .read_from_backup(name, part)
                 .await
                 .map_or_else(|why| Answer::Refused(why.to_string()), Answer::Part);
         }
@@ -235,14 +235,14 @@ impl Transfer {
         if let Ok(Some(_)) = previous {
             return previous;
         }
-        match self.files.bucket.read_saved(name, part).await {
+        match self.files.bucket.read_from_backup(name, part).await {
             Ok(Some(bytes)) => Ok(Some(bytes)),
             saved => self.fetch(name, part).await.map(Some).or(previous.and(saved)),
         }
     }
 
     /// Reads a part from this node's disk; if it is not intact there, it will be fetched.
-    pub(super) async fn read_here(&self, name: PartName, part: Part) -> Option<Bytes> {
+    pub(super) async fn read_local(&self, name: PartName, part: Part) -> Option<Bytes> {
         match self.find(name, part).await {
             Found::Intact(bytes) => return Some(bytes),
             Found::Missing => self.files.ledger.recheck(name.file),
@@ -303,7 +303,7 @@ impl Transfer {
     }
 
     /// Waits until this node has applied all that is committed.
-    pub(super) async fn refresh(&self) -> Result<(), FileError> {
+    pub(super) async fn read_barrier(&self) -> Result<(), FileError> {
         self.barrier.wait(self.group.deadline(BARRIER_TIMEOUT)).await?;
         Ok(())
     }
@@ -332,7 +332,7 @@ impl Transfer {
         if !matches!(read, Ok(None)) {
             return read;
         }
-        self.refresh().await?;
+        self.read_barrier().await?;
         if locate().await? != Some((from.clone(), of)) {
             return Ok(None);
         }
@@ -344,7 +344,7 @@ impl Transfer {
         };
         if found.is_none() {
             // The other reads took time.
-            self.refresh().await?;
+            self.read_barrier().await?;
             if locate().await? != Some((from, of)) || version().await? != before {
                 return Ok(None);
             }
@@ -364,17 +364,17 @@ impl Transfer {
             return Ok(bytes);
         }
         // It may have returned meanwhile.
-        if let Some(bytes) = self.read_here(name, part).await {
+        if let Some(bytes) = self.read_local(name, part).await {
             return Ok(bytes);
         }
         if let Ok(bytes) = self.fetch(name, part).await {
             return Ok(bytes);
         }
         // The peers may have applied its move before this node did.
-        self.refresh().await.map_err(|_| FileError::Unavailable(name))?;
+        self.read_barrier().await.map_err(|_| FileError::Unavailable(name))?;
         match self.read_moved(name, part).await? {
             Some(bytes) => Ok(bytes),
-            None => match self.files.bucket.read_saved(name, part).await {
+            None => match self.files.bucket.read_from_backup(name, part).await {
                 Err(why) if self.files.bucket.is_restoring() => Err(why),
                 saved => saved.ok().flatten().ok_or(FileError::Unavailable(name)),
             },

@@ -91,7 +91,7 @@ impl FileWriter {
         if !record.is_complete() && !record.received.is_multiple_of(full.into()) {
             number -= 1;
             let part = group.view(move |view| view.part(id, number)).await?;
-            // Another request has gone on, or the upload was cancelled.
+            // Another request has advanced the upload, or it was cancelled.
             let part = part.filter(|part| u64::from(part.len) == record.received % u64::from(full));
             let changed = SubmitError::Rejected(roost_storage::command::Rejection::Changed);
             let part = part.ok_or(changed)?;
@@ -226,7 +226,7 @@ impl FileWriter {
     async fn store_part(&mut self) -> Result<(), FileError> {
         let (files, shorter) = (&self.transfer.files, self.shorter.take());
         let added = self.filling.1.len() as u32 - shorter.map_or(0, |part| part.len);
-        let turn = files.pace.turn(added).await;
+        let turn = files.pace.acquire(added).await;
         files.check_space(&self.group, &self.transfer.disks, added.into())?;
         let attempt = self.attempt.unwrap_or_else(|| files.new_attempt());
         let next = (self.filling.0 + 1, BytesMut::new());

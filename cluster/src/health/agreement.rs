@@ -10,7 +10,7 @@ use roost_storage::Gather as _;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use serde::{Deserialize, Serialize};
 
-use crate::wire::Point;
+use crate::wire::HistorySample;
 
 /// Whether a majority confirms this node's clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,11 +27,11 @@ pub enum ClockTrust {
 
 /// The result of comparing clocks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Clocks {
+pub(crate) struct ClockComparison {
     pub(crate) trust: ClockTrust,
     /// How far this node's clock is ahead of the majority's, if that has another time.
     pub(crate) ahead_ms: i64,
-    /// The other nodes that the majority is made of.
+    /// The other nodes in the majority.
     pub(crate) majority: Vec<NodeId>,
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn clocks(
     own: NodeId,
     voters: &BTreeSet<NodeId>,
     ahead_ms: &BTreeMap<NodeId, i64>,
-) -> Clocks {
+) -> ClockComparison {
     let mut known: BTreeMap<NodeId, i64> =
         ahead_ms.iter().filter(|(id, _)| voters.contains(id)).map(|(id, ms)| (*id, *ms)).gather();
     if voters.contains(&own) {
@@ -55,24 +55,24 @@ pub(crate) fn clocks(
     majority.retain(|id| *id != own);
     let shared = with(0);
     if is_majority(&shared) {
-        return Clocks { trust: ClockTrust::Shared, ahead_ms: 0, majority };
+        return ClockComparison { trust: ClockTrust::Shared, ahead_ms: 0, majority };
     }
     let other = known.values().map(|time| (*time, with(*time))).find(|(_, with)| is_majority(with));
     match other {
         Some((time, majority)) => {
-            Clocks { trust: ClockTrust::Contradicted, ahead_ms: -time, majority }
+            ClockComparison { trust: ClockTrust::Contradicted, ahead_ms: -time, majority }
         }
-        None => Clocks::default(),
+        None => ClockComparison::default(),
     }
 }
 
 /// The result of comparing histories.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Histories {
+pub(crate) enum HistoryComparison {
     /// All that can be compared are equal.
     Equal,
     /// A majority disagrees with this node at this entry or term.
-    Wrong(u64),
+    Diverged(u64),
     /// The listed nodes disagree with this one, which is not known to be wrong.
     Differ(u64, Vec<NodeId>),
 }
@@ -80,10 +80,10 @@ pub(crate) enum Histories {
 /// Compares this node's history with its peers', at the same entries or terms.
 pub(crate) fn histories(
     voters: &BTreeSet<NodeId>,
-    own: &[Point],
-    others: &BTreeMap<NodeId, Vec<Point>>,
-) -> Histories {
-    let mut differ = Histories::Equal;
+    own: &[HistorySample],
+    others: &BTreeMap<NodeId, Vec<HistorySample>>,
+) -> HistoryComparison {
+    let mut differ = HistoryComparison::Equal;
     for (index, digest) in own {
         let mut with: BTreeMap<u128, Vec<NodeId>> = BTreeMap::new();
         for (node, points) in others {
@@ -94,10 +94,10 @@ pub(crate) fn histories(
         }
         let voting = |nodes: &[NodeId]| nodes.iter().filter(|id| voters.contains(id)).count();
         if with.values().any(|nodes| voting(nodes) > voters.len() / 2) {
-            return Histories::Wrong(*index);
+            return HistoryComparison::Diverged(*index);
         }
         if !with.is_empty() {
-            differ = Histories::Differ(*index, with.into_values().flatten().collect());
+            differ = HistoryComparison::Differ(*index, with.into_values().flatten().collect());
         }
     }
     differ
@@ -113,7 +113,7 @@ mod tests {
         (1..=count).collect()
     }
 
-    fn evaluate(count: u64, ahead_ms: &[(NodeId, i64)]) -> Clocks {
+    fn evaluate(count: u64, ahead_ms: &[(NodeId, i64)]) -> ClockComparison {
         clocks(1, &nodes(count), &ahead_ms.iter().copied().collect())
     }
 
@@ -128,16 +128,16 @@ mod tests {
 
     #[test]
     fn without_a_majority_no_clock_counts_as_wrong() {
-        assert_eq!(evaluate(1, &[]), Clocks::default());
-        assert_eq!(evaluate(2, &[(2, DAY)]), Clocks::default());
-        assert_eq!(evaluate(3, &[(2, DAY)]), Clocks::default());
-        assert_eq!(evaluate(3, &[(2, DAY), (3, 2 * DAY)]), Clocks::default());
-        assert_eq!(evaluate(5, &[(2, DAY), (3, DAY)]), Clocks::default());
+        assert_eq!(evaluate(1, &[]), ClockComparison::default());
+        assert_eq!(evaluate(2, &[(2, DAY)]), ClockComparison::default());
+        assert_eq!(evaluate(3, &[(2, DAY)]), ClockComparison::default());
+        assert_eq!(evaluate(3, &[(2, DAY), (3, 2 * DAY)]), ClockComparison::default());
+        assert_eq!(evaluate(5, &[(2, DAY), (3, DAY)]), ClockComparison::default());
         // Non-voters do not count.
-        assert_eq!(evaluate(3, &[(4, 0), (5, 0)]), Clocks::default());
+        assert_eq!(evaluate(3, &[(4, 0), (5, 0)]), ClockComparison::default());
     }
 
-    fn compared(own: &[Point], others: &[(NodeId, &[Point])]) -> Histories {
+    fn compared(own: &[HistorySample], others: &[(NodeId, &[HistorySample])]) -> HistoryComparison {
         histories(
             &nodes(3),
             own,
@@ -148,25 +148,28 @@ mod tests {
     #[test]
     fn a_state_that_a_majority_contradicts_is_wrong() {
         let own = [(9, 7), (19, 8)];
-        assert_eq!(compared(&own, &[(2, &[(9, 7)]), (3, &[(19, 8), (29, 1)])]), Histories::Equal);
+        assert_eq!(
+            compared(&own, &[(2, &[(9, 7)]), (3, &[(19, 8), (29, 1)])]),
+            HistoryComparison::Equal
+        );
         assert_eq!(
             compared(&own, &[(2, &[(9, 7), (19, 9)]), (3, &[(19, 9)])]),
-            Histories::Wrong(19)
+            HistoryComparison::Diverged(19)
         );
     }
 
     #[test]
     fn where_nobody_knows_who_is_right_all_know_that_states_differ() {
         let own = [(9, 7), (19, 8)];
-        assert_eq!(compared(&own, &[(2, &[(19, 9)])]), Histories::Differ(19, vec![2]));
+        assert_eq!(compared(&own, &[(2, &[(19, 9)])]), HistoryComparison::Differ(19, vec![2]));
         assert_eq!(
             compared(&own, &[(2, &[(19, 9)]), (3, &[(19, 1)])]),
-            Histories::Differ(19, vec![3, 2])
+            HistoryComparison::Differ(19, vec![3, 2])
         );
         // This node is one of the majority.
         assert_eq!(
             compared(&own, &[(2, &[(19, 8)]), (3, &[(19, 1)])]),
-            Histories::Differ(19, vec![3])
+            HistoryComparison::Differ(19, vec![3])
         );
     }
 }

@@ -11,7 +11,7 @@ use roost_storage::store::{Store, Times};
 use roost_storage::version;
 use tokio::time::Instant;
 
-use super::agreement::{ClockTrust, Clocks};
+use super::agreement::{ClockComparison, ClockTrust};
 use crate::group::Group;
 use crate::wire::millis;
 
@@ -27,29 +27,29 @@ pub(crate) struct ClockCheck {
 
 #[derive(Default)]
 struct Observations {
-    clocks: Clocks,
+    clocks: ClockComparison,
     /// The instant of the last comparison, and this node's wall clock then.
     compared: Option<(Instant, u64)>,
     /// When this node became leader, or last proposed its clock status.
-    spoke: Option<Instant>,
-    /// In which term this node handed over last, since its clock was wrong, and when.
+    reported_at: Option<Instant>,
+    /// The term and time of the last leadership transfer caused by a wrong clock.
     handed_over: Option<(u64, Instant)>,
 }
 
 impl Observations {
     /// Whether a majority confirmed this node's clock, and the clock has not jumped since.
     fn is_shared(&self) -> bool {
-        let runs_on = self.compared.is_some_and(|(then, unix_ms)| {
+        let has_not_jumped = self.compared.is_some_and(|(then, unix_ms)| {
             let expected_ms = unix_ms.saturating_add(millis(then.elapsed()));
             host::unix_ms().abs_diff(expected_ms) <= CLOCK_SKEW_MS
         });
-        runs_on && self.clocks.trust == ClockTrust::Shared
+        has_not_jumped && self.clocks.trust == ClockTrust::Shared
     }
 }
 
 impl ClockCheck {
     /// `began` is when the comparison began, by the monotonic clock and the wall clock.
-    pub(crate) fn compared(&self, clocks: Clocks, began: (Instant, u64)) {
+    pub(crate) fn compared(&self, clocks: ClockComparison, began: (Instant, u64)) {
         let mut seen = self.seen.lock();
         if seen.clocks.trust != clocks.trust {
             let ahead_s = clocks.ahead_ms / 1_000;
@@ -83,7 +83,7 @@ impl ClockCheck {
         if store.active_version() < version::SETTLED_TIME || seen.is_shared() {
             return now_ms;
         }
-        let ran_ms = seen.spoke.map_or(0, |since| millis(since.elapsed()));
+        let ran_ms = seen.reported_at.map_or(0, |since| millis(since.elapsed()));
         let Times { settled_ms, .. } = store.times();
         let passed_ms = settled_ms.saturating_add(ran_ms);
         if now_ms.abs_diff(passed_ms) <= CLOCK_SKEW_MS { now_ms } else { passed_ms.min(now_ms) }
@@ -91,20 +91,20 @@ impl ClockCheck {
 
     /// Proposes this node's clock status if it is the leader. Returns whether that succeeded.
     pub(crate) async fn propose(&self, group: &Group) -> bool {
-        let (shared, spoke) = {
+        let (shared, reported_at) = {
             let seen = self.seen.lock();
-            (seen.is_shared(), seen.spoke)
+            (seen.is_shared(), seen.reported_at)
         };
-        let (now, Some(spoke)) = (Instant::now(), spoke) else { return false };
-        let ran_ms = millis(now.saturating_duration_since(spoke));
+        let (now, Some(reported_at)) = (Instant::now(), reported_at) else { return false };
+        let ran_ms = millis(now.saturating_duration_since(reported_at));
         let received = group.propose_as_leader(vec![Command::Clock { shared, ran_ms }]).await;
         if received {
-            self.seen.lock().spoke = Some(now);
+            self.seen.lock().reported_at = Some(now);
         }
         received
     }
 
-    /// Whether a node that leads in this term with a wrong clock hands over. A call that got lost is repeated.
+    /// Whether a leader with a wrong clock should transfer leadership in this term. A lost request is retried.
     pub(crate) fn may_hand_over(&self, term: u64) -> bool {
         let (mut seen, now) = (self.seen.lock(), Instant::now());
         let may = seen
@@ -118,11 +118,11 @@ impl ClockCheck {
 
     /// Starts to measure how long this node has led, unless it does so already.
     pub(crate) fn record_leading(&self) {
-        self.seen.lock().spoke.get_or_insert_with(Instant::now);
+        self.seen.lock().reported_at.get_or_insert_with(Instant::now);
     }
 
     /// Ends that measurement.
     pub(crate) fn record_following(&self) {
-        self.seen.lock().spoke = None;
+        self.seen.lock().reported_at = None;
     }
 }

@@ -7,9 +7,9 @@ use roost_raft::{NodeId, Replica, host};
 use roost_storage::store::Store;
 use roost_storage::{Fault, Gather as _, version};
 
-use super::agreement::{self, Histories};
+use super::agreement::{self, HistoryComparison};
 use crate::disk::space::DiskSpace;
-use crate::wire::{Health, Point};
+use crate::wire::{Health, HistorySample};
 
 /// The fault message for a state that diverges from the majority's.
 pub const DIVERGED: &str = "a majority of the nodes has another state than this one";
@@ -21,7 +21,7 @@ const DIGESTS_KEPT: usize = 64;
 /// Recent digests, and whether a comparison has found a difference.
 #[derive(Default)]
 pub(crate) struct Digests {
-    recent: Mutex<VecDeque<Point>>,
+    recent: Mutex<VecDeque<HistorySample>>,
     alarm: Mutex<Option<String>>,
 }
 
@@ -63,7 +63,7 @@ impl Digests {
         reports: &BTreeMap<NodeId, Health>,
     ) {
         let own = self.health(replica, None);
-        let compared = |points: fn(&Health) -> Vec<Point>| {
+        let compared = |points: fn(&Health) -> Vec<HistorySample>| {
             let others = reports.iter().map(|(id, peer)| (*id, points(peer))).gather();
             agreement::histories(voters, &points(&own), &others)
         };
@@ -77,25 +77,25 @@ impl Digests {
         )));
         };
         let alarm = match (compared(Health::leaders), compared(|peer| peer.digests.clone())) {
-            (Histories::Wrong(term), _) => {
+            (HistoryComparison::Diverged(term), _) => {
                 return stop(format!(
                     "in term {term} a majority of the nodes followed a different leader than this node"
                 ));
             }
-            (_, Histories::Wrong(index)) => {
+            (_, HistoryComparison::Diverged(index)) => {
                 // It followed the same leaders. A repair still refuses a state that contradicts its log.
                 let fault = Fault::corrupt(format!("after entry {index} {DIVERGED}"));
                 return replica.store().fail(&fault);
             }
-            (Histories::Differ(term, nodes), _) => Some(format!(
+            (HistoryComparison::Differ(term, nodes), _) => Some(format!(
                 "in term {term} this node and {nodes:?} followed different leaders, and no majority can \
              decide which is right"
             )),
-            (_, Histories::Differ(index, nodes)) => Some(format!(
+            (_, HistoryComparison::Differ(index, nodes)) => Some(format!(
                 "after entry {index} the states of this node and of {nodes:?} differ, and no majority can \
              decide which is right"
             )),
-            (Histories::Equal, Histories::Equal) => None,
+            (HistoryComparison::Equal, HistoryComparison::Equal) => None,
         };
         let mut raised = self.alarm.lock();
         if let Some(why) = alarm.as_ref().filter(|why| raised.as_ref() != Some(why)) {
@@ -106,7 +106,7 @@ impl Digests {
     }
 }
 
-fn newest(store: &Store) -> Option<Point> {
+fn newest(store: &Store) -> Option<HistorySample> {
     let (position, digest) = store.digest();
     Some((position?.index, digest.0))
 }

@@ -37,7 +37,7 @@ pub(crate) async fn watch(handover: &Handover, stall: &Stall) {
     let (replica, timing) = (&handover.group.replica, handover.group.timing());
     let (mut before, mut time, mut warn_at) = (None, Duration::ZERO, Instant::now());
     while jobs::tick().await {
-        // Polls are counted, so that a pause of the whole process is no stall.
+        // Count polls instead of elapsed time, so that a process pause is not mistaken for a disk stall.
         let pending = replica.disk_writes().pending();
         time = if pending.is_some() && pending == before { time + POLL } else { Duration::ZERO };
         before = pending;

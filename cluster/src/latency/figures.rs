@@ -10,7 +10,7 @@ use crate::wire::{Report, millis};
 
 /// Each statistic is the median of this many recent samples.
 const SAMPLES: usize = 7;
-/// No advice rests on fewer samples.
+/// Minimum samples for a recommendation.
 const MIN_SAMPLES: usize = 3;
 
 /// The measured round trips and syncs of a node, and whether its timers fit them.
@@ -63,7 +63,7 @@ pub struct PeerLatency {
     pub avoids_leading: bool,
 }
 
-/// The latest samples of one figure.
+/// A sliding window of latency samples.
 #[derive(Default)]
 pub(super) struct Samples(VecDeque<Duration>);
 

@@ -11,9 +11,9 @@ use roost_storage::command::Command;
 use roost_storage::version;
 use tokio::time::Instant;
 
-use super::checks::{find, is_anywhere, leaves_majority, newest_number};
+use super::checks::{check_remaining_quorum, find, highest_node_id, is_wildcard};
 use super::handover::Handover;
-use super::request::{ask_leader, led_by};
+use super::request::{ask_leader, await_leader};
 use super::roles;
 use crate::files::local::Files;
 use crate::files::members::check_leaving;
@@ -108,7 +108,7 @@ impl Membership {
             }
             NodeChange::Remove { node } if !self.group.replica.is_member(node) => {
                 // Only a leader knows that no such node has joined.
-                newest_number(&self.group, deadline).await?;
+                highest_node_id(&self.group, deadline).await?;
                 match self.group.replica.is_member(node) {
                     true => Err(NodeChangeError::NotAvailable),
                     false => Err(NodeChangeError::NotFound(node)),
@@ -120,7 +120,7 @@ impl Membership {
                 Err(NodeChangeError::NotAvailable)
             }
             NodeChange::Remove { node } => {
-                leaves_majority(&self.group, node).await?;
+                check_remaining_quorum(&self.group, node).await?;
                 check_leaving(&self.group, &self.files, node, deadline).await?;
                 // Retire first: a leader crash in between then leaves a member, which a retry removes. In the other
                 // order the ID would become reusable, with no sign of unfinished work.
@@ -138,7 +138,7 @@ impl Membership {
                 if node != self.group.node_id {
                     self.group.replica.transfer_leader(node).await;
                 }
-                led_by(&self.group, node, deadline).await.map(|()| NodeChanged::Done)
+                await_leader(&self.group, node, deadline).await.map(|()| NodeChanged::Done)
             }
             NodeChange::Move { node, peer_addr } => {
                 let members = self.group.replica.members();
@@ -158,7 +158,7 @@ impl Membership {
         let known = self.group.replica.members().remove(&self.group.node_id);
         let address = self.group.transport.address(self.group.node_id, None);
         let (Some(known), Some(peer_addr)) = (known, address) else { return };
-        if known.peer_addr == peer_addr || is_anywhere(&peer_addr) {
+        if known.peer_addr == peer_addr || is_wildcard(&peer_addr) {
             return;
         }
         let change = NodeChange::Move { node: self.group.node_id, peer_addr: peer_addr.clone() };

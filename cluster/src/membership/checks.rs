@@ -13,10 +13,10 @@ use crate::group::Group;
 use crate::wire::NodeChangeError;
 
 /// Handshake timeout.
-const GREETING: Duration = Duration::from_secs(1);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The highest node ID ever used. Leader only.
-pub(crate) async fn newest_number(
+pub(crate) async fn highest_node_id(
     group: &Group,
     deadline: Instant,
 ) -> Result<NodeId, NodeChangeError> {
@@ -37,7 +37,7 @@ pub(crate) async fn identify(
     peer_addr: String,
     deadline: Instant,
 ) -> Result<MemberNode, NodeChangeError> {
-    let newest = newest_number(group, deadline).await?;
+    let newest = highest_node_id(group, deadline).await?;
     let (members, retired) = (group.replica.members(), group.store().retired_nodes());
     let refused = |why: String| Err(NodeChangeError::Refused(why));
     if !members.contains_key(&node) && node <= newest {
@@ -66,7 +66,7 @@ pub(crate) async fn identify(
     }
 }
 
-/// A member at its new address, if it answers there with the data that it had.
+/// Verifies that a member responds at its new address with the same data directory.
 pub(crate) async fn find(
     group: &Group,
     (node, member): (NodeId, &MemberNode),
@@ -86,19 +86,22 @@ pub(crate) async fn find(
 }
 
 /// Whether this is a wildcard listen address.
-pub(crate) fn is_anywhere(address: &str) -> bool {
+pub(crate) fn is_wildcard(address: &str) -> bool {
     let listens: Result<SocketAddr, _> = address.parse();
     listens.is_ok_and(|address| address.ip().is_unspecified())
 }
 
 /// Rejects a removal that would leave no responsive majority, which would stop all writes.
-pub(crate) async fn leaves_majority(group: &Group, node: NodeId) -> Result<(), NodeChangeError> {
+pub(crate) async fn check_remaining_quorum(
+    group: &Group,
+    node: NodeId,
+) -> Result<(), NodeChangeError> {
     let (mut voters, members) = (group.replica.status().voters, group.replica.members());
     if !voters.contains(&node) {
         return Ok(());
     }
     voters.retain(|id| *id != node);
-    let until = group.deadline(GREETING);
+    let until = group.deadline(HANDSHAKE_TIMEOUT);
     let others = voters.iter().filter(|id| **id != group.node_id);
     let greeted = others.map(|id| group.transport.greet(*id, members.get(id), until));
     let silent = join_all(greeted).await.iter().filter(|answer| answer.is_err()).count();

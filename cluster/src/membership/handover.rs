@@ -7,8 +7,8 @@ use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ReplicaStatus, Role};
 use tokio::time::Instant;
 
-use super::checks::leaves_majority;
-use super::request::led_by;
+use super::checks::check_remaining_quorum;
+use super::request::await_leader;
 use crate::group::Group;
 use crate::latency::{self, Latencies};
 use crate::wire::NodeChangeError;
@@ -54,7 +54,7 @@ impl Handover {
         status: &ReplicaStatus,
         among: impl IntoIterator<Item = NodeId>,
     ) -> Option<NodeId> {
-        // A voter that is being demoted has the mark already.
+        // A voter that is being demoted already has the `replica` flag.
         let stays = |id: &NodeId| {
             status.voters.contains(id) && status.members.get(id).is_some_and(|it| !it.replica)
         };
@@ -67,7 +67,7 @@ impl Handover {
         })
     }
 
-    /// Why a node is not made the leader on request, if it would hand back at once.
+    /// Why a transfer to this node is rejected: it would give up leadership again at once.
     pub(crate) fn refusal(&self, node: NodeId) -> Option<String> {
         let can_lead = |id: NodeId| match id == self.group.node_id {
             true => !self.group.replica.avoids_leading(),
@@ -81,11 +81,12 @@ impl Handover {
 
     /// A voter that says right now that it can lead.
     async fn ready_voter(&self, status: &ReplicaStatus) -> Option<NodeId> {
-        let said_so = |id: &NodeId| {
+        let reported_ready = |id: &NodeId| {
             is_close_behind(status, *id)
                 && self.latencies.report_of(*id).is_some_and(|report| report.can_lead)
         };
-        let successor = self.successor(status, status.voters.iter().copied().filter(said_so))?;
+        let successor =
+            self.successor(status, status.voters.iter().copied().filter(reported_ready))?;
         let deadline = Instant::now() + self.group.timing().scale(RESPONSE_TIMEOUT);
         let can_lead = latency::ask(&self.group, successor, deadline).await?.can_lead;
         self.successor(&self.group.replica.status(), can_lead.then_some(successor))
@@ -93,7 +94,7 @@ impl Handover {
 
     /// Transfers leadership to the most up-to-date node, and returns its ID.
     pub(crate) async fn hand_over(&self, deadline: Instant) -> Result<NodeId, NodeChangeError> {
-        leaves_majority(&self.group, self.group.node_id).await?;
+        check_remaining_quorum(&self.group, self.group.node_id).await?;
         let status = self.group.replica.status();
         let Some(successor) = self.successor(&status, status.voters.clone()) else {
             let why = format!(
@@ -103,7 +104,7 @@ impl Handover {
             return Err(NodeChangeError::Refused(why));
         };
         self.group.replica.transfer_leader(successor).await;
-        led_by(&self.group, successor, deadline).await.map(|()| successor)
+        await_leader(&self.group, successor, deadline).await.map(|()| successor)
     }
 
     /// Transfers leadership if this node has it, and waits about `grace` for the successor.

@@ -1,4 +1,4 @@
-//! Whether a node that has Raft state but is no member may be added.
+//! Decides whether a non-member that already has Raft state may be added.
 //!
 //! A leader sends entries to a learner as soon as it has appended the entry that adds it. If that leader is lost before the
 //! entry is committed, the next one does not know the learner, which now has a part of this cluster's log. It never had a
@@ -16,20 +16,19 @@ impl NodeHistory {
     pub(crate) fn of(group: &Group) -> Self {
         let status = group.replica.status();
         Self {
-            has_belonged: status.voters.contains(&group.node_id)
-                || group.transport.removal().stops(),
+            was_member: status.voters.contains(&group.node_id) || group.transport.removal().stops(),
             members: status.members.iter().map(|(id, member)| (*id, member.store_id)).collect(),
             lineage: group.store().lineage(),
         }
     }
 
-    /// Whether all that the node has is what an interrupted join of the leader's cluster left.
+    /// Whether the node's state comes only from an interrupted join of the leader's cluster.
     fn is_interrupted_join(&self, leader: &Self) -> bool {
         // It may have heard of a leader and got no entry yet, or only old ones that name none of today's members.
         let is_ours = self.members.is_empty()
             || self.members.iter().any(|member| leader.members.contains(member))
             || leader.lineage.continues(&self.lineage) == Some(true);
-        is_ours && !self.has_belonged
+        is_ours && !self.was_member
     }
 }
 
@@ -50,8 +49,8 @@ mod tests {
 
     #[test]
     fn only_a_learner_of_this_cluster_is_taken_in_again() {
-        let past = |has_belonged, members: &[(NodeId, u64)]| NodeHistory {
-            has_belonged,
+        let past = |was_member, members: &[(NodeId, u64)]| NodeHistory {
+            was_member,
             members: members.to_vec(),
             lineage: Lineage::default(),
         };

@@ -22,7 +22,7 @@ use roost_storage::model::ShardId;
 use tokio::time::{Instant, timeout};
 
 use super::change::Membership;
-use super::checks::{is_anywhere, newest_number};
+use super::checks::{highest_node_id, is_wildcard};
 use crate::authority::Authority;
 use crate::barrier::Barrier;
 use crate::group::Group;
@@ -39,11 +39,11 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a peer's answer, with such a change.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
 /// Handshake timeout.
-const GREETING: Duration = Duration::from_secs(1);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between attempts to replace the predecessor.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// The store id of the successor of a node with this one.
+/// Derives a replacement node's store ID from its predecessor's.
 pub fn successor_store(store_id: u64) -> u64 {
     store_id.wrapping_add(1)
 }
@@ -58,8 +58,11 @@ pub fn members_at<'a>(
     timing: Timing,
 ) -> BoxFuture<'a, Result<BTreeMap<NodeId, MemberNode>, String>> {
     Box::pin(async move {
-        let asked =
-            timeout(timing.scale(GREETING * 2), transport::members_at(tls, address, timing)).await;
+        let asked = timeout(
+            timing.scale(HANDSHAKE_TIMEOUT * 2),
+            transport::members_at(tls, address, timing),
+        )
+        .await;
         asked.unwrap_or_else(|_| Err(format!("{address} does not respond")))
     })
 }
@@ -74,26 +77,27 @@ pub fn name_successor<'a>(
     request: CertificateRequest,
 ) -> BoxFuture<'a, Result<(NodeId, String), String>> {
     Box::pin(async move {
-        let asking = Applicant { transport: caller(options, peers)?, shard: options.shard, peers };
+        let asking =
+            RejoinClient { transport: caller(options, peers)?, shard: options.shard, peers };
         let named = asking.successor(options, request).await;
         asking.transport.close().await;
         named
     })
 }
 
-struct Applicant<'a> {
+struct RejoinClient<'a> {
     transport: Transport,
     shard: ShardId,
     peers: &'a BTreeMap<NodeId, String>,
 }
 
-impl Applicant<'_> {
+impl RejoinClient<'_> {
     async fn successor(
         &self,
         options: &ClusterOptions,
         request: CertificateRequest,
     ) -> Result<(NodeId, String), String> {
-        let own = at_hand(options.authority.clone()).await.ok();
+        let own = local_authority(options.authority.clone()).await.ok();
         if own.is_none() {
             // First, or a learner would be left that can never start.
             self.any(RejoinRequest::Authority).await?;
@@ -138,13 +142,13 @@ pub(crate) async fn grant(
     request: RejoinRequest,
 ) -> Result<Granted, String> {
     match request {
-        RejoinRequest::Authority => at_hand(authority).await.map(|_| Granted::Authority),
+        RejoinRequest::Authority => local_authority(authority).await.map(|_| Granted::Authority),
         RejoinRequest::Number { peer_addr } => reserve(group, from, peer_addr)
             .await
             .map(Granted::Number)
             .map_err(|why| why.to_string()),
         RejoinRequest::Certificate { node, request } if successor_of(group, from) == Some(node) => {
-            certify(at_hand(authority).await?, node, request).await
+            certify(local_authority(authority).await?, node, request).await
         }
         RejoinRequest::Certificate { node, .. } => {
             Err(format!("it knows no successor with node ID {node}"))
@@ -152,7 +156,9 @@ pub(crate) async fn grant(
     }
 }
 
-async fn at_hand(authority: Option<Arc<dyn Authority>>) -> Result<Arc<dyn Authority>, String> {
+async fn local_authority(
+    authority: Option<Arc<dyn Authority>>,
+) -> Result<Arc<dyn Authority>, String> {
     let result = host::run_blocking(move || authority.filter(|it| it.is_here()));
     result.await.ok().flatten().ok_or_else(|| "it has no ca.key".to_owned())
 }
@@ -175,7 +181,7 @@ fn successor_of(group: &Group, node: NodeId) -> Option<NodeId> {
 /// Makes a member's successor a learner, if this node leads.
 async fn reserve(group: &Group, old: NodeId, peer_addr: String) -> Result<NodeId, NodeChangeError> {
     let deadline = group.deadline(CHANGE_TIMEOUT);
-    let next = newest_number(group, deadline).await? + 1;
+    let next = highest_node_id(group, deadline).await? + 1;
     let stays = !group.store().retired_nodes().contains(&old);
     let known = group.replica.members().remove(&old).filter(|_| stays);
     let known = known.ok_or(NodeChangeError::NotFound(old))?;
@@ -187,7 +193,7 @@ async fn reserve(group: &Group, old: NodeId, peer_addr: String) -> Result<NodeId
         )));
     }
     let member = MemberNode {
-        peer_addr: if is_anywhere(&peer_addr) { known.peer_addr } else { peer_addr },
+        peer_addr: if is_wildcard(&peer_addr) { known.peer_addr } else { peer_addr },
         client_addr: known.client_addr,
         store_id: successor_store(known.store_id),
         replica: known.replica,
@@ -205,7 +211,7 @@ async fn reserve(group: &Group, old: NodeId, peer_addr: String) -> Result<NodeId
 
 /// Whether a member answers, on the data folder that it joined with.
 async fn is_running(group: &Group, node: NodeId, member: &MemberNode) -> bool {
-    let greeted = group.transport.greet(node, Some(member), group.deadline(GREETING));
+    let greeted = group.transport.greet(node, Some(member), group.deadline(HANDSHAKE_TIMEOUT));
     node == group.node_id
         || matches!(greeted.await, Ok(Answer::Hello(hello)) if hello.store_id == member.store_id)
 }

@@ -35,9 +35,9 @@ pub(crate) async fn watch(group: &Group) {
     loop {
         // Poll after a notification or a timeout.
         let _ = jobs::idle(timeout(POLL_INTERVAL, notices.changed())).await;
-        let word = notices.borrow_and_update().clone();
+        let notice = notices.borrow_and_update().clone();
         // Ignore such claims from nodes that were themselves removed.
-        if let Some((_, reason)) = word.filter(|(peer, _)| !group.replica.has_left(*peer)) {
+        if let Some((_, reason)) = notice.filter(|(peer, _)| !group.replica.has_left(*peer)) {
             return stop(group, &reason).await;
         }
         if group.replica.has_left(group.node_id) {

@@ -27,7 +27,7 @@ pub(crate) async fn ask_leader(
         Ok(Answer::NodesChanged(outcome)) => {
             let changed = outcome?;
             if let Some(successor) = successor {
-                led_by(group, successor, deadline).await?;
+                await_leader(group, successor, deadline).await?;
             }
             Ok(changed)
         }
@@ -37,7 +37,7 @@ pub(crate) async fn ask_leader(
 }
 
 /// Waits until this node sees the given node as the leader.
-pub(crate) async fn led_by(
+pub(crate) async fn await_leader(
     group: &Group,
     node: NodeId,
     deadline: Instant,

@@ -10,7 +10,7 @@ use roost_raft::{MemberNode, NodeId};
 use roost_storage::{Gather as _, version};
 use tokio::time::Instant;
 
-use super::checks::{identify, leaves_majority, newest_number};
+use super::checks::{check_remaining_quorum, highest_node_id, identify};
 use super::handover::Handover;
 use super::request::ask_leader;
 use crate::disk::Disks;
@@ -77,7 +77,7 @@ pub(crate) async fn join(
             "node {node} joined as a voter; to make it a replica: roost node demote {node}"
         )),
         _ if replica => {
-            // Also if it is known already: only this shows that it is committed.
+            // Even if it is already listed: only this confirms that its entry is committed.
             group.replica.add_learner(node, MemberNode { replica, ..member }, deadline).await?;
             Ok(NodeChanged::Done)
         }
@@ -85,8 +85,8 @@ pub(crate) async fn join(
             if known.is_none() {
                 group.replica.add_learner(node, member.clone(), deadline).await?;
             }
-            let is_filled = may_vote(group, files, node, deadline).await?;
-            Ok(changed(is_filled && group.replica.add_node(node, member, deadline).await?))
+            let is_replicated = may_vote(group, files, node, deadline).await?;
+            Ok(changed(is_replicated && group.replica.add_node(node, member, deadline).await?))
         }
     }
 }
@@ -96,13 +96,13 @@ fn changed(votes: bool) -> NodeChanged {
 }
 
 /// A member that is not being removed, if this node leads.
-async fn staying(
+async fn active_member(
     group: &Group,
     node: NodeId,
     deadline: Instant,
 ) -> Result<MemberNode, NodeChangeError> {
     // It waits until this node has applied what earlier leaders wrote.
-    newest_number(group, deadline).await?;
+    highest_node_id(group, deadline).await?;
     let member = group.replica.members().remove(&node).ok_or(NodeChangeError::NotFound(node))?;
     if group.store().retired_nodes().contains(&node) {
         return refused(format!("node {node} is being removed; repeat the removal to finish it"));
@@ -117,7 +117,7 @@ pub(crate) async fn promote(
     node: NodeId,
     deadline: Instant,
 ) -> Result<NodeChanged, NodeChangeError> {
-    let member = staying(group, node, deadline).await?;
+    let member = active_member(group, node, deadline).await?;
     if node != group.node_id && !group.replica.has_vote(node) {
         let call = Call::Health { shard: group.shard };
         let until = deadline.min(group.deadline(RESPONSE_TIMEOUT));
@@ -135,8 +135,8 @@ pub(crate) async fn promote(
             return refused(format!("node {node} cannot become a voter: {why}"));
         }
     }
-    let is_filled = may_vote(group, files, node, deadline).await?;
-    Ok(changed(is_filled && group.replica.promote(node, deadline).await?))
+    let is_replicated = may_vote(group, files, node, deadline).await?;
+    Ok(changed(is_replicated && group.replica.promote(node, deadline).await?))
 }
 
 /// Makes a member a replica, if this node leads. To demote itself, it has another voter lead and do that.
@@ -147,19 +147,19 @@ pub(crate) async fn demote(
     node: NodeId,
     deadline: Instant,
 ) -> Result<NodeChanged, NodeChangeError> {
-    staying(group, node, deadline).await?;
+    active_member(group, node, deadline).await?;
     if node == group.node_id {
         let successor = handover.hand_over(deadline).await?;
         return ask_leader(group, successor, NodeChange::Demote { node }, deadline).await;
     }
-    leaves_majority(group, node).await?;
+    check_remaining_quorum(group, node).await?;
     check_leaving(group, files, node, deadline).await?;
     group.replica.demote(node, deadline).await?;
     Ok(NodeChanged::Done)
 }
 
 /// Whether every member that the cluster waits for knows a state machine version. `known` is what each one answered.
-pub(crate) fn all_know(
+pub(crate) fn all_support(
     mut members: impl Iterator<Item = (NodeId, bool)>,
     known: impl Fn(NodeId) -> Option<u32>,
     version: u32,
@@ -190,9 +190,9 @@ mod tests {
     #[test]
     fn an_old_or_silent_replica_does_not_delay_a_new_version() {
         let known = |id| [Some(8), Some(7), None][usize::try_from(id).unwrap()];
-        assert!(all_know([(0, false), (1, true), (2, true)].into_iter(), known, 8));
-        assert!(!all_know([(0, false), (1, false)].into_iter(), known, 8));
-        assert!(!all_know([(0, false), (2, false)].into_iter(), known, 8));
+        assert!(all_support([(0, false), (1, true), (2, true)].into_iter(), known, 8));
+        assert!(!all_support([(0, false), (1, false)].into_iter(), known, 8));
+        assert!(!all_support([(0, false), (2, false)].into_iter(), known, 8));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use roost_storage::{Gather as _, codec};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use super::greeting::{LocalIdentity, check_store, greet, judge};
+use super::greeting::{LocalIdentity, check_runs, check_store, greet};
 use super::link::{Link, LinkConnection};
 use super::removal::Removal;
 use crate::wire::{self, Answer, Call, Hello, peer_version};
@@ -25,7 +25,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Failed calls over this time, without any that succeeded, drop the connection.
 const FAILURE_TIMEOUT: Duration = Duration::from_millis(800);
 /// Calls of at least this size use a second connection, to avoid head-of-line blocking.
-const LONG_CALL_BYTES: usize = 256 * 1024;
+const LARGE_CALL_BYTES: usize = 256 * 1024;
 
 /// Calls peers. Clones share the connections.
 #[derive(Clone)]
@@ -56,7 +56,7 @@ struct Peer {
     /// The address that it announced, while the membership has another.
     announced: Mutex<Option<String>>,
     /// Failed connection attempts. Each advances to the next candidate address.
-    missed: AtomicUsize,
+    failed_connects: AtomicUsize,
 }
 
 /// One of a peer's connections.
@@ -68,15 +68,15 @@ enum Lane {
 }
 
 impl Lane {
-    /// The one for a call that is not about files.
+    /// Selects the connection for a non-file request by its size.
     fn of(call: &[Bytes]) -> Self {
         let bytes: usize = call.iter().map(Bytes::len).sum();
-        if bytes < LONG_CALL_BYTES { Self::Short } else { Self::Long }
+        if bytes < LARGE_CALL_BYTES { Self::Short } else { Self::Long }
     }
 }
 
 impl Peer {
-    fn line(&self, lane: Lane) -> &ConnectionSlot {
+    fn slot(&self, lane: Lane) -> &ConnectionSlot {
         match lane {
             Lane::Short => &self.short,
             Lane::Long => &self.long,
@@ -92,17 +92,17 @@ impl Peer {
 #[derive(Default)]
 struct ConnectionSlot {
     connecting: Arc<tokio::sync::Mutex<()>>,
-    live: Mutex<Option<Arc<Live>>>,
+    live: Mutex<Option<Arc<OpenConnection>>>,
 }
 
 impl ConnectionSlot {
     /// The connection, if it is open.
-    fn live(&self) -> Option<Arc<Live>> {
+    fn live(&self) -> Option<Arc<OpenConnection>> {
         self.live.lock().clone().filter(|live| !live.connection.is_closed())
     }
 }
 
-struct Live {
+struct OpenConnection {
     connection: Arc<dyn LinkConnection>,
     /// Where the peer was found.
     address: String,
@@ -184,7 +184,7 @@ impl Transport {
                 addresses.push(address);
             }
         }
-        let turn = peer.missed.load(Ordering::Relaxed) % addresses.len().max(1);
+        let turn = peer.failed_connects.load(Ordering::Relaxed) % addresses.len().max(1);
         addresses.into_iter().nth(turn)
     }
 
@@ -194,7 +194,7 @@ impl Transport {
     }
 
     /// The address at which a node is connected, or else the one being tried.
-    pub(crate) fn found_at(&self, node: NodeId, member: &MemberNode) -> Option<String> {
+    pub(crate) fn current_address(&self, node: NodeId, member: &MemberNode) -> Option<String> {
         let peer = self.peer(node);
         let live = [&peer.short, &peer.long].into_iter().find_map(ConnectionSlot::live);
         live.map(|live| live.address.clone()).or_else(|| self.address(node, Some(member)))
@@ -223,7 +223,7 @@ impl Transport {
     }
 
     /// A call that older peers do not know, and are not sent. `None` for them, and if there is no answer.
-    pub(crate) async fn call_new(
+    pub(crate) async fn call_if_supported(
         &self,
         target: NodeId,
         node: &MemberNode,
@@ -365,7 +365,7 @@ impl Transport {
         target: NodeId,
         node: Option<&MemberNode>,
         lane: Lane,
-    ) -> Result<Arc<Live>, String> {
+    ) -> Result<Arc<OpenConnection>, String> {
         let live = self.any_connection(target, node, lane).await?;
         check_store(node, &live.hello).inspect_err(|reason| self.refused(target, reason))?;
         Ok(live)
@@ -376,14 +376,14 @@ impl Transport {
         target: NodeId,
         node: Option<&MemberNode>,
         lane: Lane,
-    ) -> Result<Arc<Live>, String> {
+    ) -> Result<Arc<OpenConnection>, String> {
         let peer = self.peer(target);
-        let line = peer.line(lane);
-        if let Some(live) = line.live() {
+        let slot = peer.slot(lane);
+        if let Some(live) = slot.live() {
             return Ok(live);
         }
-        let making = line.connecting.clone().lock_owned().await;
-        if let Some(live) = line.live() {
+        let making = slot.connecting.clone().lock_owned().await;
+        if let Some(live) = slot.live() {
             return Ok(live);
         }
         // Connecting takes three round trips and a heartbeat waits for one, so the attempt outlasts its caller.
@@ -403,10 +403,10 @@ impl Transport {
         target: NodeId,
         node: Option<&MemberNode>,
         lane: Lane,
-    ) -> Result<Arc<Live>, String> {
+    ) -> Result<Arc<OpenConnection>, String> {
         let peer = self.peer(target);
-        let line = peer.line(lane);
-        let turn = peer.missed.load(Ordering::Relaxed);
+        let slot = peer.slot(lane);
+        let turn = peer.failed_connects.load(Ordering::Relaxed);
         let address = self.address(target, node).ok_or("its address is not known")?;
         let connecting = self.connect(target, node, &address, true);
         let live = timeout_at(Instant::now() + self.scale(CONNECT_TIMEOUT), connecting)
@@ -415,9 +415,9 @@ impl Transport {
             .inspect_err(|_| {
                 // Once for all lines: two steps may lead back to the same address.
                 let relaxed = Ordering::Relaxed;
-                let _ = peer.missed.compare_exchange(turn, turn + 1, relaxed, relaxed);
+                let _ = peer.failed_connects.compare_exchange(turn, turn + 1, relaxed, relaxed);
             })?;
-        *line.live.lock() = Some(live.clone());
+        *slot.live.lock() = Some(live.clone());
         Ok(live)
     }
 
@@ -428,12 +428,12 @@ impl Transport {
         node: Option<&MemberNode>,
         address: &str,
         is_known: bool,
-    ) -> Result<Arc<Live>, String> {
+    ) -> Result<Arc<OpenConnection>, String> {
         let connection = self.inner.link.connect(target, address).await?;
         let greeted = match greet(&*connection, &self.inner.own).await {
             Ok(Answer::Hello(hello)) => Ok(hello),
             Ok(Answer::Greeting(greeting)) => {
-                judge(&*connection, &self.inner.own, (target, &greeting))
+                check_runs(&*connection, &self.inner.own, (target, &greeting))
                     .await
                     .map(|()| greeting.hello)
             }
@@ -463,7 +463,7 @@ impl Transport {
         }
         *self.peer(target).refusal.lock() = None;
         let (address, last_answer) = (address.to_owned(), Mutex::new(Instant::now()));
-        Ok(Arc::new(Live { connection, address, hello, last_answer }))
+        Ok(Arc::new(OpenConnection { connection, address, hello, last_answer }))
     }
 
     /// Drops the connections to a peer that has restarted since they were made. Never waits: the peer
@@ -471,8 +471,8 @@ impl Transport {
     pub(crate) fn peer_restarted(&self, hello: &Hello) {
         let peer = self.inner.peers.lock().get(&hello.node_id).cloned();
         let Some(peer) = peer else { return };
-        for line in [&peer.short, &peer.long, &peer.files] {
-            let old = line.live.lock().take_if(|live| live.hello.incarnation != hello.incarnation);
+        for slot in [&peer.short, &peer.long, &peer.files] {
+            let old = slot.live.lock().take_if(|live| live.hello.incarnation != hello.incarnation);
             if let Some(live) = old {
                 live.connection.close();
             }

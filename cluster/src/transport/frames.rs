@@ -4,7 +4,7 @@
 //! frame   length u32 | call u64 | as many bytes as the length says
 //! ```
 //!
-//! The integers are big-endian. An answer has the number of its call, which the calling side chose.
+//! Integers are big-endian. A response carries the request ID that the caller chose.
 
 use std::io::{self, IoSlice};
 
@@ -15,7 +15,7 @@ use crate::wire::MAX_FRAME_BYTES;
 
 /// A frame header.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Head {
+pub(super) struct Header {
     pub(super) call: u64,
     pub(super) len: u32,
 }
@@ -26,19 +26,19 @@ fn check_len(len: usize) -> io::Result<u32> {
     known.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, reason()))
 }
 
-/// Reads a frame's head; its body is next.
-pub(super) async fn read_head(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Head> {
+/// Reads a frame header.
+pub(super) async fn read_header(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Header> {
     let len = check_len(from.read_u32().await? as usize)?;
-    Ok(Head { len, call: from.read_u64().await? })
+    Ok(Header { len, call: from.read_u64().await? })
 }
 
-/// Reads a body into memory of its own.
+/// Reads a frame body into a new buffer.
 pub(super) async fn read_body(
     from: &mut (impl AsyncRead + Unpin),
-    head: Head,
+    header: Header,
 ) -> io::Result<Bytes> {
-    let len = head.len as usize;
-    // Not zeroed before: long ones are a large part of what is read.
+    let len = header.len as usize;
+    // Skip zeroing the buffer, since large bodies make up much of the traffic.
     let mut body = Vec::with_capacity(len).limit(len);
     while body.has_remaining_mut() {
         if from.read_buf(&mut body).await? == 0 {
@@ -56,8 +56,8 @@ pub(super) async fn write(
 ) -> io::Result<()> {
     let len = check_len(body.iter().map(Bytes::len).sum())?.to_be_bytes();
     let call = call.to_be_bytes();
-    let pieces = [&len[..], &call].into_iter().chain(body.iter().map(|piece| &piece[..]));
-    let mut slices: Vec<_> = pieces.map(IoSlice::new).collect();
+    let buffers = [&len[..], &call].into_iter().chain(body.iter().map(|buffer| &buffer[..]));
+    let mut slices: Vec<_> = buffers.map(IoSlice::new).collect();
     let mut rest = &mut slices[..];
     while !rest.is_empty() {
         match to.write_vectored(rest).await? {
@@ -73,8 +73,8 @@ mod tests {
     use super::*;
 
     async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(u64, Bytes)> {
-        let head = read_head(from).await?;
-        Ok((head.call, read_body(from, head).await?))
+        let header = read_header(from).await?;
+        Ok((header.call, read_body(from, header).await?))
     }
 
     #[tokio::test]
@@ -105,8 +105,8 @@ mod tests {
     #[tokio::test]
     async fn a_frame_that_is_too_long_is_refused_by_its_head() {
         let len = u32::try_from(MAX_FRAME_BYTES + 1).unwrap();
-        let head = [&len.to_be_bytes()[..], &[0; 8]].concat();
-        let error = read_head(&mut &head[..]).await.unwrap_err();
+        let header = [&len.to_be_bytes()[..], &[0; 8]].concat();
+        let error = read_header(&mut &header[..]).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
         let long = vec![0; MAX_FRAME_BYTES + 1].into();
         let mut written = Vec::new();

@@ -64,12 +64,12 @@ pub(super) async fn greet(
 }
 
 /// Checks the runs in a peer's response. An outdated peer is notified, since it may never call this node.
-pub(super) async fn judge(
+pub(super) async fn check_runs(
     connection: &dyn LinkConnection,
     own: &LocalIdentity,
     (target, greeting): (NodeId, &Greeting),
 ) -> Result<(), String> {
-    let Some(Err(refusal)) = own.runs.as_ref().map(|runs| runs.judge(greeting)) else {
+    let Some(Err(refusal)) = own.runs.as_ref().map(|runs| runs.check_runs(greeting)) else {
         return Ok(());
     };
     let reason = refusal.reason(target);

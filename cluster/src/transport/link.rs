@@ -33,7 +33,7 @@ pub trait Link: Send + Sync + 'static {
     /// Closes all connections and stops accepting.
     async fn close(&self);
 
-    /// Uses other certificates from now on, if it uses any; with `reconnects`, ends the present connections.
+    /// Replaces the certificates, if the link uses any. With `reconnects`, closes existing connections.
     ///
     /// # Errors
     /// [`TlsError::Setup`].
@@ -45,7 +45,8 @@ pub trait Link: Send + Sync + 'static {
 /// The client side of a peer connection.
 #[async_trait]
 pub trait LinkConnection: Send + Sync + 'static {
-    /// Sends a request, given in pieces, and returns its response. Requests on one connection may be reordered.
+    /// Sends a request, given as a list of buffers, and returns its response. Requests on one connection may be
+    /// reordered.
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError>;
 
     /// The newest version of the peer protocol that both ends speak.
@@ -53,35 +54,35 @@ pub trait LinkConnection: Send + Sync + 'static {
         peer_version::NEWEST
     }
 
-    /// Whether it has ended.
+    /// Whether the connection is closed.
     fn is_closed(&self) -> bool;
 
-    /// Ends it.
+    /// Closes the connection.
     fn close(&self);
 }
 
 /// The handler behind a [`PeerServer`].
 #[async_trait]
-pub(crate) trait Answers: Send + Sync + 'static {
+pub(crate) trait PeerHandler: Send + Sync + 'static {
     /// The thresholds of this node's store.
     fn thresholds(&self) -> Thresholds;
 
     /// Accepts a peer's handshake, or returns the rejection to send.
-    fn greeted(&self, hello: &Hello) -> Result<Hello, Answer>;
+    fn accept_hello(&self, hello: &Hello) -> Result<Hello, Answer>;
 
     /// Accepts or rejects a handshake that includes the peer's runs.
-    fn greeted_with_runs(&self, greeting: &Greeting) -> Result<Greeting, Answer>;
+    fn accept_greeting(&self, greeting: &Greeting) -> Result<Greeting, Answer>;
 
-    /// Answers one call of a peer that was greeted.
+    /// Handles a request from a peer that has completed the handshake.
     async fn call(&self, from: NodeId, call: Call) -> Answer;
 }
 
-/// Answers what peers ask. Clones share the node.
+/// Handles peer requests. Clones share the node.
 #[derive(Clone)]
-pub struct PeerServer(Arc<dyn Answers>);
+pub struct PeerServer(Arc<dyn PeerHandler>);
 
 impl PeerServer {
-    pub(crate) fn new(node: impl Answers) -> Self {
+    pub(crate) fn new(node: impl PeerHandler) -> Self {
         Self(Arc::new(node))
     }
 
@@ -106,8 +107,8 @@ impl PeerServer {
                     "the stores have different thresholds, and would apply the log differently";
                 Err(Answer::Refused(why.to_owned()))
             }
-            Call::Hello(hello) => self.0.greeted(&hello).map(Answer::Hello),
-            Call::Greeting(greeting) => self.0.greeted_with_runs(&greeting).map(Answer::Greeting),
+            Call::Hello(hello) => self.0.accept_hello(&hello).map(Answer::Hello),
+            Call::Greeting(greeting) => self.0.accept_greeting(&greeting).map(Answer::Greeting),
             Call::Members => Err(self.0.call(from, Call::Members).await),
             _ => return Err("no handshake".to_owned()),
         };
@@ -115,7 +116,7 @@ impl PeerServer {
         Ok((codec::encode(&answer.unwrap_or_else(|last| last)), welcome))
     }
 
-    /// Answers a request of a peer that was greeted.
+    /// Handles a request from a peer that has completed the handshake.
     ///
     /// # Errors
     /// What is wrong with the request; it gets no answer.

@@ -29,7 +29,7 @@ use crate::wire::{Answer, Call, peer_version};
 
 pub(crate) use client::Transport;
 pub(crate) use greeting::{LocalIdentity, check_store};
-pub(crate) use link::Answers;
+pub(crate) use link::PeerHandler;
 pub use link::{Link, LinkConnection, PeerServer};
 pub(crate) use removal::removal_reason;
 pub use tcp::PEER_FILES;
@@ -46,8 +46,8 @@ pub(crate) fn bind(listen: SocketAddr, tls: &PeerTls, timing: Timing) -> Result<
     Ok(TcpLink::new(Some(listener), tls.server_config()?, tls.client_config()?, timing))
 }
 
-/// For a node that calls peers, and does not answer any yet.
-pub(crate) fn calling(tls: &PeerTls, timing: Timing) -> Result<TcpLink, TlsError> {
+/// Creates a link that only makes outgoing calls.
+pub(crate) fn client_only(tls: &PeerTls, timing: Timing) -> Result<TcpLink, TlsError> {
     Ok(TcpLink::new(None, tls.server_config()?, tls.client_config()?, timing))
 }
 
@@ -57,7 +57,7 @@ pub(crate) async fn members_at(
     address: &str,
     timing: Timing,
 ) -> Result<BTreeMap<NodeId, MemberNode>, String> {
-    let link = calling(tls, timing).map_err(|error| error.to_string())?;
+    let link = client_only(tls, timing).map_err(|error| error.to_string())?;
     let connection = link.connect(ANY_NODE, address).await?;
     if connection.version() < peer_version::MEMBER_QUERY {
         return Err(format!("{address} runs an older version"));

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 
 use crate::wire::Hello;
 
-/// Why a node gets no answers.
+/// The rejection message for a removed node.
 pub(crate) fn removal_reason(node: NodeId) -> String {
     format!(
         "node {node} does not belong to this cluster any more, and its ID cannot be reused; to reuse \

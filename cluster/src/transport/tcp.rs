@@ -21,7 +21,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::AbortHandle;
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::frames::{self, read_body, read_head};
+use super::frames::{self, read_body, read_header};
 use super::link::{Link, LinkConnection, PeerServer};
 use super::tls::{PeerTls, TlsError, node_name, peer_of, version_of};
 use crate::wire::{MAX_FRAME_BYTES, MAX_NODES};
@@ -30,15 +30,15 @@ use crate::wire::{MAX_FRAME_BYTES, MAX_NODES};
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// TCP keepalive interval.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
-/// How long a peer may take from its first packet to its greeting.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout from a peer's first packet to its handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum connections awaiting a handshake. Beyond it the oldest is evicted, since a real peer handshakes at once.
-const MAX_UNGREETED: usize = 64;
+const MAX_PENDING_HANDSHAKES: usize = 64;
 /// Maximum peer connections: three per peer, plus broken ones not yet detected.
 const MAX_GREETED: usize = 4 * MAX_NODES;
 /// File descriptors for peers: both limits above, plus outgoing connections.
-pub const PEER_FILES: usize = MAX_UNGREETED + MAX_GREETED + 3 * MAX_NODES;
-/// Bytes of one connection's calls that are worked on at the same time.
+pub const PEER_FILES: usize = MAX_PENDING_HANDSHAKES + MAX_GREETED + 3 * MAX_NODES;
+/// Maximum request bytes processed concurrently per connection.
 const MAX_BYTES_IN_FLIGHT: usize = 32 * 1024 * 1024;
 /// The minimum weight of a call, which caps concurrent calls at 512.
 const MIN_CALL_BYTES: u32 = 64 * 1024;
@@ -57,7 +57,7 @@ pub(crate) struct TcpLink {
     listener: Mutex<Option<TcpListener>>,
     acceptor: Mutex<TlsAcceptor>,
     connector: Mutex<TlsConnector>,
-    /// Any change of it, also to the same value, ends the present connections.
+    /// Any send, even of the same value, closes existing connections.
     closed: watch::Sender<bool>,
     timing: Timing,
 }
@@ -102,7 +102,7 @@ impl Link for TcpLink {
         address: &str,
     ) -> Result<Arc<dyn LinkConnection>, String> {
         let connecting = async {
-            let stream = prepared(TcpStream::connect(address).await?, self.timing)?;
+            let stream = configure_socket(TcpStream::connect(address).await?, self.timing)?;
             let name = ServerName::try_from(node_name(target)).map_err(io::Error::other)?;
             let connector = self.connector.lock().clone();
             connector.connect(name, stream).await
@@ -111,7 +111,7 @@ impl Link for TcpLink {
         let version = version_of(stream.get_ref().1.alpn_protocol());
         let (read, write) = tokio::io::split(stream.into());
         let shared = Arc::new(Shared { calls: Calls::default(), writer: FrameWriter::new(write) });
-        let task = self.spawn(Answers(shared.clone()).read_responses(read));
+        let task = self.spawn(ResponseReader(shared.clone()).read_responses(read));
         Ok(Arc::new(TcpConnection { shared, task, version }))
     }
 
@@ -169,7 +169,7 @@ impl TcpLink {
                         Ok(()) = displaced => Err("too many pending handshakes".to_owned()),
                     }
                 };
-                let greeted = tokio::time::timeout(timing.scale(GREETING_TIMEOUT), greeting).await;
+                let greeted = tokio::time::timeout(timing.scale(HANDSHAKE_TIMEOUT), greeting).await;
                 let ended = async {
                     let (from, stream) =
                         greeted.unwrap_or_else(|_| Err("the handshake timed out".to_owned()))?;
@@ -179,7 +179,7 @@ impl TcpLink {
                         );
                         "too many peers".to_owned()
                     })?;
-                    answer_all(from, stream, server).await.map_err(|error| error.to_string())
+                    serve_requests(from, stream, server).await.map_err(|error| error.to_string())
                 };
                 if let Err::<(), String>(reason) = ended.await {
                     tracing::debug!("peer connection: {reason}");
@@ -197,7 +197,7 @@ impl PendingHandshakes {
     /// Adds a connection. The returned receiver fires when it is evicted.
     fn add(&mut self) -> oneshot::Receiver<()> {
         self.0.retain(|arrival| !arrival.is_closed());
-        if self.0.len() >= MAX_UNGREETED
+        if self.0.len() >= MAX_PENDING_HANDSHAKES
             && let Some(oldest) = self.0.pop_front()
         {
             // It may have greeted just now.
@@ -210,7 +210,7 @@ impl PendingHandshakes {
 }
 
 /// Enables `TCP_NODELAY` and dead-peer detection on a new connection.
-fn prepared(stream: TcpStream, timing: Timing) -> io::Result<BufReader<TcpStream>> {
+fn configure_socket(stream: TcpStream, timing: Timing) -> io::Result<BufReader<TcpStream>> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(&stream);
     let every = timing.scale(KEEP_ALIVE);
@@ -284,13 +284,13 @@ struct Shared {
 }
 
 /// Routes responses to their callers. Dropping it ends the connection.
-struct Answers(Arc<Shared>);
+struct ResponseReader(Arc<Shared>);
 
-impl Answers {
+impl ResponseReader {
     async fn read_responses(self, mut from: ReadHalf<Stream>) {
         let ended: io::Result<()> = async {
             loop {
-                let head = read_head(&mut from).await?;
+                let head = read_header(&mut from).await?;
                 let answer = read_body(&mut from, head).await?;
                 if let Some(caller) = self.0.calls.take(head.call) {
                     // The caller may have given up.
@@ -305,7 +305,7 @@ impl Answers {
     }
 }
 
-impl Drop for Answers {
+impl Drop for ResponseReader {
     fn drop(&mut self) {
         *self.0.calls.0.lock() = None;
         self.0.writer.close();
@@ -368,10 +368,10 @@ async fn greeted(
 ) -> Result<(NodeId, Stream), String> {
     let text = |error: io::Error| error.to_string();
     let mut stream =
-        acceptor.accept(prepared(stream, timing).map_err(text)?).await.map_err(text)?;
+        acceptor.accept(configure_socket(stream, timing).map_err(text)?).await.map_err(text)?;
     let from =
         peer_of(stream.get_ref().1.peer_certificates()).ok_or("the certificate has no node ID")?;
-    let head = read_head(&mut stream).await.map_err(text)?;
+    let head = read_header(&mut stream).await.map_err(text)?;
     let greeting = read_body(&mut stream, head).await.map_err(text)?;
     let (answer, welcome) = server.greet(from, &greeting).await?;
     frames::write(&mut stream, head.call, &[answer.into()]).await.map_err(text)?;
@@ -379,12 +379,12 @@ async fn greeted(
 }
 
 /// Answers a peer's calls until the connection ends; says why it did.
-async fn answer_all(from: NodeId, stream: Stream, server: PeerServer) -> io::Result<()> {
+async fn serve_requests(from: NodeId, stream: Stream, server: PeerServer) -> io::Result<()> {
     let (mut read, write) = tokio::io::split(stream);
     let writer = Arc::new(FrameWriter::new(write));
     let permits = Arc::new(Semaphore::new(MAX_BYTES_IN_FLIGHT));
     loop {
-        let head = read_head(&mut read).await?;
+        let head = read_header(&mut read).await?;
         let permit = permits.clone().acquire_many_owned(head.len.max(MIN_CALL_BYTES)).await;
         let request = read_body(&mut read, head).await?;
         let (server, writer) = (server.clone(), writer.clone());

@@ -19,7 +19,7 @@ const ALPN: [&[u8]; 2] = [b"roost-peer/2", b"roost-peer/1"];
 /// Why the peer transport could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// Key, certificate and authority do not fit each other.
+    /// The key, certificate and CA do not match.
     #[error("TLS setup: {0}")]
     Setup(String),
     /// The peer port can't be bound.

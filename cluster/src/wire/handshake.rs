@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// A node's identity.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// Its number, which its certificate must name too.
+    /// Its node ID, which must match its certificate.
     pub(crate) node_id: NodeId,
     /// The random id of its data folder.
     pub(crate) store_id: u64,
@@ -36,5 +36,5 @@ pub(crate) struct Greeting {
     /// Its durable runs, the oldest first.
     pub(crate) runs: Vec<Run>,
     /// The index of the newest entry in its log or its state.
-    pub(crate) reach: u64,
+    pub(crate) last_index: u64,
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::disk::space::DiskSpace;
 
 /// A value that all nodes must agree on: the state digest after an entry, or the leader of a term.
-pub(crate) type Point = (u64, u128);
+pub(crate) type HistorySample = (u64, u128);
 
 /// A node's health report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +18,7 @@ pub(crate) struct Health {
     /// Its clock, in milliseconds since the Unix epoch.
     pub(crate) unix_ms: u64,
     /// State digests, at log indexes that the other nodes sample too.
-    pub(crate) digests: Vec<Point>,
+    pub(crate) digests: Vec<HistorySample>,
     /// The newest leader that it followed, or was.
     pub(crate) elected: Option<Elected>,
     /// How full its disk is.
@@ -27,7 +27,7 @@ pub(crate) struct Health {
 
 impl Health {
     /// The elected leader as a comparison point.
-    pub(crate) fn leaders(&self) -> Vec<Point> {
+    pub(crate) fn leaders(&self) -> Vec<HistorySample> {
         self.elected.iter().map(|(term, leader)| (*term, u128::from(*leader))).collect()
     }
 }

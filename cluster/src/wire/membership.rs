@@ -11,18 +11,18 @@ pub const MAX_NODES: usize = 16;
 /// A membership change or leadership transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChange {
-    /// A new node, which runs and has no data yet.
+    /// Adds a running node that has no data yet.
     Add {
         /// Its ID, which must be higher than all others.
         node: NodeId,
         /// Where its peers reach it, `host:port`.
         peer_addr: String,
     },
-    /// A node that is to leave, or is lost.
+    /// Removes a node, which may be unreachable.
     Remove { node: NodeId },
-    /// A voting member that is to lead.
+    /// Transfers leadership to a voter.
     Lead { node: NodeId },
-    /// A member that is reached somewhere else, with the data that it had.
+    /// Changes a member's address. It must keep its data directory.
     Move {
         node: NodeId,
         /// Where its peers reach it now, `host:port`.
@@ -39,16 +39,16 @@ pub enum NodeChange {
         /// The member that the caller removes afterwards, which therefore does not count for the cluster's size.
         replaces: Option<NodeId>,
     },
-    /// A replica that is to vote.
+    /// Promotes a replica to a voter.
     Promote { node: NodeId },
-    /// A voter that is to be a replica.
+    /// Demotes a voter to a replica.
     Demote { node: NodeId },
 }
 
 /// The result of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeChanged {
-    /// The node has its role, is gone, or leads.
+    /// The change is complete.
     Done,
     /// The node is a member, but is still catching up. Repeat the request: it becomes a voter once it has.
     CatchingUp,
@@ -69,7 +69,8 @@ pub enum NodeChangeError {
     /// The change is not allowed, at least for now.
     #[error("{0}")]
     Refused(String),
-    /// Not all nodes know the state machine version that it needs. The asked node says so itself, never its leader.
+    /// Not all nodes support the required state machine version. The receiving node reports this without asking the
+    /// leader.
     #[error(
         "this requires state machine version {0}: upgrade all nodes first (roost upgrade check)"
     )]
@@ -90,7 +91,7 @@ impl From<MembershipError> for NodeChangeError {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeHistory {
     /// Whether it votes, or knows that it was removed.
-    pub(crate) has_belonged: bool,
+    pub(crate) was_member: bool,
     /// The members that it knows, each with the id of its data folder.
     pub(crate) members: Vec<(NodeId, u64)>,
     /// Its applied history.

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::bucket::{BucketAnswer, BucketCall};
 pub(crate) use self::forward::{Origin, Predecessor};
 pub(crate) use self::handshake::{Greeting, Hello, Run};
-pub(crate) use self::health::{Health, Point, Report};
+pub(crate) use self::health::{Health, HistorySample, Report};
 pub use self::membership::{
     CertificateRequest, MAX_NODES, NodeChange, NodeChangeError, NodeChanged,
 };
@@ -40,9 +40,9 @@ pub use self::soft_state::{
 /// Largest call or answer, in bytes: a Raft message with its envelope.
 pub(crate) const MAX_FRAME_BYTES: usize = roost_raft::wire::MAX_MESSAGE_BYTES + 64 * 1024;
 
-/// A part of a state, as the bytes of a snapshot file. The one after the last has none.
+/// A chunk of a snapshot file. An empty chunk marks the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StatePart {
+pub(crate) struct SnapshotChunk {
     pub(crate) bytes: Bytes,
     /// The newest elected leader that the peer knows.
     pub(crate) elected: Option<Elected>,
@@ -73,8 +73,8 @@ pub(crate) enum Call {
     Health { shard: ShardId },
     /// The called node does not belong to the cluster any more, for this reason.
     Removed { reason: String },
-    /// Requests the peer's state from `offset` on, to repair the caller's. The state must include the log index `least`.
-    State { shard: ShardId, least: u64, offset: u64 },
+    /// Requests the peer's state from `offset` on, to repair the caller's. The state must include the log index `min_index`.
+    State { shard: ShardId, min_index: u64, offset: u64 },
     /// The caller lost its log, and asks to rejoin under a new ID.
     Rejoin { shard: ShardId, request: RejoinRequest },
     /// Asks the peer to report its spans for these traced requests.
@@ -99,16 +99,18 @@ pub(crate) enum Call {
     FetchPart { shard: ShardId, name: PartName, part: Part },
     /// Asks whether the peer has every file part committed up to `index`, waiting up to `ttl_ms`.
     Filled { shard: ShardId, index: u64, ttl_ms: u64 },
-    /// Tell your clients of these, once you have applied this index. It needs [`THREADS`](roost_storage::version::THREADS).
+    /// Ephemeral events to deliver once the peer has applied this index. Needs
+    /// [`THREADS`](roost_storage::version::THREADS).
     Live { shard: ShardId, applied: u64, events: Vec<LiveEvent> },
-    /// An encoded greeting of a node whose store has other thresholds than the shipped ones, as in some tests.
+    /// Wraps the handshake of a node with non-default store thresholds, as in some tests.
     WithThresholds { thresholds: Thresholds, greeting: Bytes },
     /// [`Call::StorePart`] with only the bytes that follow a shorter version. It needs
     /// [`FILE_LIFECYCLE`](roost_storage::version::FILE_LIFECYCLE).
     ExtendPart { shard: ShardId, name: PartName, part: Part, shorter: Part, rest: Bytes },
-    /// To the leader, once it has applied this index. It needs [`STOPS`](roost_storage::version::STOPS).
+    /// A request about streamed text, handled once `applied` is reached. Needs
+    /// [`STOPS`](roost_storage::version::STOPS).
     Text { shard: ShardId, applied: u64, message: (ConversationId, u64), request: TextRequest },
-    /// It needs [`FILE_BUCKETS`](roost_storage::version::FILE_BUCKETS).
+    /// An object storage request. Needs [`FILE_BUCKETS`](roost_storage::version::FILE_BUCKETS).
     Bucket { shard: ShardId, call: Box<BucketCall> },
     /// [`Call::Forward`] behind another batch. It needs [`PIPELINING`](roost_storage::version::PIPELINING).
     ForwardAfter {
@@ -122,7 +124,7 @@ pub(crate) enum Call {
 
 /// Why a request to the leader failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Declined {
+pub(crate) enum LeaderError {
     /// The callee is not the leader, and did nothing. Carries a leader hint.
     NotLeader(Option<NodeId>),
     /// It may or may not take effect.
@@ -141,9 +143,9 @@ pub(crate) enum Answer {
     /// To [`Call::Raft`].
     Raft(Bytes),
     /// To [`Call::Forward`]: the entry's index and each command's outcome.
-    Forward(Result<(u64, Vec<Outcome>), Declined>),
+    Forward(Result<(u64, Vec<Outcome>), LeaderError>),
     /// To [`Call::ReadIndex`].
-    ReadIndex(Result<ReadPoint, Declined>),
+    ReadIndex(Result<ReadPoint, LeaderError>),
     /// To [`Call::Claim`].
     Claimed,
     /// The call is not taken at all.
@@ -151,7 +153,7 @@ pub(crate) enum Answer {
     /// To [`Call::AskOnline`]: those users who have any device there.
     Online(Vec<OnlineUser>),
     /// To [`Call::Online`], [`Call::Typing`], [`Call::Traced`] and [`Call::StorePart`].
-    Heard,
+    Ack,
     /// To [`Call::ChangeNodes`].
     NodesChanged(Result<NodeChanged, NodeChangeError>),
     /// To [`Call::Health`].
@@ -159,7 +161,7 @@ pub(crate) enum Answer {
     /// To any call of a node that does not belong to the cluster any more: why not.
     Removed(String),
     /// To [`Call::State`]: a part, or why there is none.
-    State(Result<StatePart, String>),
+    State(Result<SnapshotChunk, String>),
     /// To [`Call::Rejoin`].
     Granted(Granted),
     /// To [`Call::NodeHistory`].
@@ -300,7 +302,7 @@ mod tests {
             (Call::ChangeNodes { shard, ttl_ms: 5, change: moved }, "01080005030303623a31"),
             (Call::Health { shard }, "010900"),
             (Call::Removed { reason: "no".to_owned() }, "010a026e6f"),
-            (Call::State { shard, least: 300, offset: 5 }, "010b00fb2c0105"),
+            (Call::State { shard, min_index: 300, offset: 5 }, "010b00fb2c0105"),
             (Call::Rejoin { shard, request: RejoinRequest::Authority }, "010c0000"),
             (
                 Call::Rejoin {
@@ -329,7 +331,7 @@ mod tests {
     #[test]
     fn calls_and_answers_of_the_second_version_keep_their_bytes() {
         let runs = vec![Run { number: 4, id: 5, steps: 6 }];
-        let greeting = Greeting { hello: hello(), runs, reach: 7 };
+        let greeting = Greeting { hello: hello(), runs, last_index: 7 };
         let (peer_addr, client_addr) = ("a".to_owned(), "b".to_owned());
         let member = MemberNode { peer_addr, client_addr, store_id: 2, replica: false };
         let members = BTreeMap::from([(1, member)]);
@@ -432,15 +434,15 @@ mod tests {
             (Answer::Hello(hello()), "010001020303613a3101"),
             (Answer::Raft(Bytes::from_static(b"raft")), "01010472616674"),
             (Answer::Forward(Ok((300, outcomes))), "010200fb2c01020004070102"),
-            (Answer::Forward(Err(Declined::NotLeader(Some(2)))), "010201000102"),
-            (Answer::Forward(Err(Declined::Unknown)), "01020101"),
-            (Answer::Forward(Err(Declined::Stale)), "01020102"),
-            (Answer::Forward(Err(Declined::TooLarge)), "01020103"),
+            (Answer::Forward(Err(LeaderError::NotLeader(Some(2)))), "010201000102"),
+            (Answer::Forward(Err(LeaderError::Unknown)), "01020101"),
+            (Answer::Forward(Err(LeaderError::Stale)), "01020102"),
+            (Answer::Forward(Err(LeaderError::TooLarge)), "01020103"),
             (Answer::ReadIndex(Ok(point)), "010300fb2c01090a"),
             (Answer::Claimed, "0104"),
             (Answer::Refused("no".to_owned()), "0105026e6f"),
             (Answer::Online(online), "01060103626f62010377656201fb2c01"),
-            (Answer::Heard, "0107"),
+            (Answer::Ack, "0107"),
             (Answer::NodesChanged(Ok(NodeChanged::CatchingUp)), "01080001"),
             (
                 Answer::NodesChanged(Err(NodeChangeError::Refused("no".to_owned()))),
@@ -458,7 +460,7 @@ mod tests {
             ),
             (Answer::Removed("no".to_owned()), "010a026e6f"),
             (
-                Answer::State(Ok(StatePart {
+                Answer::State(Ok(SnapshotChunk {
                     bytes: Bytes::from_static(b"part"),
                     elected: Some((4, 3)),
                 })),
@@ -470,7 +472,7 @@ mod tests {
             (Answer::Granted(Granted::Certificate("c".to_owned())), "010c020163"),
             (
                 Answer::NodeHistory(NodeHistory {
-                    has_belonged: true,
+                    was_member: true,
                     members: vec![(2, 9)],
                     lineage: Lineage::default(),
                 }),

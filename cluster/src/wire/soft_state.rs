@@ -53,7 +53,7 @@ pub enum LiveContent {
         /// The application's own data.
         data: BTreeMap<CompactString, CompactString>,
     },
-    /// A piece of a streaming message. An empty one says that its sender is still there.
+    /// A text chunk of a streaming message. An empty chunk is a keepalive.
     Piece {
         /// The message.
         seq: u64,
@@ -63,21 +63,21 @@ pub enum LiveContent {
     },
 }
 
-/// A request about a streaming message's text to the leader, which orders its pieces.
+/// A request about a streaming message's text to the leader, which orders its chunks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TextRequest {
     /// Returns the text.
     Read,
-    /// Returns the text, and takes no pieces for a while: the message is about to end.
+    /// Returns the text, and briefly rejects further chunks because the message is about to end.
     Hold,
-    /// Adds a piece if it continues the text, and returns the text from this offset on.
+    /// Appends a chunk if it continues the text, and returns the text from this offset on.
     Extend { offset: u64, piece: String },
     /// Returns the text of the node that is asked, which need not lead.
     Shown,
 }
 
-/// A node lacks the text before a piece.
+/// Streamed text that a node is missing before a chunk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// The message's conversation.
@@ -91,7 +91,7 @@ pub struct Gap {
 /// A request that is traced, and the entry that has its command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traced {
-    /// The trace's id, as W3C's trace context has it.
+    /// The W3C Trace Context trace ID.
     pub trace: [u8; 16],
     /// The id of the request's span.
     pub span: [u8; 8],

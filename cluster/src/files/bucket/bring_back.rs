@@ -26,7 +26,7 @@ pub(super) async fn round(mover: &Mover, state: &BucketState) -> Result<bool, Fi
         (after, has_more) = (page.last().copied(), page.len() == FILES_PER_STEP);
         pending.extend(finish(mover, page).await?);
     }
-    // Files that cannot return hold up no others.
+    // Unavailable files must not block the others.
     pending.retain(|it| !mover.files.ledger.is_unavailable(it.file));
     let (bytes, count) = (
         pending.iter().map(|it| it.size).sum::<u64>(),
@@ -42,7 +42,7 @@ pub(super) async fn round(mover: &Mover, state: &BucketState) -> Result<bool, Fi
         .check_space(bytes + next.iter().map(|it| it.size + FILE_OVERHEAD_BYTES).sum::<u64>())
     {
         Ok(()) => mover.step(MoveStep::BeginReturn, &next).await.map(|_| false),
-        // Those that have partly arrived count twice.
+        // Partly fetched files are counted twice, so the check may pass later.
         Err(_) if bytes > 0 => Ok(false),
         Err(why) => Err(why),
     }
@@ -51,7 +51,7 @@ pub(super) async fn round(mover: &Mover, state: &BucketState) -> Result<bool, Fi
 /// Completes the return of the files that a majority has. Returns the others.
 async fn finish(mover: &Mover, files: Vec<Placement>) -> Result<Vec<Placement>, FileError> {
     // The entry that began a return may be visible before it counts as applied.
-    mover.transfer.refresh().await?;
+    mover.transfer.read_barrier().await?;
     let call = BucketCall::Holds {
         index: mover.group.applied(),
         files: files.iter().map(|it| it.file).collect(),

@@ -48,7 +48,7 @@ pub(crate) async fn page(
         mover.files.bucket.store()?.list(at, after).await.map_err(FileError::Bucket)?,
     );
     // A move begins before its first put, so the state now knows every move that the listing shows.
-    mover.transfer.refresh().await?;
+    mover.transfer.read_barrier().await?;
     let (mut names, read_to) =
         mover.group.view(move |view| super::replicate::names_after(view, after)).await?;
     page.next = read_to.into_iter().chain(listed.keys().next_back().copied()).min();
@@ -105,7 +105,7 @@ pub(super) async fn compare(
     {
         return Ok(Finding::Intact);
     }
-    mover.transfer.refresh().await?;
+    mover.transfer.read_barrier().await?;
     if named().await?.is_none() || mover.state().await?.version != version {
         return Ok(Finding::Changing);
     }

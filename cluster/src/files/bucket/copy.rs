@@ -26,7 +26,7 @@ const BATCH_BYTES: u64 = 16 * 1024 * 1024;
 /// The batch size while messages are being sent. All nodes remove a batch's parts at once, which delays their log syncs.
 const PACED_BATCH_BYTES: u64 = 512 * 1024;
 /// How long a confirmation that the members can read an object stays valid.
-const CONFIRMED: Duration = Duration::from_secs(10);
+const CONFIRMATION_TTL: Duration = Duration::from_secs(10);
 /// Retry delay for a file with a part that no node could supply.
 const SKIP_PERIOD: Duration = Duration::from_secs(10);
 
@@ -42,7 +42,7 @@ pub(super) struct Copier {
 }
 
 impl Copier {
-    /// Moves one batch; whether there may be more.
+    /// Moves one batch. Returns whether there may be more.
     ///
     /// A file finishes only in a round that has read all of its objects: while it waited, an operator may have deleted some.
     pub(super) async fn round(
@@ -130,7 +130,7 @@ impl Copier {
     /// Fails unless every member that answers can read a file's first object, and those are a majority. A node may have joined or
     /// restarted with other `AWS_*` variables, and so may this one.
     async fn confirm(&mut self, mover: &Mover, file: Option<&Placement>) -> Result<(), FileError> {
-        let is_due = self.confirmed.is_none_or(|at| at.elapsed() >= CONFIRMED);
+        let is_due = self.confirmed.is_none_or(|at| at.elapsed() >= CONFIRMATION_TTL);
         let Some(file) = file.filter(|_| is_due) else { return Ok(()) };
         let name = ObjectName::new(file.current(), 0);
         let found = mover
@@ -207,14 +207,14 @@ async fn copy(mover: &Mover, name: ObjectName, is_written: bool) -> Result<bool,
         return Ok(false);
     };
     if is_paced(mover) {
-        mover.files.pace.move_turn(part.len).await;
+        mover.files.pace.throttle_move(part.len).await;
     }
     if is_written && bucket.read(&at, name, part).await?.is_some() {
         return Ok(true);
     }
     let bytes = mover.transfer.read(PartName::new(id, name.part, &part), part).await?;
     // A deposed leader must not write what its successor has deleted.
-    mover.transfer.refresh().await?;
+    mover.transfer.read_barrier().await?;
     let Some((to, _)) = is_needed().await? else { return Ok(false) };
     bucket.store()?.put(&to, name, bytes).await.map_err(FileError::Bucket)?;
     if planted::is(Bug::ObjectNotVerified) || bucket.read(&to, name, part).await?.is_some() {

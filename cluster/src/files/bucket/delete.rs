@@ -22,9 +22,9 @@ pub(super) struct Deleter {
 }
 
 impl Deleter {
-    /// Deletes one batch; whether there may be more.
+    /// Deletes one batch. Returns whether there may be more.
     pub(super) async fn round(&mut self, mover: &Mover) -> Result<bool, FileError> {
-        if self.mark.is_none_or(|(at, _)| at.elapsed() >= mover.deletes_again) {
+        if self.mark.is_none_or(|(at, _)| at.elapsed() >= mover.second_delete_delay) {
             self.due_to = self
                 .mark
                 .replace((Instant::now(), mover.group.applied()))

@@ -30,7 +30,7 @@ pub(crate) struct Mover {
     pub(crate) transfer: Arc<Transfer>,
     pub(crate) submitter: Submitter,
     /// Minimum delay between an object's two deletions.
-    pub(crate) deletes_again: Duration,
+    pub(crate) second_delete_delay: Duration,
 }
 
 impl Mover {
@@ -60,7 +60,7 @@ impl Mover {
         {
             *bucket.recognized.lock() = Some(at.clone());
         } else if !is_new {
-            self.transfer.refresh().await?;
+            self.transfer.read_barrier().await?;
             if self.state().await?.in_bucket().files > 0 {
                 return Err(FileError::Bucket(format!(
                     "{at} has none of this cluster's objects; check AWS_ENDPOINT, or if they were deleted, run `roost files repair`"

@@ -17,8 +17,8 @@ use crate::group::Group;
 use crate::wire::{Answer, BucketAnswer, BucketCall, Call};
 
 /// How long the requests of one probe may take, and the read of a whole part.
-const PROBE: Duration = Duration::from_secs(4);
-const READ: Duration = Duration::from_secs(30);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Additional time for a peer's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const CONTENT: Bytes = Bytes::from_static(b"probe");
@@ -30,8 +30,8 @@ pub(crate) async fn ask_all(
     call: BucketCall,
 ) -> BTreeMap<NodeId, Option<BucketAnswer>> {
     let time = match call {
-        BucketCall::Probe { writes: true, .. } => PROBE,
-        BucketCall::Probe { .. } | BucketCall::Holds { .. } => READ,
+        BucketCall::Probe { writes: true, .. } => PROBE_TIMEOUT,
+        BucketCall::Probe { .. } | BucketCall::Holds { .. } => READ_TIMEOUT,
         BucketCall::Problems => Duration::ZERO,
     };
     let ask = |(node, member)| {
@@ -75,7 +75,7 @@ pub(crate) async fn answer(group: &Group, files: &Arc<Files>, call: BucketCall) 
     let mut answer = BucketAnswer::default();
     match call {
         BucketCall::Probe { at, name, part, writes } => {
-            let probed = within(if writes { PROBE } else { READ }, async {
+            let probed = within(if writes { PROBE_TIMEOUT } else { READ_TIMEOUT }, async {
                 let others = async { if writes { exercise(files, &at).await } else { Ok(()) } };
                 let (read, others) = join(read(files, &at, name, part), others).await;
                 read.and(others)
@@ -96,7 +96,8 @@ pub(crate) async fn answer(group: &Group, files: &Arc<Files>, call: BucketCall) 
     answer
 }
 
-/// Whether this node has all parts of a file, and no comparison with a state before `index` can still remove one.
+/// Whether this node has all parts of a file, and no reconciliation against a state before `index` can still remove
+/// one.
 async fn holds(group: &Group, files: &Arc<Files>, id: FileId, index: u64) -> Option<bool> {
     if !files.ledger.is_settled(id, index) {
         return Some(false);
@@ -118,7 +119,7 @@ pub(crate) async fn probe_all(
 ) -> Result<(), String> {
     let (name, part) = (probe_name(files), Part::of(&CONTENT, 0));
     let store = files.bucket.store().map_err(|why| why.to_string())?;
-    let written = within(PROBE, async {
+    let written = within(PROBE_TIMEOUT, async {
         // First, since some services create a mistyped bucket at its first write.
         store.list(at, None).await.map_err(|why| format!("cannot list: {why}"))?;
         store.put(at, name, CONTENT).await.map_err(|why| format!("cannot write: {why}"))
@@ -127,7 +128,7 @@ pub(crate) async fn probe_all(
     let answers =
         ask_all(group, files, BucketCall::Probe { at: at.clone(), name, part, writes: true }).await;
     // The probes have said whether deleting works.
-    let _ = within(PROBE, store.delete(at, name)).await;
+    let _ = within(PROBE_TIMEOUT, store.delete(at, name)).await;
     let silent = answers.iter().filter(|(_, answer)| answer.is_none());
     let silent =
         silent.map(|(node, _)| format!("node {node} does not respond; start or remove it"));

@@ -71,7 +71,7 @@ async fn read(
         None => mover.transfer.read_elsewhere(name, part).await.map_err(|why| why.to_string())?,
     };
     // A node that is behind must not write what the leader has deleted.
-    mover.transfer.refresh().await.map_err(|why| why.to_string())?;
+    mover.transfer.read_barrier().await.map_err(|why| why.to_string())?;
     Ok(bytes)
 }
 
@@ -86,7 +86,7 @@ pub(super) struct Relocator {
 }
 
 impl Relocator {
-    /// Copies a page; whether there may be more.
+    /// Copies a page. Returns whether there may be more.
     pub(super) async fn round(
         &mut self,
         mover: &Mover,

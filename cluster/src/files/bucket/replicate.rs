@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 use super::store::ObjectStore;
 
-/// The objects and the time after which a page ends.
+/// A page's limits, in objects and in time.
 const PAGE_OBJECTS: usize = 1_000;
 const PAGE_TIME: Duration = Duration::from_secs(3);
 const CONCURRENCY: usize = 16;
@@ -35,7 +35,7 @@ pub struct ObjectCopy<'a> {
     pub objects: &'a dyn ObjectStore,
     pub to: &'a Destination,
     pub source: Source<'a>,
-    /// Whether an object of the right length counts without being read.
+    /// Whether an object of the right length is accepted without verifying its content.
     pub trusts: &'a (dyn Fn(ObjectName) -> bool + Sync),
 }
 
@@ -104,7 +104,7 @@ impl ObjectCopy<'_> {
         })
     }
 
-    /// Writes one object, unless it is needless; `false` if the source lacks it.
+    /// Writes one object if it is needed. Returns `false` if the source lacks it.
     pub(super) async fn replace(&self, name: ObjectName) -> Result<bool, String> {
         Ok(!matches!(self.object(name, None).await?, Outcome::Missing))
     }

@@ -88,7 +88,7 @@ impl Bucket {
         self.backups.lock().as_ref().is_some_and(|it| it.is_restoring())
     }
 
-    pub(crate) async fn read_saved(
+    pub(crate) async fn read_from_backup(
         &self,
         name: PartName,
         part: Part,

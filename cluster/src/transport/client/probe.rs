@@ -5,7 +5,7 @@ use std::time::Duration;
 use roost_raft::{MemberNode, NodeId};
 use tokio::time::{Instant, timeout};
 
-use super::{Live, Transport};
+use super::{OpenConnection, Transport};
 use crate::transport::greeting::ask;
 use crate::wire::{Answer, Call, Report, peer_version};
 
@@ -34,7 +34,7 @@ impl Transport {
         answered
     }
 
-    async fn timed(&self, live: &Live) -> Option<(Duration, Option<Report>)> {
+    async fn timed(&self, live: &OpenConnection) -> Option<(Duration, Option<Report>)> {
         let is_current = live.connection.version() >= peer_version::LATENCY_REPORTS;
         let call = if is_current { Call::Latency } else { Call::Hello(self.own_hello()) };
         let started = Instant::now();

@@ -1,4 +1,4 @@
-//! Calls to peers that are slow to answer, or run on another data folder.
+//! Tests of calls to peers that are slow or have the wrong data directory.
 
 use async_trait::async_trait;
 use roost_raft::Timing;
@@ -34,7 +34,7 @@ impl Link for SequentialPeer {
 impl LinkConnection for SequentialPeer {
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError> {
         let _turn = self.0.lock().await;
-        if request.concat().len() >= LONG_CALL_BYTES {
+        if request.concat().len() >= LARGE_CALL_BYTES {
             std::future::pending::<()>().await;
         }
         Ok(codec::encode(&Answer::Hello(hello(2))).into())
@@ -51,7 +51,7 @@ async fn a_long_call_holds_up_no_short_one() {
     let link = Arc::new(SequentialPeer(tokio::sync::Mutex::default()));
     let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
     let deadline = Instant::now() + Duration::from_secs(60);
-    let long = transport.send(2, None, vec![vec![0; LONG_CALL_BYTES].into()], deadline);
+    let long = transport.send(2, None, vec![vec![0; LARGE_CALL_BYTES].into()], deadline);
     let short = transport.hello(2, deadline);
     tokio::select! {
         biased;
@@ -107,8 +107,7 @@ impl LinkConnection for GatedPeer {
     fn close(&self) {}
 }
 
-/// The peer answers this node's greeting only once its own was answered: as two nodes do that
-/// lost each other and connect at the same time.
+/// The peer answers this node's handshake only after its own was answered, as when two nodes reconnect simultaneously.
 #[tokio::test]
 async fn a_greeting_is_answered_while_this_node_waits_for_its_own() {
     let (answers, asked) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
