@@ -21,8 +21,8 @@ use crate::purge::{LogStart, Purge};
 use crate::state_machine::StateMachine;
 use crate::types::{NodeId, TypeConfig};
 
-/// Entries applied since the newest checkpoint that make the next one due, at most: a restart may have
-/// to apply that many again. Not much fewer, because small checkpoints cost each message more.
+/// Maximum entries between checkpoints, which bounds replay after a restart. A much lower value would raise the
+/// checkpoint cost per message.
 const DUE_ENTRIES: u64 = 100_000;
 /// Interval between removals of the store's obsolete files.
 const TIDY_INTERVAL: Duration = Duration::from_secs(10);
@@ -62,7 +62,7 @@ pub(crate) async fn run(
     let mut covered = LogTail { entries: entries(&store.checkpoint_state()), bytes: 0 };
     let mut reclaiming = host::spawn(async {});
     loop {
-        let pressed = tokio::select! {
+        let has_memory_pressure = tokio::select! {
             biased;
             signal = pressure.recv() => match signal {
                 Some(()) => true,
@@ -94,7 +94,7 @@ pub(crate) async fn run(
             bytes: end.bytes - covered.bytes,
         };
         let chore = schedule.next(&store, now, tail, is_scarce);
-        if chore.is_none() && !pressed {
+        if chore.is_none() && !has_memory_pressure {
             continue;
         }
         // Bypass openraft, which may be blocked on an apply that is waiting for memory.

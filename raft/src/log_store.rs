@@ -5,7 +5,7 @@
 //! through the callback; vote, truncation and purge return once they are durable. All of them go
 //! through the log's one ordered sequence of writes.
 //!
-//! Entries that the store has applied are never cut off: that is a [contradiction](crate::history).
+//! Applied entries are never truncated: that would indicate [diverged histories](crate::history).
 
 use std::fmt::Debug;
 use std::io;
@@ -84,7 +84,7 @@ impl LogStore {
 }
 
 /// Reports completion at once, and returns a no-op callback for the log.
-fn early(done: Done) -> Done {
+fn complete_early(done: Done) -> Done {
     done(Ok(()));
     Box::new(|_| ())
 }
@@ -100,27 +100,28 @@ pub fn encode_entry(entry: &Entry) -> LogEntry {
 }
 
 /// A stored entry's payload; `None` for an unknown kind.
-pub fn entry_payload(kept: &LogEntry) -> Option<Payload<'_>> {
-    match kept.kind {
+pub fn entry_payload(stored: &LogEntry) -> Option<Payload<'_>> {
+    match stored.kind {
         KIND_BLANK => Some(Payload::Blank),
-        KIND_BATCH => Some(Payload::Batch(&kept.payload)),
-        KIND_MEMBERSHIP => Some(Payload::Membership(&kept.payload)),
+        KIND_BATCH => Some(Payload::Batch(&stored.payload)),
+        KIND_MEMBERSHIP => Some(Payload::Membership(&stored.payload)),
         _ => None,
     }
 }
 
 /// Converts a stored entry to openraft's form.
-pub fn decode_entry(kept: &LogEntry) -> io::Result<Entry> {
-    let corrupt = |what: &str| Fault::corrupt(format!("log entry {}: {what}", kept.position.index));
-    let payload = match kept.kind {
-        KIND_BLANK if kept.payload.is_empty() => EntryPayload::Blank,
-        KIND_BATCH => EntryPayload::Normal(Proposal(kept.payload.clone())),
+pub fn decode_entry(stored: &LogEntry) -> io::Result<Entry> {
+    let corrupt =
+        |what: &str| Fault::corrupt(format!("log entry {}: {what}", stored.position.index));
+    let payload = match stored.kind {
+        KIND_BLANK if stored.payload.is_empty() => EntryPayload::Blank,
+        KIND_BATCH => EntryPayload::Normal(Proposal(stored.payload.clone())),
         KIND_MEMBERSHIP => {
-            EntryPayload::Membership(wire::decode::<Membership>("membership", &kept.payload)?)
+            EntryPayload::Membership(wire::decode::<Membership>("membership", &stored.payload)?)
         }
         _ => return Err(corrupt("unknown kind").into()),
     };
-    Ok(Entry::new(log_id(kept.position), payload))
+    Ok(Entry::new(log_id(stored.position), payload))
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
@@ -208,7 +209,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }
             callback.io_completed(result.map_err(io::Error::from));
         });
-        let done = if planted::is(Bug::AckBeforeFsync) { early(done) } else { done };
+        let done = if planted::is(Bug::AckBeforeFsync) { complete_early(done) } else { done };
         Ok(self.log.append(entries, done)?)
     }
 

@@ -53,8 +53,8 @@ pub enum TransportError {
 /// Carries opaque requests to other nodes.
 #[async_trait]
 pub trait PeerTransport: Send + Sync + 'static {
-    /// Sends one request, which comes in pieces, to `target` and waits for its reply until `deadline`.
-    /// `node` says where the membership has it.
+    /// Sends a request, given as a list of buffers, to `target` and waits for its reply until `deadline`. `node` is the
+    /// target's membership record.
     async fn call(
         &self,
         target: NodeId,

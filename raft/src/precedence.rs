@@ -27,7 +27,7 @@ pub(crate) struct Precedence {
     timeout: Duration,
     /// Peers that avoid leading. They request pre-votes long before they intend to campaign.
     pub(crate) avoiding: BTreeSet<NodeId>,
-    /// For which term this node granted a pre-vote to one that goes first, and when.
+    /// The term and time of the last pre-vote granted to a node with higher priority.
     rival: Option<(u64, Instant)>,
     /// When each peer first showed that it has no leader, and when it did last.
     leaderless: BTreeMap<NodeId, (Instant, Instant)>,
@@ -75,7 +75,7 @@ impl Precedence {
         now - *first
     }
 
-    /// Whether a pre-vote counts that this node asked `peer` for at `asked`, and has just been granted.
+    /// Whether to count a pre-vote that was requested from `peer` at `asked` and has just been granted.
     pub(crate) fn counts(&mut self, peer: NodeId, asked: Instant, now: Instant) -> bool {
         if self.avoids_leading && self.record_leaderless(peer, now) < self.timeout {
             return false;

@@ -66,15 +66,15 @@ impl LogStart {
 ///
 /// As for a follower, up to `log_hold_bytes` are kept. Beyond that, a new full backup is taken.
 #[derive(Debug, Clone)]
-pub(crate) struct Unsaved(Arc<AtomicU64>);
+pub(crate) struct BackupCursor(Arc<AtomicU64>);
 
-impl Default for Unsaved {
+impl Default for BackupCursor {
     fn default() -> Self {
         Self(Arc::new(AtomicU64::new(u64::MAX)))
     }
 }
 
-impl Unsaved {
+impl BackupCursor {
     /// Sets the index; `None` if log backups are off.
     pub(crate) fn set(&self, first: Option<u64>) {
         self.0.store(first.unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -83,7 +83,7 @@ impl Unsaved {
 
 /// The entries that an erasure wants purged.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Erasing {
+pub(crate) struct ErasureRequest {
     pub(crate) upto: Option<u64>,
     /// Whether they are purged even if a follower or a backup needs them.
     pub(crate) is_forced: bool,
@@ -95,14 +95,14 @@ pub(crate) struct Purge {
     store: Arc<Store>,
     source: SnapshotSource,
     options: ReplicaOptions,
-    unsaved: Unsaved,
+    backup_cursor: BackupCursor,
     /// Bytes of log files that are kept for each follower at most.
     allowances: BTreeMap<NodeId, u64>,
     /// While set, only what followers and backups need is kept: the disk is short of space.
     pub(crate) is_short: Arc<AtomicBool>,
     /// While set, nothing is kept for non-voting members.
     pub(crate) is_low_on_space: Arc<AtomicBool>,
-    pub(crate) erasing: Arc<Mutex<Erasing>>,
+    pub(crate) erasing: Arc<Mutex<ErasureRequest>>,
     /// See [`note_log_space`](crate::Replica::note_log_space).
     pub(crate) space: Arc<Mutex<(u64, u64)>>,
 }
@@ -113,7 +113,7 @@ impl Purge {
         store: Arc<Store>,
         source: SnapshotSource,
         options: ReplicaOptions,
-        unsaved: Unsaved,
+        backup_cursor: BackupCursor,
     ) -> Self {
         let (allowances, is_short, is_low_on_space, erasing) = Default::default();
         Self {
@@ -121,7 +121,7 @@ impl Purge {
             store,
             source,
             options,
-            unsaved,
+            backup_cursor,
             allowances,
             is_short,
             is_low_on_space,
@@ -133,7 +133,7 @@ impl Purge {
     /// The newest entry that can be purged now, if any.
     pub(crate) fn upto(&mut self, metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
         *self.source.dispensable.lock() = dispensable(metrics, self.options.timing);
-        let needed = self.first_needed(metrics).min(self.first_unsaved());
+        let needed = self.first_needed(metrics).min(self.first_not_backed_up());
         let newest = metrics.snapshot.as_ref()?.index;
         let erasing = *self.erasing.lock();
         let target = self.surplus(newest).max(erasing.upto);
@@ -169,8 +169,8 @@ impl Purge {
     }
 
     /// The first entry that a backup lacks, if it may be kept for that.
-    fn first_unsaved(&self) -> u64 {
-        let first = self.unsaved.0.load(Ordering::Relaxed);
+    fn first_not_backed_up(&self) -> u64 {
+        let first = self.backup_cursor.0.load(Ordering::Relaxed);
         if self.exceeds(first, self.fitting(self.options.log_hold_bytes)) {
             u64::MAX
         } else {

@@ -48,7 +48,7 @@ pub struct Survey {
     pub message_ms: Option<u64>,
     /// All other past and present members, except those with retired IDs.
     pub others: BTreeMap<NodeId, MemberNode>,
-    /// Whether it is a cluster of its own already.
+    /// Whether it is already a single-node cluster.
     pub is_alone: bool,
     id: NodeId,
     own: MemberNode,
@@ -60,11 +60,10 @@ pub struct Survey {
     first: Vec<Command>,
 }
 
-/// Makes a node whose state was just taken from a backup, and whose log is empty, a new cluster of its own. Its log begins
-/// with these commands.
+/// Bootstraps a single-node cluster from a restored state and an empty log. The log starts with the `first` commands.
 ///
-/// Nothing of the old cluster's members stays. The first entries are applied and checkpointed here, since the checkpoint is
-/// the snapshot that new nodes get: with the old membership they would take this node for one that has left.
+/// The old membership is discarded. The first entries are applied and checkpointed here, because new nodes receive the
+/// checkpoint as their snapshot: with the old membership they would consider this node removed.
 ///
 /// # Errors
 /// There is no state; what can't be written.
@@ -89,8 +88,8 @@ pub fn restored(
     Ok(())
 }
 
-/// Moves a stopped node's committed entries into its store a few at a time, and purges them. That needs little disk space,
-/// where one checkpoint of them all would not fit beside the log.
+/// Applies and purges a stopped node's committed entries in small batches. This works on a disk that has no space for
+/// both the log and one large checkpoint.
 ///
 /// # Errors
 /// Log and store contradict each other, or cannot be read or written. Earlier steps stay done.

@@ -17,17 +17,17 @@ use crate::types::Proposal;
 /// # Errors
 /// The part is invalid, entries before it are missing, or [`Store::apply`] failed.
 pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<bool, Fault> {
-    let mut is_whole = true;
-    let read = read_part(part, |kept| {
+    let mut is_complete = true;
+    let read = read_part(part, |stored| {
         let applied = store.applied_state().applied;
-        if applied.is_some_and(|applied| kept.position.index <= applied.index) {
+        if applied.is_some_and(|applied| stored.position.index <= applied.index) {
             return Ok(true);
         }
-        let entry = decode_entry(&kept).map_err(|error| Fault::corrupt(error.to_string()))?;
+        let entry = decode_entry(&stored).map_err(|error| Fault::corrupt(error.to_string()))?;
         if let EntryPayload::Normal(Proposal(batch)) = &entry.payload
             && codec::decode_batch(batch)?.at_ms > until_ms
         {
-            is_whole = false;
+            is_complete = false;
             return Ok(false);
         }
         apply(store, &entry)?;
@@ -37,5 +37,5 @@ pub fn replay(store: &Store, part: impl Read, until_ms: u64) -> Result<bool, Fau
         }
         Ok(true)
     });
-    read.map(|_| is_whole)
+    read.map(|_| is_complete)
 }

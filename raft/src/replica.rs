@@ -41,7 +41,7 @@ use crate::jobs::Jobs;
 use crate::log_store::LogStore;
 use crate::network::{Network, PeerTransport};
 use crate::precedence::Precedence;
-use crate::purge::{Erasing, LogStart, Purge, Unsaved};
+use crate::purge::{BackupCursor, ErasureRequest, LogStart, Purge};
 use crate::snapshot::{Outgoing, SnapshotReceiver, SnapshotSource};
 use crate::state_machine::{ApplyObserver, StateMachine};
 use crate::stopper::Stopper;
@@ -159,10 +159,10 @@ pub struct Replica {
     stopper: Stopper,
     candidacy: Arc<Mutex<election::Candidacy>>,
     precedence: Arc<Mutex<Precedence>>,
-    unsaved: Unsaved,
+    backup_cursor: BackupCursor,
     is_short: Arc<std::sync::atomic::AtomicBool>,
     is_low_on_space: Arc<std::sync::atomic::AtomicBool>,
-    erasing: Arc<Mutex<Erasing>>,
+    erasing: Arc<Mutex<ErasureRequest>>,
     timeline: Timeline,
     jobs: Jobs,
     writes: Activity,
@@ -208,9 +208,14 @@ impl Replica {
             let raft = Raft::new(options.node_id, config, network, logs, machine)
                 .await
                 .map_err(|error| error.to_string())?;
-            let unsaved = Unsaved::default();
-            let purge =
-                Purge::new(log.clone(), store.clone(), source, options.clone(), unsaved.clone());
+            let backup_cursor = BackupCursor::default();
+            let purge = Purge::new(
+                log.clone(),
+                store.clone(),
+                source,
+                options.clone(),
+                backup_cursor.clone(),
+            );
             let (is_short, is_low_on_space) =
                 (purge.is_short.clone(), purge.is_low_on_space.clone());
             let (erasing, log_space) = (purge.erasing.clone(), purge.space.clone());
@@ -236,7 +241,7 @@ impl Replica {
                 stopper,
                 candidacy,
                 precedence,
-                unsaved,
+                backup_cursor,
                 is_short,
                 is_low_on_space,
                 erasing,

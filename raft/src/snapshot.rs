@@ -33,7 +33,7 @@ use crate::wire;
 /// openraft's snapshot handle.
 #[derive(Debug)]
 pub enum SnapshotData {
-    /// A store's newest checkpoint, wherever that is by the time it is read.
+    /// The store's latest checkpoint at the time of reading.
     Checkpoint(SnapshotSource),
     /// A received and fully verified file.
     File(ReceivedFile),
@@ -78,12 +78,12 @@ impl SnapshotSource {
         let transfer = other.outgoing.open(Recipient::Backup(0), 0).await?;
         let (receiver, mut len) = (SnapshotReceiver::new(self.store.clone()), 0);
         loop {
-            let part = transfer.pull(len).await?;
-            if part.is_empty() {
+            let chunk = transfer.pull(len).await?;
+            if chunk.is_empty() {
                 return Ok(receiver.finish(0, len).await?);
             }
-            receiver.chunk(0, len, part.clone()).await?;
-            len += part.len() as u64;
+            receiver.chunk(0, len, chunk.clone()).await?;
+            len += chunk.len() as u64;
         }
     }
 }

@@ -50,7 +50,7 @@ pub struct StateMachine {
     observer: Arc<dyn ApplyObserver>,
     applied: Arc<watch::Sender<Option<u64>>>,
     /// The index after the newest snapshot that openraft was given.
-    given: Arc<AtomicU64>,
+    snapshot_end: Arc<AtomicU64>,
     timeline: Timeline,
     applier: Applier,
     pub(crate) activity: Activity,
@@ -65,9 +65,17 @@ impl StateMachine {
     ) -> Self {
         let index = source.store().applied_state().applied.map(|position| position.index);
         applied.send_replace(index);
-        let given = AtomicU64::new(next_index(&source.store().checkpoint_state()));
+        let snapshot_end = AtomicU64::new(next_index(&source.store().checkpoint_state()));
         let (timeline, applier, activity) = Default::default();
-        Self { source, observer, applied, given: Arc::new(given), timeline, applier, activity }
+        Self {
+            source,
+            observer,
+            applied,
+            snapshot_end: Arc::new(snapshot_end),
+            timeline,
+            applier,
+            activity,
+        }
     }
 
     /// Records apply times in `timeline`.
@@ -213,7 +221,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             );
         }
         self.applied.send_replace(state.applied.map(|position| position.index));
-        self.given.store(next_index(&state), Ordering::Relaxed);
+        self.snapshot_end.store(next_index(&state), Ordering::Relaxed);
         self.observer.state_replaced();
         Ok(())
     }
@@ -233,10 +241,10 @@ impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<TypeConfig, SnapshotData>, io::Error> {
         let store = self.store().clone();
         let mut state = store.checkpoint_state();
-        if next_index(&state) <= self.given.load(Ordering::Relaxed) {
+        if next_index(&state) <= self.snapshot_end.load(Ordering::Relaxed) {
             state = host::background(move || store.checkpoint()).await?;
         }
-        self.given.store(next_index(&state), Ordering::Relaxed);
+        self.snapshot_end.store(next_index(&state), Ordering::Relaxed);
         Ok(SnapshotOf::<TypeConfig, _> {
             meta: snapshot_meta(&state)?,
             snapshot: SnapshotData::Checkpoint(self.source.clone()),

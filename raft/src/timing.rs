@@ -42,7 +42,7 @@ impl Timing {
         self.latency
     }
 
-    /// The latency that the timers allow for. Shorter timers than the default's would take a busy processor for a failure.
+    /// The latency from which timers are derived. Below the default, a busy CPU would be mistaken for a failure.
     pub(crate) fn allowed(self) -> Duration {
         if planted::is(Bug::TimersNotScaled) {
             return Self::DEFAULT_LATENCY;

@@ -31,7 +31,7 @@ pub struct Response {
     pub outcomes: Vec<Outcome>,
 }
 
-/// A member, as the replicated membership names it.
+/// A member's record in the replicated membership.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredNode", into = "StoredNode")]
 pub struct MemberNode {
@@ -45,8 +45,8 @@ pub struct MemberNode {
     pub replica: bool,
 }
 
-/// Ends the stored client address of a replica. No address ends so, since its port comes last.
-const REPLICA_MARK: &str = ";replica";
+/// The suffix that marks a replica's stored client address. It is unambiguous, since a real address ends with its port.
+const REPLICA_SUFFIX: &str = ";replica";
 
 /// A member's bytes, in the layout of the first release. An older build that meets a replica must get as far as reporting
 /// the state machine version: a membership that it cannot decode would look like corruption.
@@ -59,14 +59,14 @@ struct StoredNode {
 
 impl From<MemberNode> for StoredNode {
     fn from(MemberNode { peer_addr, client_addr, store_id, replica }: MemberNode) -> Self {
-        let client_addr = if replica { client_addr + REPLICA_MARK } else { client_addr };
+        let client_addr = if replica { client_addr + REPLICA_SUFFIX } else { client_addr };
         Self { peer_addr, client_addr, store_id }
     }
 }
 
 impl From<StoredNode> for MemberNode {
     fn from(StoredNode { peer_addr, client_addr, store_id }: StoredNode) -> Self {
-        let marked = client_addr.strip_suffix(REPLICA_MARK).map(str::to_owned);
+        let marked = client_addr.strip_suffix(REPLICA_SUFFIX).map(str::to_owned);
         let replica = marked.is_some();
         Self { peer_addr, client_addr: marked.unwrap_or(client_addr), store_id, replica }
     }
@@ -95,11 +95,11 @@ openraft::declare_raft_types!(
         AsyncRuntime = openraft_rt_tokio::TokioRuntime,
 );
 
-/// A position as openraft has it.
+/// openraft's log ID type.
 pub type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
-/// A log entry as openraft has it.
+/// openraft's log entry type.
 pub type Entry = openraft::type_config::alias::EntryOf<TypeConfig>;
-/// A vote as openraft has it.
+/// openraft's vote type.
 pub type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;
 /// A membership with its position.
 pub type StoredMembership = openraft::type_config::alias::StoredMembershipOf<TypeConfig>;

@@ -40,13 +40,13 @@ pub enum Request {
     PreVote(#[serde(with = "vote_request")] VoteRequest<TypeConfig>),
     /// The leader hands over.
     TransferLeader(TransferLeaderRequest<TypeConfig>),
-    /// A part of a snapshot file.
+    /// A chunk of a snapshot file.
     SnapshotChunk {
         /// The transfer's ID, chosen by the sender.
         transfer: u64,
         /// The chunk's offset. A transfer is contiguous from 0.
         offset: u64,
-        /// The part.
+        /// The chunk's data.
         bytes: Bytes,
     },
     /// The file is complete: install it.
@@ -77,7 +77,7 @@ pub enum Reply {
     SnapshotChunk,
     /// To [`Request::SnapshotInstall`].
     SnapshotInstall(SnapshotResponse<TypeConfig>),
-    /// The replica could not do it; nothing more is known.
+    /// The request failed, for this reason.
     Failed(String),
     /// To a snapshot chunk: the disk is full, and the transfer is aborted.
     NoRoom,

@@ -27,9 +27,9 @@ tokio::task_local! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Injected {
-    /// The job panics, also after each restart.
+    /// The job panics, and again after each restart.
     Panic,
-    /// The job hangs, and its time limit is over at once.
+    /// The job hangs, and is overdue immediately.
     Hang,
 }
 
@@ -39,7 +39,7 @@ pub(super) struct Entry {
     pub(super) jobs: Jobs,
     pub(super) health: Mutex<Health>,
     /// Whether this run was asked to stop.
-    pub(super) was_dismissed: AtomicBool,
+    pub(super) stop_requested: AtomicBool,
     changes: tokio::sync::Mutex<Option<watch::Receiver<()>>>,
     injected: Mutex<Option<Injected>>,
     waker: AtomicWaker,
@@ -48,13 +48,13 @@ pub(super) struct Entry {
 impl Entry {
     pub(super) fn new(mut job: Job, limit: Duration, jobs: Jobs) -> Self {
         let (changes, health) = (job.changes.take().into(), Health::new(limit).into());
-        let (was_dismissed, injected, waker) = Default::default();
-        Self { job, jobs, health, was_dismissed, changes, injected, waker }
+        let (stop_requested, injected, waker) = Default::default();
+        Self { job, jobs, health, stop_requested, changes, injected, waker }
     }
 
     /// Runs the job's loop once.
     pub(super) async fn run(self: &Arc<Self>, body: BoxFuture<'_, ()>) {
-        self.was_dismissed.store(false, Ordering::Relaxed);
+        self.stop_requested.store(false, Ordering::Relaxed);
         self.changes.lock().await.iter_mut().for_each(watch::Receiver::mark_changed);
         self.health.lock().begin_step();
         let run = CURRENT.scope(self.clone(), body);
@@ -70,7 +70,7 @@ impl Entry {
         self.waker.register(context.waker());
         let injected = *self.injected.lock();
         assert!(injected != Some(Injected::Panic), "an injected panic");
-        self.health.lock().is_held = injected.is_some();
+        self.health.lock().is_hang_injected = injected.is_some();
         if injected.is_some() { Poll::Pending } else { Poll::Ready(()) }
     }
 
@@ -109,7 +109,7 @@ pub async fn idle<T>(wait: impl Future<Output = T>) -> T {
     .await
 }
 
-/// Ends a step that the next one follows at once.
+/// Ends a step, and starts the next without waiting.
 pub async fn end_step() {
     idle(async {}).await;
 }
@@ -120,7 +120,7 @@ pub fn tick() -> BoxFuture<'static, bool> {
     tick_after(interval.unwrap_or(Duration::MAX))
 }
 
-/// Like [`tick`], with another interval for this once.
+/// Like [`tick`], with a one-off interval.
 pub fn tick_after(interval: Duration) -> BoxFuture<'static, bool> {
     Box::pin(async move {
         let Ok(entry) = CURRENT.try_with(Arc::clone) else {
@@ -147,7 +147,7 @@ pub fn is_wanted() -> bool {
     let is_wanted = |entry: &Arc<Entry>| {
         let ends =
             entry.jobs.is_stopped() || entry.job.needs_leader && !*entry.jobs.shared.leads.borrow();
-        !(entry.was_dismissed.fetch_or(ends, Ordering::Relaxed) || ends)
+        !(entry.stop_requested.fetch_or(ends, Ordering::Relaxed) || ends)
     };
     CURRENT.try_with(is_wanted).unwrap_or(true)
 }

@@ -56,7 +56,7 @@ pub(super) struct Health {
     errors: Option<(u32, Instant, String)>,
     was_overdue: bool,
     /// Whether a hang is injected.
-    pub(super) is_held: bool,
+    pub(super) is_hang_injected: bool,
 }
 
 impl Health {
@@ -80,7 +80,7 @@ impl Health {
     }
 
     pub(super) fn ended(&mut self) {
-        (self.progressed, self.errors, self.is_held) = (None, None, false);
+        (self.progressed, self.errors, self.is_hang_injected) = (None, None, false);
     }
 
     /// Returns the backoff.
@@ -138,7 +138,7 @@ impl Health {
     }
 
     fn is_overdue(&self) -> bool {
-        self.is_held || self.progressed.is_some_and(|at| at.elapsed() > self.limit)
+        self.is_hang_injected || self.progressed.is_some_and(|at| at.elapsed() > self.limit)
     }
 
     fn recent_panics(&self) -> u32 {

@@ -230,7 +230,7 @@ async fn supervise(entry: Arc<Entry>, mut body: Box<dyn Body>) -> Option<()> {
         let ended = if job.finishes_step { run.await } else { jobs.unless_stopped(run).await? };
         entry.health.lock().ended();
         match ended {
-            Ok(()) if job.needs_leader && entry.was_dismissed.load(Ordering::Relaxed) => {}
+            Ok(()) if job.needs_leader && entry.stop_requested.load(Ordering::Relaxed) => {}
             Ok(()) => return None,
             // The panic hook has logged its message, which may quote a user's text.
             Err(_) if job.is_critical => {

@@ -68,7 +68,7 @@ impl Replica {
                 self.raft.vote(rpc).await.map_or_else(failed, Reply::Vote)
             }
             Request::PreVote(rpc) => {
-                self.asked_for_vote();
+                self.record_vote_request();
                 let rival = rpc.vote.leader_id;
                 self.precedence.lock().record_leaderless(rival.voted_for, Instant::now());
                 let reply = self.raft.pre_vote(self.as_learner(rpc).await).await;
@@ -85,7 +85,7 @@ impl Replica {
             Request::SnapshotChunk { transfer, offset, bytes } => {
                 match self.receiver.chunk(transfer, offset, bytes).await {
                     Ok(()) => Reply::SnapshotChunk,
-                    Err(error) => self.not_received(error).await,
+                    Err(error) => self.on_receive_error(error).await,
                 }
             }
             Request::SnapshotInstall { transfer, len, vote, last, membership } => {
@@ -94,7 +94,7 @@ impl Replica {
                 }
                 // A retry waits for the first installation to finish.
                 let _installing = self.receiver.installing.lock().await;
-                let reply = match self.has_already(vote, last).await {
+                let reply = match self.reply_if_installed(vote, last).await {
                     Some(reply) => reply,
                     None => match self.receiver.finish(transfer, len).await {
                         // openraft stops the node at an error of the installation, so all checks come first.
@@ -115,12 +115,12 @@ impl Replica {
                                 Err(error) => return failed(error),
                             }
                         }
-                        Err(error) => return self.not_received(error).await,
+                        Err(error) => return self.on_receive_error(error).await,
                     },
                 };
                 match self.receiver.discard(Some(transfer)).await {
                     Ok(()) => reply,
-                    Err(error) => self.not_received(error).await,
+                    Err(error) => self.on_receive_error(error).await,
                 }
             }
         }
@@ -172,7 +172,7 @@ impl Replica {
     ///
     /// An empty append at the snapshot's end makes the same claim: that the log up to there is the leader's and is
     /// committed. A shorter or conflicting log rejects it.
-    async fn has_already(&self, vote: Vote, last: Option<LogPosition>) -> Option<Reply> {
+    async fn reply_if_installed(&self, vote: Vote, last: Option<LogPosition>) -> Option<Reply> {
         let last = last.map(log_id)?;
         // openraft's metrics may predate a snapshot that was just installed.
         let newest = self.raft.metrics().borrow_watched().last_log_index.max(self.applied());
@@ -196,9 +196,9 @@ impl Replica {
     }
 
     /// The reply for a rejected snapshot. A fault stops this replica first.
-    pub(super) async fn not_received(&self, error: ReceiveError) -> Reply {
+    pub(super) async fn on_receive_error(&self, error: ReceiveError) -> Reply {
         match &error {
-            ReceiveError::OutOfStep(_) => {}
+            ReceiveError::OutOfOrder(_) => {}
             ReceiveError::Refused(fault) => {
                 tracing::warn!(%fault, "refused a snapshot; this node keeps running");
             }

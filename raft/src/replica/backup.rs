@@ -27,6 +27,6 @@ impl Replica {
 
     /// Records the first entry not yet backed up, which the log retains for a while; `None` if log backups are off.
     pub fn keep_for_backup(&self, first: Option<u64>) {
-        self.unsaved.set(first);
+        self.backup_cursor.set(first);
     }
 }

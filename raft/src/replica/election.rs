@@ -40,10 +40,10 @@ impl Candidacy {
     }
 
     fn may_campaign(&self, now: Instant) -> bool {
-        let in_vain = |(first, last): (Instant, Instant)| {
+        let peers_are_leaderless = |(first, last): (Instant, Instant)| {
             last - first >= self.abstain_timeout && now - last < self.abstain_timeout
         };
-        !self.is_abstaining || self.asked.is_some_and(in_vain)
+        !self.is_abstaining || self.asked.is_some_and(peers_are_leaderless)
     }
 
     fn apply_to(&self, raft: &Raft<TypeConfig, StateMachine>, now: Instant) {
@@ -96,7 +96,7 @@ impl Replica {
     }
 
     /// Records a peer's vote request.
-    pub(super) fn asked_for_vote(&self) {
+    pub(super) fn record_vote_request(&self) {
         let (mut candidacy, now) = (self.candidacy.lock(), Instant::now());
         candidacy.asked(now);
         candidacy.apply_to(&self.raft, now);

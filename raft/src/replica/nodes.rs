@@ -34,14 +34,14 @@ pub enum MembershipError {
 }
 
 impl Replica {
-    /// Whether a node is a member, as the newest membership known here has it.
+    /// Whether a node is in the latest locally known membership.
     pub fn is_member(&self, id: NodeId) -> bool {
         let metrics = self.raft.server_metrics();
         metrics.borrow_watched().membership_config.membership().get_node(&id).is_some()
     }
 
-    /// Whether a node votes in every majority that is needed. A leader that dies in the middle of a change leaves the old
-    /// voters beside the new ones, until the change is asked for again.
+    /// Whether a node is a voter in every active configuration. If a leader dies during a change, the joint
+    /// configuration remains until the change is retried.
     pub fn has_vote(&self, id: NodeId) -> bool {
         let newest = self.raft.server_metrics().borrow_watched().membership_config.clone();
         let sets = newest.membership().get_joint_config();
@@ -103,7 +103,7 @@ impl Replica {
         node: MemberNode,
         deadline: Instant,
     ) -> BoxFuture<'_, Result<(), MembershipError>> {
-        Box::pin(written(move || self.raft.add_learner(id, node.clone(), false), deadline))
+        Box::pin(commit_change(move || self.raft.add_learner(id, node.clone(), false), deadline))
     }
 
     /// Adds a node, and makes it a voter once it has caught up; `false` if it has not by the deadline. After that or an
@@ -125,11 +125,11 @@ impl Replica {
                 self.add_learner(id, node, deadline).await?;
             }
             // Or it was made a replica during the wait.
-            if !self.catches_up(id, deadline).await || self.is_replica(id) {
+            if !self.await_caught_up(id, deadline).await || self.is_replica(id) {
                 return Ok(false);
             }
             let voter = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
-            written(|| self.raft.change_membership(voter.clone(), true), deadline)
+            commit_change(|| self.raft.change_membership(voter.clone(), true), deadline)
                 .await
                 .map(|()| true)
         })
@@ -150,13 +150,13 @@ impl Replica {
         let replica = self.members().get(&id).is_some_and(|known| known.replica);
         let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, MemberNode { replica, ..node })]));
         Box::pin(async move {
-            written(|| self.raft.change_membership(moved.clone(), true), deadline).await
+            commit_change(|| self.raft.change_membership(moved.clone(), true), deadline).await
         })
     }
 
     /// Waits until a node is close behind this one; `false` if the deadline comes first. That is a matter of time, not
     /// of entries: a few large ones may take a narrow link a minute (Ongaro's thesis, section 4.2.1).
-    pub(super) async fn catches_up(&self, id: NodeId, deadline: Instant) -> bool {
+    pub(super) async fn await_caught_up(&self, id: NodeId, deadline: Instant) -> bool {
         let mut round = (self.status().last_log, Instant::now());
         loop {
             let status = self.status();
@@ -190,13 +190,13 @@ impl Replica {
                 true => ChangeMembers::RemoveVoters(gone),
                 false => ChangeMembers::RemoveNodes(gone),
             };
-            written(|| self.raft.change_membership(change.clone(), false), deadline).await
+            commit_change(|| self.raft.change_membership(change.clone(), false), deadline).await
         })
     }
 }
 
 /// Changes the members. A new leader may do so only once it has committed its first entry, so this waits for that.
-pub(super) async fn written<T, F>(
+pub(super) async fn commit_change<T, F>(
     change: impl Fn() -> F,
     deadline: Instant,
 ) -> Result<(), MembershipError>

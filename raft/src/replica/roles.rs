@@ -1,7 +1,7 @@
 //! Non-voting members, promotion and demotion.
 //!
-//! Operators call such a member a *replica*. To openraft it is a learner; [`MemberNode::replica`] tells it from a
-//! learner that is about to get its vote. The mark and the vote change in the same entry.
+//! Operators call such a member a *replica*. To openraft it is a learner; [`MemberNode::replica`] distinguishes it from
+//! a learner that awaits promotion. The flag and the voter set change in the same entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -12,7 +12,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::raft::VoteRequest;
 use tokio::time::Instant;
 
-use super::nodes::written;
+use super::nodes::commit_change;
 use super::{MembershipError, Replica};
 use crate::types::{MemberNode, NodeId, TypeConfig, is_replica};
 
@@ -23,10 +23,10 @@ impl Replica {
         is_replica(metrics.borrow_watched().membership_config.membership(), id)
     }
 
-    /// A vote request as openraft is to judge it: a learner does not hold its uncommitted entries against the candidate.
+    /// Adjusts a vote request so that a learner's uncommitted entries do not count in the up-to-date check.
     ///
-    /// A candidate whose log has this learner's promotion may need its vote. If a later leader reached the learner alone and was lost,
-    /// the learner would refuse for ever, and cannot stand itself.
+    /// A candidate whose log has this learner's promotion may need its vote. If a later leader replicated only to the
+    /// learner and then failed, the learner would refuse forever, and cannot campaign itself.
     ///
     /// This is safe because no commit depends on what a node holds after the membership in which it has no vote: up to its
     /// promotion, which is a joint configuration, each entry also needs a majority of the other voters. If a leader's entry
@@ -61,7 +61,7 @@ impl Replica {
         deadline: Instant,
     ) -> BoxFuture<'_, Result<bool, MembershipError>> {
         Box::pin(async move {
-            if !self.catches_up(id, deadline).await {
+            if !self.await_caught_up(id, deadline).await {
                 return Ok(false);
             }
             self.set_role(id, false, deadline).await.map(|()| true)
@@ -86,24 +86,25 @@ impl Replica {
         replica: bool,
         deadline: Instant,
     ) -> Result<(), MembershipError> {
-        let gone = || MembershipError::Refused(format!("node {id} is not a member"));
-        let node = MemberNode { replica, ..self.members().remove(&id).ok_or_else(gone)? };
+        let not_a_member = || MembershipError::Refused(format!("node {id} is not a member"));
+        let node = MemberNode { replica, ..self.members().remove(&id).ok_or_else(not_a_member)? };
         let vote = match replica {
             true => ChangeMembers::RemoveVoters(BTreeSet::from([id])),
             false => ChangeMembers::AddVoterIds(BTreeSet::from([id])),
         };
         let mark = ChangeMembers::SetNodes(BTreeMap::from([(id, node)]));
         let both = ChangeMembers::Batch(vec![mark, vote]);
-        written(|| self.raft.change_membership(both.clone(), true), deadline).await
+        commit_change(|| self.raft.change_membership(both.clone(), true), deadline).await
     }
 
-    /// Finishes a demotion that a leader left half done. A removal would else drop that node too, as a former voter.
+    /// Completes a demotion that a leader left in joint consensus. Otherwise a removal would also drop that node, as a
+    /// former voter.
     pub(super) async fn finish_demotion(&self, deadline: Instant) -> Result<(), MembershipError> {
         let status = self.status();
         if !status.voters.iter().any(|id| status.members.get(id).is_some_and(|it| it.replica)) {
             return Ok(());
         }
         let nothing = ChangeMembers::AddVoterIds(BTreeSet::new());
-        written(|| self.raft.change_membership(nothing.clone(), true), deadline).await
+        commit_change(|| self.raft.change_membership(nothing.clone(), true), deadline).await
     }
 }

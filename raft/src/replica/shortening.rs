@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::Replica;
 use crate::host;
-use crate::purge::Erasing;
+use crate::purge::ErasureRequest;
 
 /// Poll interval for purge progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -45,7 +45,7 @@ impl Replica {
     #[doc(hidden)]
     pub async fn purge_sealed_log(&self, is_forced: bool) -> io::Result<bool> {
         let upto = self.log.last_sealed();
-        *self.erasing.lock() = Erasing { upto, is_forced };
+        *self.erasing.lock() = ErasureRequest { upto, is_forced };
         let snapshot = self.raft.metrics().borrow_watched().snapshot.as_ref().map(|it| it.index);
         if snapshot < upto.min(self.applied()) {
             self.raft.trigger().snapshot().await.map_err(io::Error::other)?;

@@ -34,7 +34,7 @@ impl Replica {
     /// Removes what an interrupted transfer left. For a node that has caught up without it.
     pub async fn discard_partial_snapshot(&self) {
         if let Err(error) = self.receiver.discard(None).await {
-            self.not_received(error).await;
+            self.on_receive_error(error).await;
         }
     }
 
@@ -53,7 +53,7 @@ impl Replica {
                 let position = self.receiver.position().await;
                 let reply = offer::encode(&position.as_ref().map_err(ToString::to_string));
                 if let Err(error) = position {
-                    self.not_received(error).await;
+                    self.on_receive_error(error).await;
                 }
                 reply
             }

@@ -61,7 +61,7 @@ pub struct Transfer {
     store: Arc<Store>,
     snapshot: Mutex<Option<OutgoingSnapshot>>,
     progress: Mutex<Progress>,
-    /// The size of the next part that is [pulled](Self::pull).
+    /// The size of the next [pulled](Self::pull) chunk.
     chunk_bytes: Mutex<usize>,
 }
 
@@ -82,16 +82,16 @@ impl Transfer {
                 .and_then(|()| this.store.read_snapshot(&mut snapshot, size));
             let mut progress = this.progress.lock();
             progress.is_finished |= read.is_err();
-            let part = read?;
-            (progress.sent, progress.used) = (offset + part.len() as u64, Instant::now());
-            progress.total = if part.is_empty() { offset } else { snapshot.estimated_len() };
+            let chunk = read?;
+            (progress.sent, progress.used) = (offset + chunk.len() as u64, Instant::now());
+            progress.total = if chunk.is_empty() { offset } else { snapshot.estimated_len() };
             *slot = Some(snapshot).filter(|_| !progress.is_finished);
-            Ok::<_, io::Error>(part.into())
+            Ok::<_, io::Error>(chunk.into())
         })
         .await
     }
 
-    /// Reads for a recipient that asks part by part. Parts shrink when they get lost, and the empty one finishes the transfer.
+    /// Reads the next chunk for a recipient that pulls. Chunks shrink after a loss, and an empty one ends the transfer.
     ///
     /// # Errors
     /// Those of [`Self::read`].
@@ -104,11 +104,11 @@ impl Transfer {
         let size = if offset < sent { size / 4 } else { size + size / 4 }
             .clamp(MIN_CHUNK_BYTES, SNAPSHOT_CHUNK_BYTES);
         *self.chunk_bytes.lock() = size;
-        let part = self.read(offset, size).await?;
-        if part.is_empty() {
+        let chunk = self.read(offset, size).await?;
+        if chunk.is_empty() {
             self.finish();
         }
-        Ok(part)
+        Ok(chunk)
     }
 
     /// Releases the snapshot. The log after it stays for the rest of the lease.

@@ -21,7 +21,7 @@ use crate::host;
 /// For how long after the leader's last message a transfer counts as running.
 const ACTIVE_FOR: Duration = Duration::from_secs(30);
 
-/// A whole snapshot that arrived. No other is received until it is installed or dropped.
+/// A fully received snapshot. No other is accepted until it is installed or dropped.
 #[derive(Debug)]
 pub struct ReceivedFile {
     incoming: OwnedMutexGuard<Incoming>,
@@ -40,9 +40,9 @@ impl ReceivedFile {
 /// Why a snapshot chunk was rejected.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReceiveError {
-    /// The part is not the next one of this transfer: the sender starts over.
+    /// The chunk is out of order, so the sender must restart.
     #[error("{0}")]
-    OutOfStep(&'static str),
+    OutOfOrder(&'static str),
     /// The disk is full. What had arrived is removed.
     #[error("not enough disk space for a snapshot")]
     NoSpace,
@@ -69,7 +69,7 @@ struct Incoming {
     /// Opened when it is first needed.
     spool: Option<Spool>,
     /// The bytes that did not fit last time. No transfer begins without that much space: it would fill the disk in vain.
-    lacked_bytes: u64,
+    required_bytes: u64,
 }
 
 impl Incoming {
@@ -87,7 +87,7 @@ impl Incoming {
     fn reject(&mut self, fault: Fault, len: u64) -> ReceiveError {
         let error = match fault {
             _ if is_full(&fault) => {
-                self.lacked_bytes = self.lacked_bytes.max(len);
+                self.required_bytes = self.required_bytes.max(len);
                 ReceiveError::NoSpace
             }
             Fault::Corrupt(_) | Fault::Version { .. } if self.store.fault().is_none() => {
@@ -120,7 +120,7 @@ impl SnapshotReceiver {
     pub(crate) fn new(store: Arc<Store>) -> Self {
         let (pending, offer, offered, installing) = Default::default();
         Self {
-            incoming: Arc::new(Incoming { store, spool: None, lacked_bytes: 0 }.into()),
+            incoming: Arc::new(Incoming { store, spool: None, required_bytes: 0 }.into()),
             pending,
             offer,
             offered,
@@ -143,7 +143,7 @@ impl SnapshotReceiver {
         let incoming = self.incoming.clone().lock_owned().await;
         match host::run_blocking(move || work(incoming)).await {
             Ok(Err(ReceiveError::Fault(fault))) if is_full(&fault) => Err(ReceiveError::NoSpace),
-            done => done.unwrap_or(Err(ReceiveError::OutOfStep("this node is shutting down"))),
+            done => done.unwrap_or(Err(ReceiveError::OutOfOrder("this node is shutting down"))),
         }
     }
 
@@ -175,11 +175,11 @@ impl SnapshotReceiver {
         }
         self.on_disk(move |mut it| {
             let known = it.received(transfer)?.checked_sub(offset);
-            let known = known.ok_or(ReceiveError::OutOfStep(
+            let known = known.ok_or(ReceiveError::OutOfOrder(
                 "this chunk does not belong to a transfer in progress",
             ))?;
             if offset + known == 0 {
-                it.store.look_for_room(it.lacked_bytes)?;
+                it.store.look_for_room(it.required_bytes)?;
             }
             // A repeat, or a late probe, must not replace a newer transfer.
             let Some(new) = bytes.get(known as usize..).filter(|new| !new.is_empty()) else {
@@ -199,11 +199,11 @@ impl SnapshotReceiver {
     ) -> Result<ReceivedFile, ReceiveError> {
         self.on_disk(move |mut it| {
             if it.spool()?.position() != Some((transfer, len)) {
-                return Err(ReceiveError::OutOfStep("the snapshot is not complete"));
+                return Err(ReceiveError::OutOfOrder("the snapshot is not complete"));
             }
             let checked = it.store.clone().check_spool(it.spool()?);
             let state = checked.map_err(|fault| it.reject(fault, len + len / 8))?;
-            it.lacked_bytes = 0;
+            it.required_bytes = 0;
             Ok(ReceivedFile { incoming: it, state })
         })
         .await

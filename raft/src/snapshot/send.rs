@@ -26,16 +26,16 @@ use crate::wire::{MAX_APPEND_ENTRIES, Reply, Request, SNAPSHOT_CHUNK_BYTES};
 
 /// Timeout for one chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long one request to install waits, besides a second for each MiB. It is then repeated.
+/// Base timeout of an install request, plus one second per MiB. The request is then retried.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// How long a leader waits before it asks again for the outcome of an installation.
-const ASK_AGAIN_PAUSE: Duration = Duration::from_millis(200);
+const INSTALL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Retry delay after the follower had no disk space or rejected the file.
 const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 
-/// The time between the beginnings of two transfers grows by this with each that fails, up to [`REFUSED_PAUSE`].
+/// Linear backoff per failed transfer, measured between starts, up to [`REFUSED_PAUSE`].
 const BACKOFF_STEP: Duration = Duration::from_millis(100);
 
 type Sent<T> = Result<T, StreamingError<TypeConfig>>;
@@ -83,7 +83,7 @@ impl SnapshotSource {
                 }
                 _ => (self.begin(peer, vote, &mut pacing).await?, 0),
             };
-            let len = self.send_parts(peer, &mut pacing, &transfer, offset).await?;
+            let len = self.send_chunks(peer, &mut pacing, &transfer, offset).await?;
             let response = install(peer, vote, &transfer, len).await?;
             applied = held.insert(transfer).state.applied;
             if response.vote != vote || applied.map(log_id) >= target {
@@ -104,7 +104,7 @@ impl SnapshotSource {
             peer.call_encoded(vec![query.into()], began + peer.timing().scale(CHUNK_TIMEOUT)).await;
         pacing.took(0, began.elapsed());
         let position: Option<Result<Position, String>> =
-            offer::decode(&reply.map_err(|error| not_sent(&error))?);
+            offer::decode(&reply.map_err(|error| send_error(&error))?);
         position
             .transpose()
             .map(Option::unwrap_or_default)
@@ -117,7 +117,7 @@ impl SnapshotSource {
         let (to, id) = (Recipient::Node(peer.target()), vote.leader_id.term << 32 | count);
         self.outgoing.close(to);
         // Nothing is opened for a follower that has no disk space.
-        send_part(peer, pacing, id, 0, Bytes::new()).await?;
+        send_chunk(peer, pacing, id, 0, Bytes::new()).await?;
         let opened = self.outgoing.open(to, id).await;
         if let (Err(error), None) = (&opened, self.store.fault()) {
             tracing::warn!(%error, "this node cannot provide a snapshot now");
@@ -127,7 +127,7 @@ impl SnapshotSource {
     }
 
     /// Returns the snapshot's length.
-    async fn send_parts(
+    async fn send_chunks(
         &self,
         peer: &Peer,
         pacing: &mut Pacing,
@@ -151,7 +151,7 @@ impl SnapshotSource {
                 return Ok(offset);
             }
             let next = offset + part.len() as u64;
-            send_part(peer, pacing, transfer.id, offset, part).await?;
+            send_chunk(peer, pacing, transfer.id, offset, part).await?;
             self.failures.lock().entry(peer.target()).and_modify(|count| *count = 1);
             offset = next;
         }
@@ -186,12 +186,12 @@ async fn install(
             Ok(Reply::SnapshotInstall(response)) => return Ok(response),
             // An immediate retry would waste another whole transfer.
             Ok(other) => return Err(refused_for_now(other).await),
-            Err(error @ TransportError::Unreachable(_)) => return Err(not_sent(&error)),
+            Err(error @ TransportError::Unreachable(_)) => return Err(send_error(&error)),
             Err(error) => {
                 tracing::debug!(target = peer.target(), %error, "no reply to a snapshot install");
             }
         }
-        tokio::time::sleep(ASK_AGAIN_PAUSE).await;
+        tokio::time::sleep(INSTALL_POLL_INTERVAL).await;
     }
 }
 
@@ -233,7 +233,7 @@ fn local(error: impl Into<io::Error>) -> StreamingError<TypeConfig> {
 }
 
 /// Sends one chunk. The first begins the transfer.
-async fn send_part(
+async fn send_chunk(
     peer: &Peer,
     pacing: &mut Pacing,
     transfer: u64,
@@ -243,7 +243,7 @@ async fn send_part(
     let (began, len) = (Instant::now(), bytes.len());
     let deadline = began + peer.timing().scale(CHUNK_TIMEOUT) + Timing::transfer(len);
     let request = Request::SnapshotChunk { transfer, offset, bytes };
-    match peer.call(&request, deadline).await.map_err(|error| not_sent(&error))? {
+    match peer.call(&request, deadline).await.map_err(|error| send_error(&error))? {
         Reply::SnapshotChunk => {
             pacing.took(len, began.elapsed());
             Ok(())
@@ -253,7 +253,7 @@ async fn send_part(
     }
 }
 
-fn not_sent(error: &TransportError) -> StreamingError<TypeConfig> {
+fn send_error(error: &TransportError) -> StreamingError<TypeConfig> {
     match error {
         TransportError::Unreachable(_) => StreamingError::Unreachable(Unreachable::new(error)),
         TransportError::Timeout | TransportError::Lost(_) => {
